@@ -31,7 +31,7 @@ pub struct OpenOptions {
     pub wait: LockTimeout,
     /// The last line known to be covered by a checkpoint: a tail that should hold it is damage.
     pub checkpoint: Option<u64>,
-    /// The last line that this user has seen acknowledged, in the ledger or in a snapshot: a torn tail
+    /// The last line that this user has seen acknowledged: a torn tail
     /// that should hold it is damage.
     pub acknowledged: Option<u64>,
     /// The part that is not read again.
