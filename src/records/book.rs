@@ -111,7 +111,7 @@ impl NewRecord {
     #[must_use]
     pub fn new(kind: RecordKind, record: &Record) -> Self {
         Self {
-            operation: kind.operation(),
+            operation: kind.name(),
             // Nothing in a record can fail here, and an empty text would be refused.
             data: serde_json::to_string(record).unwrap_or_default(),
         }

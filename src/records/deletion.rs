@@ -7,8 +7,8 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::book::{NewRecord, RecordBook, RecordsError, records_dir};
-use super::search::{intact, reader, search};
-use super::{Record, RecordKind};
+use super::search::{reader, scan};
+use super::{Record, RecordKind, StoredRecord};
 use crate::chain::line::{Head, Line};
 use crate::chain::lines::{LineReader, ReadLineError};
 use crate::chain::verify::{ChainVerifier, DatedHead};
@@ -28,9 +28,13 @@ struct FileEnd {
     tree: Vec<(Digest, u64)>,
 }
 
-#[derive(Deserialize)]
-struct DeletionRecord {
-    output: String,
+impl FileEnd {
+    /// Returns whether its subtrees are those that so many records have.
+    fn is_well_formed(&self) -> bool {
+        let sizes = (0..u64::BITS).rev().map(|digit| self.last & 1 << digit);
+        let leaves = self.tree.iter().map(|(_, leaves)| *leaves);
+        leaves.eq(sizes.filter(|size| *size > 0))
+    }
 }
 
 /// Old records that can be deleted: whole files, of which there is one for each month or more.
@@ -58,7 +62,7 @@ impl RecordDeletion {
         let mut book = RecordBook::open(ledger, wait)?;
         book.begin_month(now)?;
         let files = reader(ledger)?;
-        let (tip, mut tree) = start_of_rest(ledger, &files)?;
+        let (tip, mut tree) = start_of_rest(&files)?;
         let mut found = Self {
             book,
             files: Vec::new(),
@@ -113,7 +117,7 @@ fn ends_before(ledger: &Path, before: Timestamp) -> Result<Vec<(u64, Timestamp)>
         let Some((_, line)) = found else {
             return Err(RecordsError::Missing { seq: last });
         };
-        let time = intact(&line)?.timestamp;
+        let time = StoredRecord::read(&line)?.line.timestamp;
         if time >= before {
             break;
         }
@@ -124,7 +128,6 @@ fn ends_before(ledger: &Path, before: Timestamp) -> Result<Vec<(u64, Timestamp)>
 
 /// Returns where the records begin that are still there: at the first, or behind what a record says was deleted.
 pub(super) fn start_of_rest(
-    ledger: &Path,
     files: &LedgerReader,
 ) -> Result<(DatedHead, MerkleAccumulator), RecordsError> {
     let mut lines = LineReader::new(files.reader());
@@ -135,13 +138,13 @@ pub(super) fn start_of_rest(
         return Ok(Default::default());
     };
     let mut end = None;
-    let operation = format!("\"operation\":\"{}\"", RecordKind::Deletion.operation());
-    search(ledger, &[operation], |line| {
-        let record = serde_json::from_str::<DeletionRecord>(line.data).ok();
-        let files = record.and_then(|it| serde_json::from_str::<Vec<FileEnd>>(&it.output).ok());
-        let mut files = files.into_iter().flatten();
-        let is_it = |it: &FileEnd| (it.last + 1, it.hash) == (seq, prev_hash);
-        end = end.take().or_else(|| files.find(is_it));
+    let is_it = |it: &FileEnd| (it.last, it.hash) == (seq - 1, prev_hash) && it.is_well_formed();
+    scan::<RecordsError>(files, &[RecordKind::Deletion.name()], |record| {
+        if record.kind == RecordKind::Deletion && end.is_none() {
+            let ends: Vec<FileEnd> = serde_json::from_str(&record.output()).unwrap_or_default();
+            end = ends.into_iter().find(is_it);
+        }
+        Ok(())
     })?;
     let FileEnd { hash, last, tree } = end.ok_or(RecordsError::Missing { seq: seq - 1 })?;
     let tip = DatedHead {

@@ -6,7 +6,6 @@ use super::log_line::LogLine;
 use super::persons::Persons;
 use super::{Judgement, Record, RecordKind};
 use crate::keys::secret::SecretError;
-use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
 use crate::values::digest::Digest;
 use crate::values::id::Subject;
@@ -138,18 +137,13 @@ impl LogForm {
         state: &State,
         at: Timestamp,
     ) -> Option<Judgement> {
-        let of = |subject| Judgement::of(state, self.kind, subject, context, at);
-        let unknown = Judgement {
-            entry: state.entries,
-            grant: None,
-            reason: CheckReason::NoGrant,
-        };
-        (self.kind != RecordKind::FollowUp).then(|| subject.map_or(unknown, of))
+        let judge = || Judgement::of(state, self.kind, subject, context, at).0;
+        self.kind.is_judged().then(judge)
     }
 }
 
 /// A name or id. A long one is named by its hash.
-fn short(text: String) -> String {
+pub(super) fn short(text: String) -> String {
     if text.len() <= 1_024 {
         return text;
     }

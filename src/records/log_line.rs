@@ -112,6 +112,15 @@ impl<'a> LogLine<'a> {
     }
 }
 
+/// The text of a JSON string; any other value as it stands.
+pub(super) fn unquoted(value: &str) -> Cow<'_, str> {
+    match value.strip_prefix('"').and_then(|it| it.strip_suffix('"')) {
+        Some(plain) if !plain.as_bytes().contains(&b'\\') => plain.into(),
+        Some(_) => serde_json::from_str(value).map_or(value.into(), Cow::Owned),
+        None => value.into(),
+    }
+}
+
 /// The deepest objects that are taken apart for a table.
 const MAX_DEPTH: usize = 8;
 
@@ -126,9 +135,11 @@ pub fn flat(name: &str, text: &str) -> Vec<(String, String)> {
             values.push((name, value));
             continue;
         }
+        let dot = if name.is_empty() { "" } else { "." };
         let members = line.members.into_iter().rev();
-        objects
-            .extend(members.map(|(member, value)| (format!("{name}.{member}"), value, depth + 1)));
+        objects.extend(
+            members.map(|(member, value)| (format!("{name}{dot}{member}"), value, depth + 1)),
+        );
     }
     values
 }

@@ -6,12 +6,14 @@
 
 mod book;
 mod deletion;
+mod judgement;
 mod log_form;
 mod log_line;
 mod older_log;
 mod persons;
 mod proof;
 mod search;
+mod stored;
 mod uses;
 mod verifying;
 
@@ -19,54 +21,51 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::rules::grants::{CheckReason, Verdict};
-use crate::rules::kind::GrantKind;
-use crate::rules::state::State;
+use crate::rules::grants::CheckReason;
 use crate::values::digest::Digest;
-use crate::values::id::{GrantId, Subject};
+use crate::values::id::Subject;
 use crate::values::scope::Context;
+use crate::values::text::named_enum;
 use crate::values::time::{Seconds, Timestamp};
 
 pub use book::{NewRecord, RecordBook, RecordsError, persons};
 pub use deletion::RecordDeletion;
+pub use judgement::Judgement;
 pub use log_form::{LogForm, LogMember};
 pub use log_line::flat;
 pub use older_log::{BrokenChain, OlderLog};
 pub use persons::Persons;
 pub use proof::prove;
-pub use search::search;
+pub use search::RecordQuery;
+pub use stored::StoredRecord;
 pub use uses::{DailyUses, USED_DAYS, UseCounts, UsedName, day_before};
-pub use verifying::{RecordCounts, VerifiedRecords, judged, verify};
+pub use verifying::{RecordCounts, VerifiedRecords, verify};
 
 /// The name that a member gives to its records where it keeps only one log.
 pub const LOG: &str = "records";
 
-/// The kinds of records, by the names that their lines have as operations.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RecordKind {
-    /// A model answered.
-    Prediction,
-    /// An agent used a tool.
-    Action,
-    /// Somebody says something about an earlier record: overridden, corrected, the true outcome.
-    FollowUp,
-    /// A log that was kept before.
-    OlderLog,
-    /// Old records were deleted.
-    Deletion,
+named_enum! {
+    /// The kinds of records, by the names that their lines have as operations.
+    RecordKind, "a kind of record",
+    {
+        /// A model answered.
+        Prediction = "prediction",
+        /// An agent used a tool.
+        Action = "action",
+        /// Somebody says something about an earlier record: overridden, corrected, the true outcome.
+        FollowUp = "follow_up",
+        /// A log that was kept before.
+        OlderLog = "older_log",
+        /// Old records were deleted.
+        Deletion = "deletion",
+    }
 }
 
 impl RecordKind {
-    /// The operation of its lines.
+    /// Returns whether the ledger is asked about records of this kind.
     #[must_use]
-    pub const fn operation(self) -> &'static str {
-        match self {
-            Self::Prediction => "prediction",
-            Self::Action => "action",
-            Self::FollowUp => "follow_up",
-            Self::OlderLog => "older_log",
-            Self::Deletion => "deletion",
-        }
+    pub const fn is_judged(self) -> bool {
+        matches!(self, Self::Prediction | Self::Action)
     }
 }
 
@@ -138,18 +137,6 @@ impl Record {
     }
 }
 
-/// The answer of the ledger about a record (REC-3).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Judgement {
-    /// The last entry that was known.
-    pub entry: u64,
-    /// The grant that allowed it, or came closest.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub grant: Option<GrantId>,
-    /// `granted`, or why not.
-    pub reason: CheckReason,
-}
-
 /// The outcome of the lines of a log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(tag = "schema", rename = "althing.recorded/1")]
@@ -181,7 +168,7 @@ impl RecordedLog {
             self.denied += 1;
             *self.reasons.entry(reason).or_default() += 1;
         }
-        self.late += u64::from(record.happened_at.saturating_add(LATE) < now);
+        self.late += u64::from(is_late(record.happened_at, now));
         // Exactly now is what a line without a time gets.
         self.undated += u64::from(record.happened_at == now);
         self.without_person += u64::from(record.person.is_none());
@@ -204,40 +191,6 @@ impl RecordedLog {
     }
 }
 
-/// The delay after which a record is late.
-pub const LATE: Seconds = match Seconds::new(300) {
-    Some(seconds) => seconds,
-    None => Seconds::ZERO,
-};
-
-impl Judgement {
-    /// Asks the ledger whether something was allowed when it was done, as far as is known by now: `state` is
-    /// [settled](State::settled). An agent may act by a grant of its own or of another agent's.
-    #[must_use]
-    pub fn of(
-        state: &State,
-        kind: RecordKind,
-        subject: &Subject,
-        context: &Context,
-        at: Timestamp,
-    ) -> Self {
-        let check = |kind| state.grants.check(kind, subject, context, at);
-        let verdict: Verdict = match kind {
-            RecordKind::Action => {
-                let own = check(GrantKind::Agent);
-                let passed_on = check(GrantKind::Delegation);
-                if passed_on.reason > own.reason {
-                    passed_on
-                } else {
-                    own
-                }
-            }
-            _ => check(GrantKind::Model),
-        };
-        Self {
-            entry: state.entries,
-            grant: verdict.grant,
-            reason: verdict.reason,
-        }
-    }
+fn is_late(happened_at: Timestamp, recorded_at: Timestamp) -> bool {
+    happened_at.saturating_add(Seconds::FIVE_MINUTES) < recorded_at
 }

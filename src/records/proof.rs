@@ -4,9 +4,10 @@
 
 use std::path::Path;
 
+use super::StoredRecord;
 use super::book::RecordsError;
 use super::deletion::start_of_rest;
-use super::search::{intact, reader};
+use super::search::reader;
 use crate::chain::lines::LineReader;
 use crate::receipts::file::ReceiptEntry;
 use crate::values::merkle::{InclusionProver, LeafHash};
@@ -18,7 +19,7 @@ use crate::values::merkle::{InclusionProver, LeafHash};
 pub fn prove(ledger: &Path, seq: u64, size: u64) -> Result<ReceiptEntry, RecordsError> {
     let missing = || RecordsError::Missing { seq };
     let files = reader(ledger)?;
-    let (tip, deleted) = start_of_rest(ledger, &files)?;
+    let (tip, deleted) = start_of_rest(&files)?;
     let index = seq.checked_sub(1).filter(|index| *index >= tip.head.seq);
     let prover = InclusionProver::new(index.ok_or_else(missing)?, size);
     let mut prover = prover.map_err(|_| missing())?;
@@ -29,7 +30,7 @@ pub fn prove(ledger: &Path, seq: u64, size: u64) -> Result<ReceiptEntry, Records
     let mut lines = LineReader::new(files.reader());
     for number in tip.head.seq + 1..=size {
         let raw = lines.next_line()?.ok_or_else(missing)?;
-        let line = intact(raw.bytes)?;
+        let line = StoredRecord::read(raw.bytes)?.line;
         prover.push(LeafHash::of_entry(&line.entry_hash));
         if number == seq {
             found = Some(String::from_utf8_lossy(raw.bytes).into_owned());

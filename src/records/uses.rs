@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-use super::RecordKind;
 use super::book::records_dir;
-use super::verifying::{RecordMembers, value};
-use crate::chain::line::{Line, LinePosition, MAX_LINE_BYTES};
+use super::log_line::unquoted;
+use super::{RecordKind, StoredRecord};
+use crate::chain::line::{Line, MAX_LINE_BYTES};
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
 use crate::storage::{LedgerFiles, SegmentInfo};
@@ -85,17 +85,16 @@ impl UseCounts {
 
     /// Counts whole batches: a part of one may vanish again. Returns the number of the last line that was read.
     fn count(&mut self, files: &LedgerFiles, first_day: Timestamp) -> io::Result<u64> {
-        let (members, mut batch) = (RecordMembers::new(), Vec::new());
+        let mut batch = Vec::new();
         let mut last = self.next.saturating_sub(1);
         // An error is the end of what is there, or damage.
         for line in files.range(self.next, u64::MAX)?.map_while(Result::ok) {
-            let Ok(position) = LinePosition::parse(&line) else {
+            let Some(record) = StoredRecord::unhashed(&line) else {
                 break;
             };
-            last = position.seq;
-            let line = std::str::from_utf8(&line).unwrap_or_default();
-            batch.extend(Use::of(line, &members));
-            if position.batch.is_last() {
+            last = record.line.seq;
+            batch.extend(Use::of(&record));
+            if record.line.batch.is_last() {
                 let of_late = batch.drain(..).filter(|it: &Use| it.at >= first_day);
                 of_late.for_each(|it| self.add(it));
                 self.next = last + 1;
@@ -130,22 +129,19 @@ struct Use {
 }
 
 impl Use {
-    /// The use in a record's line; `None` where it is about something else.
-    fn of(line: &str, members: &RecordMembers) -> Option<Self> {
-        let (_, rest) = line.split_once("\"operation\":\"")?;
-        let (operation, data) = rest.split_once("\",\"data\":")?;
-        let kind = match operation {
-            it if it == RecordKind::Prediction.operation() => GrantKind::Model,
-            it if it == RecordKind::Action.operation() => GrantKind::Agent,
+    /// The use in a record; `None` where it is about something else.
+    fn of(record: &StoredRecord<'_>) -> Option<Self> {
+        let kind = match record.kind {
+            RecordKind::Prediction => GrantKind::Model,
+            RecordKind::Action => GrantKind::Agent,
             _ => return None,
         };
-        let rest = members.behind_context(data)?;
-        let name = value(&members.subject, rest).or_else(|| value(&members.model, rest));
-        let name = name.unwrap_or("without a name").to_owned();
+        let name = record.subject.or(record.model).unwrap_or("without a name");
+        let name = unquoted(name).into_owned();
         Some(Self {
             name: UsedName { kind, name },
-            at: rest.get(..27)?.parse().ok()?,
-            reason: value(&members.reason, rest)?.parse().ok()?,
+            at: record.happened_at,
+            reason: record.reason?,
         })
     }
 }
@@ -154,8 +150,9 @@ impl Use {
 fn has_another_behind(files: &LedgerFiles, file: &SegmentInfo, last: u64) -> io::Result<bool> {
     let behind = files.bytes_of(file, last)?;
     let line = files.read_segment(file, behind, MAX_LINE_BYTES as u64 + 1)?;
-    let is_next = LinePosition::parse(&line).is_ok_and(|it| it.seq == last + 1);
-    Ok(!is_next && line.contains(&b'\n'))
+    let is_next = |line| StoredRecord::unhashed(line).is_some_and(|it| it.line.seq == last + 1);
+    let whole = memchr::memchr(b'\n', &line).and_then(|end| line.get(..end));
+    Ok(whole.is_some_and(|line| !is_next(line)))
 }
 
 /// The first instant in UTC of the day that lies a number of days before an instant.

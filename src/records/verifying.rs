@@ -9,20 +9,21 @@
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::num::NonZeroUsize;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
-use memchr::memmem;
-
-use super::LATE;
+use super::StoredRecord;
 use super::book::{RecordsError, records_dir};
 use super::deletion::start_of_rest;
+use super::judgement::{Judgement, RecentAnswers};
 use super::search::reader;
-use crate::chain::line::{Head, Line};
+use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
 use crate::chain::lines::ReadLineError;
 use crate::chain::verify::{ChainVerifier, VerifyError};
+use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
 use crate::storage::OpenError;
@@ -60,17 +61,17 @@ pub struct RecordCounts {
     pub denied: u64,
     /// Those that came more than five minutes after what they are about.
     pub late: u64,
-    /// Those of what ran under a grant that had ended, although nobody here knew it yet.
+    /// Those that were recorded as allowed and were not: a recall or a freeze had not arrived here yet.
     pub recalled: u64,
 }
 
-/// Verifies the whole chain, and judges it once more by what the ledger knows today.
+/// Verifies the whole chain, and judges it once more by a [settled](State::settled) state of the ledger.
 ///
 /// # Errors
 /// [`RecordsError`] for the first line that was changed, removed or put in.
 pub fn verify(ledger: &Path, state: &State) -> Result<VerifiedRecords, RecordsError> {
     let files = reader(ledger)?;
-    let (tip, merkle) = start_of_rest(ledger, &files)?;
+    let (tip, merkle) = start_of_rest(&files)?;
     let mut joined = Joined {
         chain: ChainVerifier::resume(tip),
         merkle,
@@ -140,90 +141,45 @@ struct CheckedChunk {
 
 impl CheckedChunk {
     fn of(chunk: &[u8], state: &State) -> Self {
-        let (mut found, members) = (Self::default(), RecordMembers::new());
+        let (mut found, mut answers) = (Self::default(), RecentAnswers::new());
         let mut rest = chunk;
         while !rest.is_empty() {
             let end = memchr::memchr(b'\n', rest).unwrap_or(rest.len());
             let (raw, others) = rest.split_at(end);
             rest = others.get(1..).unwrap_or_default();
-            let line = Line::decode(raw).ok().filter(Line::hash_matches);
-            let Some(line) = line.filter(|it| found.counts.see(it, &members, state).is_some())
-            else {
+            let Ok(record) = &StoredRecord::read(raw) else {
                 found.bad = Some(raw.to_owned());
                 return found;
             };
-            let leaf = LeafHash::of_entry(&line.entry_hash);
-            found.lines.push((line.without_text(), leaf));
+            found.counts.late += u64::from(record.is_late());
+            if record.reason == Some(CheckReason::Granted) {
+                let question = (record.kind, record.subject, record.context);
+                let ask = || was_allowed(record, state);
+                let was_allowed = answers.answer(question, record.happened_at, ask);
+                found.counts.recalled += u64::from(!was_allowed);
+            } else {
+                found.counts.denied += u64::from(record.reason.is_some());
+            }
+            let leaf = LeafHash::of_entry(&record.line.entry_hash);
+            found.lines.push((record.line.without_text(), leaf));
         }
         found
     }
 }
 
-impl RecordCounts {
-    /// Counts a record; `None` where it is none.
-    fn see(&mut self, line: &Line<'_>, members: &RecordMembers, state: &State) -> Option<()> {
-        let rest = members.behind_context(line.data)?;
-        let happened_at: Timestamp = rest.get(..27)?.parse().ok()?;
-        self.late += u64::from(happened_at.saturating_add(LATE) < line.timestamp);
-        let Some(reason) = value(&members.reason, rest) else {
-            return Some(());
-        };
-        let grant = value(&members.grant, rest).and_then(|id| state.grants.get(id.parse().ok()?));
-        let ended = grant.and_then(|it| it.ended).map(|(_, at)| at);
-        let is_granted = reason == "granted";
-        self.denied += u64::from(!is_granted);
-        self.recalled += u64::from(is_granted && ended.is_some_and(|at| at <= happened_at));
-        Some(())
-    }
+/// Judges a record by the whole ledger, with the period for which the answer holds. What can't be read was not allowed.
+fn was_allowed(record: &StoredRecord<'_>, state: &State) -> (bool, Range<Timestamp>) {
+    let at = record.happened_at;
+    let Ok(context) = serde_json::from_str(record.context.unwrap_or("{}")) else {
+        return (false, at..at);
+    };
+    let subject = record.subject.and_then(|it| serde_json::from_str(it).ok());
+    let (judgement, period) = Judgement::of(state, record.kind, subject.as_ref(), &context, at);
+    (judgement.reason == CheckReason::Granted, period)
 }
 
-/// Finds members of records without reading them as JSON, which would take as long as all the rest.
-pub(super) struct RecordMembers {
-    happened_at: memmem::FinderRev<'static>,
-    grant: memmem::Finder<'static>,
-    pub(super) model: memmem::Finder<'static>,
-    pub(super) reason: memmem::Finder<'static>,
-    pub(super) subject: memmem::Finder<'static>,
-}
-
-impl RecordMembers {
-    pub(super) fn new() -> Self {
-        Self {
-            happened_at: memmem::FinderRev::new("\"happened_at\":\""),
-            grant: memmem::Finder::new("\"grant\":\""),
-            model: memmem::Finder::new("\"model\":\""),
-            reason: memmem::Finder::new("\"reason\":\""),
-            subject: memmem::Finder::new("\"subject\":\""),
-        }
-    }
-
-    /// Everything from the value of `happened_at` on. Before it there may be a context with any members; behind it only the
-    /// judgement has some, and in a text every quote has a backslash before it.
-    pub(super) fn behind_context<'a>(&self, data: &'a str) -> Option<&'a str> {
-        if let Some(rest) = data.strip_prefix("{\"happened_at\":\"") {
-            return Some(rest);
-        }
-        let name = self.happened_at.needle().len();
-        data.get(self.happened_at.rfind(data.as_bytes())? + name..)
-    }
-}
-
-/// The text of a member of the judgement in a record's line; `None` where it has none.
-#[must_use]
-pub fn judged<'a>(line: &'a str, member: &str) -> Option<&'a str> {
-    let rest = RecordMembers::new().behind_context(line)?;
-    value(&memmem::Finder::new(&format!("\"{member}\":\"")), rest)
-}
-
-/// The text of a member.
-pub(super) fn value<'a>(member: &memmem::Finder<'_>, data: &'a str) -> Option<&'a str> {
-    let start = member.find(data.as_bytes())? + member.needle().len();
-    let end = memchr::memchr(b'"', data.as_bytes().get(start..)?)?;
-    data.get(start..start + end)
-}
-
-/// Bytes that one thread checks at a time.
-const CHUNK: usize = 4 << 20;
+/// Bytes that one thread checks at a time: the longest line with its line feed.
+const CHUNK: usize = MAX_LINE_BYTES + 1;
 
 /// Bytes, cut behind lines.
 struct Chunks<R> {

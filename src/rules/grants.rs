@@ -278,6 +278,28 @@ impl Grants {
         closest
     }
 
+    /// All instants at which the answer of [`check`](Self::check) about a subject may change, in no order.
+    pub(crate) fn changes(
+        &self,
+        kind: GrantKind,
+        subject: &Subject,
+    ) -> impl Iterator<Item = Timestamp> {
+        let grants = self.of(kind, subject).iter();
+        let of_grants = grants.flat_map(|id| self.lineage(*id)).flat_map(|it| {
+            let ended = it.ended.map(|(_, at)| at);
+            [
+                Some(it.granted_at),
+                it.terms.not_before,
+                it.expires_at,
+                ended,
+            ]
+        });
+        let past = self.past_freezes.iter().map(|(_, it)| it);
+        let freezes = self.freezes.values().chain(past);
+        let of_freezes = freezes.flat_map(|it| [it.from, it.until]);
+        of_grants.flatten().chain(of_freezes)
+    }
+
     fn verdict(&self, id: GrantId, context: &Context, at: Timestamp) -> Verdict {
         let scopes = || self.lineage(id).map(|grant| &grant.terms.scope);
         let outside: BTreeSet<ScopeKey> = scopes()

@@ -89,6 +89,73 @@ pub fn write<T: Serialize>(value: &T) -> Result<Box<RawValue>, String> {
     Ok(raw)
 }
 
+/// Reads a canonical object whose members are known, and checks it on the way.
+///
+/// Members are asked for in ascending order. One that is malformed or that nobody asks for stays in the way of all others, so
+/// the text is canonical if [`end`](Self::end) is reached.
+pub(crate) struct ObjectReader<'a> {
+    rest: &'a str,
+    /// The byte before the next name: a brace or a comma.
+    opening: u8,
+}
+
+// Always in line, so that each name is compared at its own length.
+impl<'a> ObjectReader<'a> {
+    pub(crate) const fn new(text: &'a str) -> Self {
+        Self {
+            rest: text,
+            opening: b'{',
+        }
+    }
+
+    /// The next member's string with its quotes, if it has this name.
+    #[inline(always)]
+    pub(crate) fn string(&mut self, name: &str) -> Option<&'a str> {
+        self.member(name, |scanner| scanner.string().is_ok())
+    }
+
+    /// The next member's value, if it has this name.
+    #[inline(always)]
+    pub(crate) fn value(&mut self, name: &str) -> Option<&'a str> {
+        self.member(name, |scanner| scanner.value(2).is_ok())
+    }
+
+    /// Steps into the next member of the outer object, if it has this name.
+    #[inline(always)]
+    pub(crate) fn enter(&mut self, name: &str) -> Option<()> {
+        self.member(name, |_| true)?;
+        self.opening = b'{';
+        Some(())
+    }
+
+    /// Steps out of an object of which all members were read, at least one.
+    pub(crate) fn leave(&mut self) -> Option<()> {
+        self.rest = self.rest.strip_prefix('}')?;
+        (self.opening == b',').then_some(())
+    }
+
+    /// Steps out of the outer object, which nothing may follow.
+    pub(crate) fn end(mut self) -> Option<()> {
+        self.leave().filter(|()| self.rest.is_empty())
+    }
+
+    #[inline(always)]
+    fn member(
+        &mut self,
+        name: &str,
+        scan: impl FnOnce(&mut Scanner<'a>) -> bool,
+    ) -> Option<&'a str> {
+        let text = self.rest.as_bytes().strip_prefix(&[self.opening, b'"'])?;
+        let text = text.strip_prefix(name.as_bytes())?.strip_prefix(b"\":")?;
+        let mut scanner = Scanner { text, at: 0 };
+        scan(&mut scanner).then_some(())?;
+        let text = self.rest.get(self.rest.len() - text.len()..)?;
+        let (value, rest) = text.split_at_checked(scanner.at)?;
+        (self.rest, self.opening) = (rest, b',');
+        Some(value)
+    }
+}
+
 struct Scanner<'a> {
     text: &'a [u8],
     at: usize,

@@ -289,7 +289,9 @@ impl From<RecordsError> for CliError {
                 let text = format!("record {}: {text}", error.seq());
                 Self::new(ExitReason::ChainBroken, code, text)
             }
-            RecordsError::Missing { .. } => Self::new(ExitReason::ChainBroken, code, text),
+            RecordsError::Missing { .. } | RecordsError::Malformed { .. } => {
+                Self::new(ExitReason::ChainBroken, code, text)
+            }
             RecordsError::None(_) => Self::new(ExitReason::Failure, code, text)
                 .hint("`althing record prediction` begins them"),
             RecordsError::NoPersons(_) => Self::new(ExitReason::NoAuthority, code, text)

@@ -43,6 +43,13 @@ impl<'a> Line<'a> {
     /// # Errors
     /// [`LineError`] with the first thing that is not as it must be.
     pub fn decode(raw: &'a [u8]) -> Result<Self, LineError> {
+        let line = Self::decode_envelope(raw)?;
+        check_data(&line)?;
+        Ok(line)
+    }
+
+    /// Decodes everything around the data, for a caller that checks the data while it reads them.
+    pub(crate) fn decode_envelope(raw: &'a [u8]) -> Result<Self, LineError> {
         if raw.len() > MAX_LINE_BYTES {
             return Err(LineError::TooLong);
         }
@@ -59,7 +66,7 @@ impl<'a> Line<'a> {
         let prev_hash = cursor.hash(",\"prev_hash\":\"", "\"")?;
         let entry_hash = cursor.hash(ENTRY_HASH_KEY, "\"}")?;
         let data = text.get(data_start..data_end).unwrap_or_default();
-        let line = Self {
+        Ok(Self {
             seq: position.seq,
             batch: position.batch,
             timestamp,
@@ -68,9 +75,7 @@ impl<'a> Line<'a> {
             prev_hash,
             entry_hash,
             raw,
-        };
-        check_data(&line)?;
-        Ok(line)
+        })
     }
 
     /// The line without its text, for whoever has looked at that.
@@ -331,6 +336,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// A hash between two literals.
+    #[inline(always)]
     fn hash(&mut self, before: &'static str, after: &'static str) -> Result<Digest, LineError> {
         self.literal(before)?;
         let start = self.at;

@@ -228,8 +228,8 @@ fn record(
         )
     })?;
     let shown = records::prove(dir, number, anchor.size)?;
-    let data = records::judged(&shown.line, "grant");
-    let grant = data.and_then(|grant| grant.parse().ok()).ok_or_else(|| {
+    let grant = records::StoredRecord::read(shown.line.as_bytes())?.grant();
+    let grant = grant.ok_or_else(|| {
         let message = "it ran under no grant, and a receipt is about one";
         missing(
             "records.no-grant",

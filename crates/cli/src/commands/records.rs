@@ -1,31 +1,28 @@
 //! `althing records`: find, verify, sign and forget what was recorded.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod find;
 
 use clap::{Args, Subcommand};
-use indexmap::IndexSet;
 use serde::Serialize;
-use serde_json::{Map, Value, json};
 
 use super::signing::{SigningArgs, sign};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
-use crate::session::CliSession;
+use crate::session::{CliSession, PastArgs};
 use crate::style::{fields, good, plural};
-use althing::chain::line::Line;
 use althing::records::{
-    LOG, RecordCounts, RecordDeletion, RecordsError, VerifiedRecords, flat, persons, search, verify,
+    LOG, RecordCounts, RecordDeletion, RecordQuery, RecordsError, VerifiedRecords, persons, verify,
 };
-use althing::rules::grants::CheckReason;
 use althing::rules::{Command, State};
 use althing::values::digest::Digest;
-use althing::values::id::{NodeId, Subject};
+use althing::values::id::NodeId;
 use althing::values::key::PublicKey;
 use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
-use althing_views::text::{self, csv_line};
+use althing_views::text;
+use find::{ExportRecordsArgs, FindArgs};
 
 /// Looks at what `althing record` recorded.
 #[derive(Debug, Subcommand)]
@@ -34,16 +31,21 @@ pub enum RecordsCommand {
     #[command(after_long_help = help!(
         "  althing records find --request b1f6
   althing records find --person 'Anna Lind' --since 2026-11-01
-  althing records find --grant 3f2a | jq -r .output
-  althing records find --since 2026-11-01 --csv > november.csv"
+  althing records find --grant 3f2a | jq -r .output"
     ))]
     Find(FindArgs),
+    /// Verify all records, then print those that you ask for, as JSON lines or as a table. None is left out unnoticed.
+    #[command(after_long_help = help!(
+        "  althing records export --person 'Anna Lind' > anna-lind.jsonl
+  althing records export --grant 3f2a --format csv > while-approved.csv"
+    ))]
+    Export(ExportRecordsArgs),
     /// Check every byte, compare it with what you signed into the ledger, and judge each record once more by what the
     /// group has decided since.
     #[command(after_long_help = help!(
         "  althing records verify\n  althing records verify --member clinic --log night-shift"
     ))]
-    Verify(VerifyRecordsArgs),
+    Verify(RecordsOwnerArgs),
     /// Sign the head of the records into the ledger: from then on nothing in them can be changed or left out unnoticed.
     #[command(after_long_help = help!("  althing records anchor --as clinic"))]
     Anchor(AnchorArgs),
@@ -55,35 +57,9 @@ pub enum RecordsCommand {
     Prune(PruneArgs),
 }
 
-/// Arguments of `records find`.
+/// Arguments that say which anchor in the ledger the records are held to.
 #[derive(Debug, Args)]
-pub struct FindArgs {
-    /// Only those of a request, and what was said about it later.
-    #[arg(long)]
-    request: Option<String>,
-    /// Only those about a person.
-    #[arg(long)]
-    person: Option<String>,
-    /// Only those of a model or agent.
-    #[arg(long)]
-    subject: Option<Subject>,
-    /// Only those that a grant allowed: its id, or the start of it.
-    #[arg(long)]
-    grant: Option<String>,
-    /// Only what happened at this time or later.
-    #[arg(long, value_parser = Timestamp::parse_rfc3339)]
-    since: Option<Timestamp>,
-    /// Only what happened before this time.
-    #[arg(long, value_parser = Timestamp::parse_rfc3339)]
-    until: Option<Timestamp>,
-    /// Print a table of comma-separated values instead, with a column for each member of the outputs.
-    #[arg(long, conflicts_with = "json")]
-    csv: bool,
-}
-
-/// Arguments of `records verify`.
-#[derive(Debug, Args)]
-pub struct VerifyRecordsArgs {
+pub struct RecordsOwnerArgs {
     /// The member whose records these are. [default: whoever has a key here]
     #[arg(long, value_name = "NAME")]
     member: Option<String>,
@@ -98,6 +74,8 @@ pub struct PruneArgs {
     /// Files go in which every record was recorded before this time.
     #[arg(long, value_name = "TIME", value_parser = Timestamp::parse_rfc3339)]
     before: Timestamp,
+    #[command(flatten)]
+    owner: RecordsOwnerArgs,
 }
 
 /// Arguments of `records anchor`.
@@ -143,7 +121,7 @@ impl CommandReport for VerifyReport {
         for (name, count) in [
             ("not allowed", self.denied),
             ("late", self.late),
-            ("after a recall", self.recalled),
+            ("after a recall or freeze", self.recalled),
             ("deleted", self.deleted),
         ] {
             if count > 0 {
@@ -183,12 +161,10 @@ pub fn run(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     match command {
-        RecordsCommand::Find(find) => print(find, session, output)?,
-        RecordsCommand::Verify(asked) => {
-            let state = session.view()?.state;
-            let verified = verify(session.dir()?, &state)?;
-            compare_with_anchor(asked, session, &state, &verified)?;
-            output.show(&VerifyReport::of(&verified))?;
+        RecordsCommand::Find(asked) => find::find(asked, session, output)?,
+        RecordsCommand::Export(asked) => find::export(asked, session, output)?,
+        RecordsCommand::Verify(owner) => {
+            output.show(&VerifyReport::of(&verified(owner, session)?))?
         }
         RecordsCommand::Prune(prune) => delete(prune, session, output)?,
         RecordsCommand::Anchor(anchor) => return sign_head(anchor, session, output),
@@ -204,8 +180,13 @@ pub fn run(
                 ));
             };
             let mut unlinked = 0;
-            search(dir, &[member("person", &pseudonym.to_string())], |_| {
-                unlinked += 1
+            let query = RecordQuery {
+                person: Some(pseudonym),
+                ..RecordQuery::default()
+            };
+            query.search::<RecordsError>(dir, |_| {
+                unlinked += 1;
+                Ok(())
             })?;
             let records = plural(unlinked as usize, "record");
             session.confirm_loss(&format!("Unlink {records} from this person for ever?"))?;
@@ -238,25 +219,25 @@ impl VerifyReport {
     }
 }
 
-/// Refuses records that are not those whose head their member signed into the ledger.
-fn compare_with_anchor(
-    asked: &VerifyRecordsArgs,
-    session: &CliSession,
-    state: &State,
-    verified: &VerifiedRecords,
-) -> Result<(), CliError> {
+/// Verifies the records, and refuses others than those whose head their member signed into the ledger.
+fn verified(asked: &RecordsOwnerArgs, session: &CliSession) -> Result<VerifiedRecords, CliError> {
+    let present = session.state(PastArgs::default())?;
+    let state = &*present.settled();
+    let verified = verify(session.dir()?, state)?;
     let nodes: Vec<NodeId> = match &asked.member {
         Some(name) => vec![resolve::member(state, name)?],
         None => {
             let keys = session.keys().list()?;
             let owns = |key: &PublicKey| keys.iter().any(|it| it.export.key == *key);
             let present = state.members.iter();
-            let own = present.filter(|(_, it)| it.voting_key().is_some_and(owns));
+            let own = present
+                .filter(|(_, it)| it.voting_key().into_iter().chain(it.head_key()).any(owns));
             own.map(|(node, _)| node).collect()
         }
     };
     let mut nodes = nodes.into_iter();
-    nodes.try_for_each(|node| refuse_others(node, &asked.log, state, verified))
+    nodes.try_for_each(|node| refuse_others(node, &asked.log, state, &verified))?;
+    Ok(verified)
 }
 
 /// Refuses records that do not continue those whose head a member signed last under this name.
@@ -282,6 +263,8 @@ fn refuse_others(
 
 /// Deletes old files, once somebody has agreed.
 fn delete(prune: &PruneArgs, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
+    // Deleting must not hide that they were changed.
+    verified(&prune.owner, session)?;
     let (dir, now) = (session.dir()?, session.now());
     let found = RecordDeletion::find(dir, prune.before, now, session.wait())?;
     let report = PruneReport {
@@ -320,150 +303,6 @@ impl CommandReport for PruneReport {
             }
             None => "nothing to delete: records go by whole months\n".to_owned(),
         }
-    }
-}
-
-/// A member as it stands in canonical JSON, so that lines can be searched for it.
-fn member(name: &str, value: &str) -> String {
-    format!("{}:{}", json!(name), json!(value))
-}
-
-fn print(find: &FindArgs, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
-    let Some(found) = Search::new(find, session)? else {
-        return Ok(());
-    };
-    if find.csv {
-        return table(&found, session, output);
-    }
-    let mut text = String::new();
-    found.each(session, |record| {
-        text += &(Value::Object(record).to_string() + "\n");
-        if text.len() > 1 << 20 {
-            output.text(&std::mem::take(&mut text))?;
-        }
-        Ok(())
-    })?;
-    output.text(&text)
-}
-
-/// Prints records as comma-separated values (RFC 4180). What they have in common is known only once all were seen.
-fn table(found: &Search<'_>, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
-    let mut columns: IndexSet<String> = IndexSet::new();
-    found.each(session, |record| {
-        columns.extend(cells(&record).into_iter().map(|(name, _)| name));
-        Ok(())
-    })?;
-    let mut text = csv_line(columns.iter().map(String::as_str));
-    found.each(session, |record| {
-        let cells: BTreeMap<String, String> = cells(&record).into_iter().collect();
-        let of = |name: &String| cells.get(name).map_or("", String::as_str);
-        text += &csv_line(columns.iter().map(of));
-        if text.len() > 1 << 20 {
-            output.text(&std::mem::take(&mut text))?;
-        }
-        Ok(())
-    })?;
-    output.text(&text)
-}
-
-/// The cells of a record: each member, and each member of its output.
-fn cells(record: &Map<String, Value>) -> Vec<(String, String)> {
-    let mut cells = Vec::new();
-    for (name, value) in record {
-        match value {
-            Value::String(output) if name == "output" => cells.extend(flat(name, output)),
-            Value::String(text) => cells.push((name.clone(), text.clone())),
-            value => cells.extend(flat(name, &value.to_string())),
-        }
-    }
-    cells
-}
-
-/// The records that somebody asks for.
-struct Search<'a> {
-    find: &'a FindArgs,
-    /// Each of these has to be in a line.
-    members: Vec<Vec<String>>,
-}
-
-impl<'a> Search<'a> {
-    /// Looks up what is named; `None` where there can be no such record.
-    fn new(find: &'a FindArgs, session: &CliSession) -> Result<Option<Self>, CliError> {
-        let mut members = Vec::new();
-        if let Some(person) = &find.person {
-            let persons = persons(session.dir()?)?;
-            let Some(pseudonym) = persons.known(person).map_err(RecordsError::from)? else {
-                return Ok(None);
-            };
-            members.push(member("person", &pseudonym.to_string()));
-        }
-        let subject = find.subject.as_ref();
-        members.extend(subject.map(|it| member("subject", it.as_str())));
-        if let Some(grant) = &find.grant {
-            let grant = resolve::grant(&session.view()?.state, grant)?;
-            members.push(member("grant", &grant.to_string()));
-            members.push(member("reason", CheckReason::Granted.name()));
-        }
-        let of_request = |name| find.request.as_ref().map(|request| member(name, request));
-        let members = match (of_request("request"), of_request("about")) {
-            // What it answered, and then what was said of it.
-            (Some(own), Some(later)) => {
-                let with = |it| [members.as_slice(), &[it]].concat();
-                vec![with(own), with(later)]
-            }
-            _ => vec![members],
-        };
-        Ok(Some(Self { find, members }))
-    }
-
-    /// Shows each record as one object.
-    fn each(
-        &self,
-        session: &CliSession,
-        mut see: impl FnMut(Map<String, Value>) -> Result<(), CliError>,
-    ) -> Result<(), CliError> {
-        let (mut seen, mut requests) = (Ok(()), BTreeSet::new());
-        // What was said later about a person's requests names only these.
-        let later = self
-            .find
-            .person
-            .as_ref()
-            .map(|_| vec!["\"about\":".to_owned()]);
-        for (members, is_later) in
-            (self.members.iter().map(|it| (it, false))).chain(later.iter().map(|it| (it, true)))
-        {
-            let found = search(session.dir()?, members, |line| {
-                let record = self.shown(line).filter(|_| seen.is_ok());
-                let about = |it: &Map<String, Value>| it.get("about").map(Value::to_string);
-                let is_meant = |it: &Map<String, Value>| {
-                    !is_later || about(it).is_some_and(|it| requests.contains(&it))
-                };
-                if let Some(record) = record.filter(is_meant) {
-                    requests.extend(record.get("request").map(Value::to_string));
-                    seen = see(record);
-                }
-            });
-            match found {
-                Err(RecordsError::None(_)) => {}
-                found => found?,
-            }
-        }
-        seen
-    }
-
-    /// A record, if it happened in the time that is asked for.
-    fn shown(&self, line: &Line<'_>) -> Option<Map<String, Value>> {
-        let data: Map<String, Value> = serde_json::from_str(line.data).ok()?;
-        let happened_at: Timestamp = data.get("happened_at")?.as_str()?.parse().ok()?;
-        let is_meant = self.find.since.is_none_or(|since| happened_at >= since)
-            && self.find.until.is_none_or(|until| happened_at < until);
-        let place =
-            json!({"record": line.seq, "kind": line.operation, "recorded_at": line.timestamp});
-        let Value::Object(mut record) = place else {
-            return None;
-        };
-        record.extend(data);
-        is_meant.then_some(record)
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value};
 
-use crate::harness::{Place, ran};
+use crate::harness::{Place, copy_dir, ran};
 
 /// Invented values in the shapes of real logs: `NaN`, whole 64-bit numbers, nested lists, times of all kinds.
 const LOGS: &str = include_str!("logs.jsonl");
@@ -129,7 +129,11 @@ fn a_record_is_a_kept_answer_of_the_ledger() {
     let path = place.path("althing-ledger/records/ledger/00000000000000000001.jsonl");
     let text = fs::read_to_string(&path).unwrap();
     fs::write(&path, text.replace("0.5", "0.1")).unwrap();
-    for command in ["records verify", "records find"] {
+    for command in [
+        "records verify",
+        "records find",
+        "records export --request none",
+    ] {
         place.run(command).exits(10);
     }
 }
@@ -176,7 +180,7 @@ fn a_person_has_a_pseudonym_until_it_is_forgotten() {
     let later = b"{\"about\":\"r1\",\"outcome\":\"well\"}\n{\"about\":\"r2\"}";
     place.run_with("record follow-up", later).exits(0);
     assert_eq!(found(&place, "--person 'Anna Lind'").len(), 3);
-    assert_eq!(place.json("records forget 'Anna Lind'")["unlinked"], 2);
+    assert_eq!(place.json("records forget 'Anna Lind'")["unlinked"], 3);
     assert_eq!(found(&place, "--person 'Anna Lind'").len(), 0);
     assert_eq!(found(&place, "--person 'Bo Ek'").len(), 1);
     place.run("records forget 'Anna Lind'").exits(1);
@@ -308,6 +312,8 @@ fn other_records_than_those_that_were_signed_are_told() {
         .exits(0);
     place.run("records verify").exits(12);
     place.ok("records verify --log another");
+    place.run("records export").exits(12);
+    place.run("records prune --before 2030-01-01").exits(12);
     // Nobody signs them as if they were the same.
     place.run("records anchor --as ada").exits(12);
     place.run("records verify").exits(12);
@@ -346,7 +352,7 @@ fn records_become_a_table() {
     place
         .run_with("record prediction --subject did:example:x", log.as_bytes())
         .exits(0);
-    let table = place.ok("records find --csv").stdout;
+    let table = place.ok("records export --format csv").stdout;
     let lines: Vec<&str> = table.lines().collect();
     assert!(
         lines[0].contains(",output.label,output.scores.x,"),
@@ -378,4 +384,80 @@ fn only_the_approved_files_of_a_model_are_allowed() {
     place.run(&format!("{check} nothing-here")).exits(2);
     std::os::unix::fs::symlink("b.bin", place.path("model/link")).unwrap();
     place.run(&format!("{check} model")).exits(2);
+}
+
+#[test]
+fn a_search_finds_what_it_asks_for_once_and_nothing_that_only_looks_like_it() {
+    let place = Place::founded();
+    let long = "r".repeat(2_000);
+    let later = r#"{"about":"r1"}
+{"about":"r1","patient":"Anna"}
+{"about":"r1","patient":"Bo"}"#;
+    place
+        .run_with("record follow-up", later.as_bytes())
+        .exits(0);
+    let log = format!(
+        r#"{{"model":"qwen3:14b","patient":"Anna","request":"r1"}}
+{{"model":"r1","request":"{long}"}}"#
+    );
+    let record = "record prediction --subject did:example:x --context request=r9 --context model=m";
+    place.run_with(record, log.as_bytes()).exits(0);
+    for (question, expected) in [
+        ("--request r1", &[1, 2, 3, 4][..]),
+        ("--request r9", &[]),
+        (&format!("--request {long}"), &[5]),
+        ("--model m", &[]),
+        ("--model qwen3:14b", &[4]),
+        ("--person Anna", &[1, 2, 4]),
+        ("--person Anna --subject did:example:x", &[4]),
+        ("--person Bo --request r1", &[3]),
+        ("--person Nobody", &[]),
+        ("--since 2030-01-01", &[]),
+        ("--until 2020-01-01", &[]),
+    ] {
+        let records = found(&place, question);
+        let numbers: Vec<_> = records.iter().map(|it| it["record"].clone()).collect();
+        assert_eq!(numbers, expected, "{question}");
+        assert_eq!(
+            place.json_lines(&format!("records export {question}")),
+            records
+        );
+    }
+}
+
+/// The record is dated ahead, as it is for a member whose copy of the ledger is behind.
+#[test]
+fn verifying_finds_what_ran_after_a_stop_that_was_not_known_yet() {
+    for (decision, expected) in [
+        ("revoke-model did:example:triage", 2),
+        ("emergency-freeze did:example:triage --duration 72h", 1),
+        ("emergency-freeze did:example:other --duration 72h", 0),
+    ] {
+        let place = Place::founded();
+        place.pass("authorize-model did:example:triage");
+        let log = "{}\n{\"at\":\"2020-05-05\"}\n{\"at\":\"2020-05-20\"}";
+        let record = "record prediction --subject did:example:triage";
+        place.run_with(record, log.as_bytes()).exits(0);
+        place.pass(decision);
+        assert_eq!(
+            place.json("records verify")["recalled"],
+            expected,
+            "{decision}"
+        );
+    }
+}
+
+#[test]
+fn a_prediction_can_not_pass_for_a_deletion() {
+    let (place, _) = three_months();
+    copy_dir(&place.path("althing-ledger"), &place.path("other"));
+    place.ok("records prune --before 2020-06-01 --ledger other");
+    let deletion = found(&place, "--ledger other").pop().unwrap();
+    let record = "record prediction --subject did:example:x --context operation=deletion";
+    place
+        .run_with(record, deletion["output"].as_str().unwrap().as_bytes())
+        .exits(0);
+    let first = "althing-ledger/records/ledger/00000000000000000001.jsonl";
+    fs::remove_file(place.path(first)).unwrap();
+    place.run("records verify").exits(10);
 }

@@ -1,0 +1,124 @@
+//! Reading a record from its line: strict, and without a copy (REC-2).
+
+use std::borrow::Cow;
+
+use super::log_line::unquoted;
+use super::{RecordKind, RecordsError, is_late};
+use crate::chain::line::{Line, LinePosition, stated_hash_differs};
+use crate::chain::verify::{ChainError, VerifyError};
+use crate::rules::grants::CheckReason;
+use crate::values::canonical::ObjectReader;
+use crate::values::id::GrantId;
+use crate::values::time::Timestamp;
+
+/// A record on the chain, borrowed from its line.
+#[derive(Debug, Clone, Copy)]
+pub struct StoredRecord<'a> {
+    /// The line, with the record's number and the time at which it was recorded.
+    pub line: Line<'a>,
+    /// The kind.
+    pub kind: RecordKind,
+    /// The time that the log names; that of the recording where it names none.
+    pub happened_at: Timestamp,
+    /// The ledger's answer when it was recorded: only predictions and actions have one.
+    pub reason: Option<CheckReason>,
+    // Canonical JSON, so that equal values have equal text.
+    pub(super) about: Option<&'a str>,
+    pub(super) context: Option<&'a str>,
+    pub(super) grant: Option<&'a str>,
+    pub(super) model: Option<&'a str>,
+    output: &'a str,
+    pub(super) person: Option<&'a str>,
+    pub(super) request: Option<&'a str>,
+    pub(super) subject: Option<&'a str>,
+}
+
+impl<'a> StoredRecord<'a> {
+    /// Reads a line, given without its line feed, and checks that it carries its own hash.
+    ///
+    /// # Errors
+    /// [`RecordsError`] where it was changed, or is no record.
+    pub fn read(raw: &'a [u8]) -> Result<Self, RecordsError> {
+        let record = Self::unhashed(raw).filter(|it| it.line.hash_matches());
+        record.ok_or_else(|| fault_of(raw))
+    }
+
+    /// Reads a line without a look at its hash; `None` where it is no record.
+    pub(super) fn unhashed(raw: &'a [u8]) -> Option<Self> {
+        let line = Line::decode_envelope(raw).ok()?;
+        let kind: RecordKind = line.operation.parse().ok()?;
+        let mut data = ObjectReader::new(line.data);
+        let (about, context) = (data.string("about"), data.value("context"));
+        data.string("cut");
+        let happened_at = data.string("happened_at")?.trim_matches('"');
+        data.string("input");
+        let (mut grant, mut reason) = (None, None);
+        if kind.is_judged() {
+            data.enter("judgement")?;
+            data.value("entry")?;
+            grant = data.string("grant");
+            reason = Some(data.string("reason")?.trim_matches('"').parse().ok()?);
+            data.leave()?;
+        }
+        let record = Self {
+            line,
+            kind,
+            happened_at: happened_at.parse().ok()?,
+            reason,
+            about,
+            context,
+            grant,
+            model: data.string("model"),
+            output: data.string("output")?,
+            person: data.string("person"),
+            request: data.string("request"),
+            subject: data.string("subject"),
+        };
+        data.string("tool");
+        data.string("version");
+        data.end().map(|()| record)
+    }
+
+    /// The grant that allowed it, or came closest.
+    #[must_use]
+    pub fn grant(&self) -> Option<GrantId> {
+        unquoted(self.grant?).parse().ok()
+    }
+
+    /// The log's line without the members that were taken out of it.
+    #[must_use]
+    pub fn output(&self) -> Cow<'a, str> {
+        unquoted(self.output)
+    }
+
+    /// Returns whether it was recorded more than five minutes after it happened.
+    #[must_use]
+    pub fn is_late(&self) -> bool {
+        is_late(self.happened_at, self.line.timestamp)
+    }
+
+    /// The record as one JSON object: `record`, `kind`, `recorded_at`, and the members of its data.
+    #[must_use]
+    pub fn to_json(&self) -> String {
+        let (number, kind, at) = (self.line.seq, self.kind, self.line.timestamp);
+        let members = self.line.data.get(1..).unwrap_or_default();
+        format!(r#"{{"record":{number},"kind":"{kind}","recorded_at":"{at}",{members}"#)
+    }
+}
+
+/// Says why a line is no record.
+fn fault_of(raw: &[u8]) -> RecordsError {
+    let seq = LinePosition::parse(raw).map_or(0, |it| it.seq);
+    if let Some((stated, computed)) = stated_hash_differs(raw) {
+        let changed = ChainError::Hash {
+            seq,
+            stated,
+            computed,
+        };
+        return VerifyError::from(changed).into();
+    }
+    match Line::decode(raw) {
+        Ok(_) => RecordsError::Malformed { seq },
+        Err(error) => VerifyError::Line { seq, error }.into(),
+    }
+}
