@@ -116,6 +116,7 @@ pub use chain::line::Head;
 pub use keys::{KeyStore, MlDsaVerifier, SigningKey};
 pub use ledger::{Ledger, LedgerError, Subscription};
 pub use receipts::file::Receipt;
+pub use records::Records;
 pub use rules::action::{Action, GrantTerms};
 pub use rules::event::Event;
 pub use rules::grants::{Grant, Verdict};

@@ -10,7 +10,7 @@ use crate::storage::files;
 /// The mode of a private directory.
 const DIR_MODE: u32 = 0o700;
 /// The mode of a private file.
-const FILE_MODE: u32 = 0o600;
+pub(crate) const FILE_MODE: u32 = 0o600;
 /// The mode bits of group and others.
 const FOREIGN_BITS: u32 = 0o077;
 
@@ -18,7 +18,7 @@ const FOREIGN_BITS: u32 = 0o077;
 ///
 /// Callers turn this into an error of their own, which has the words for it.
 #[derive(Debug)]
-pub(super) enum PrivateFileError {
+pub(crate) enum PrivateFileError {
     /// Group or others have access; `mode` is what it should be.
     Permissions { path: PathBuf, mode: u32 },
     /// The system refused.
@@ -26,7 +26,7 @@ pub(super) enum PrivateFileError {
 }
 
 /// Attaches the path to an I/O error.
-pub(super) fn io_error(path: &Path) -> impl FnOnce(io::Error) -> PrivateFileError + '_ {
+pub(crate) fn io_error(path: &Path) -> impl FnOnce(io::Error) -> PrivateFileError + '_ {
     |source| PrivateFileError::Io {
         path: path.to_owned(),
         source,
@@ -44,7 +44,7 @@ fn check_mode(path: &Path, metadata: &Metadata, mode: u32) -> Result<(), Private
 }
 
 /// Checks that a directory is private; a missing one holds nothing that could leak.
-pub(super) fn check_dir(path: &Path) -> Result<(), PrivateFileError> {
+pub(crate) fn check_dir(path: &Path) -> Result<(), PrivateFileError> {
     match files::examine_dir(path) {
         Ok(metadata) => check_mode(path, &metadata, DIR_MODE),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -53,7 +53,7 @@ pub(super) fn check_dir(path: &Path) -> Result<(), PrivateFileError> {
 }
 
 /// Creates a private directory where it is missing, durably.
-pub(super) fn ensure_dir(path: &Path) -> Result<(), PrivateFileError> {
+pub(crate) fn ensure_dir(path: &Path) -> Result<(), PrivateFileError> {
     if !fs::exists(path).map_err(io_error(path))? {
         DirBuilder::new()
             .recursive(true)
@@ -83,7 +83,8 @@ pub(super) fn open_append(path: &Path) -> Result<File, PrivateFileError> {
     Ok(file)
 }
 
-fn checked(path: &Path, opened: io::Result<File>) -> Result<File, PrivateFileError> {
+/// Refuses a file that was just opened unless it is private.
+pub(crate) fn checked(path: &Path, opened: io::Result<File>) -> Result<File, PrivateFileError> {
     let file = opened.map_err(io_error(path))?;
     // The mode of what was opened, not of what the path names by now.
     let metadata = file.metadata().map_err(io_error(path))?;

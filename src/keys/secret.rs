@@ -98,12 +98,18 @@ fn read(path: &Path) -> Result<Option<SecretBytes>, SecretError> {
     }
 }
 
-/// Makes a secret. Where another process was faster, its secret is the one.
-fn create(path: &Path) -> Result<SecretBytes, SecretError> {
+/// Draws a secret from the system.
+pub(crate) fn random() -> Result<SecretBytes, SecretError> {
     let mut secret = Zeroizing::new([0; 32]);
     SystemRandom::new()
         .fill(secret.as_mut_slice())
         .map_err(|_| SecretError::Randomness)?;
+    Ok(secret)
+}
+
+/// Makes a secret. Where another process was faster, its secret is the one.
+fn create(path: &Path) -> Result<SecretBytes, SecretError> {
+    let secret = random()?;
     let mut files = NewFiles::default();
     match files.write(path, secret.as_slice()) {
         Ok(()) => files.keep()?,

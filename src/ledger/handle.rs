@@ -316,6 +316,14 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         self.0.live.is_current()
     }
 
+    pub(crate) fn dir(&self) -> &Path {
+        self.0.live.files.dir()
+    }
+
+    pub(crate) fn options(&self) -> &LedgerOptions {
+        &self.0.live.options
+    }
+
     fn queue(&self) -> std::sync::MutexGuard<'_, Queue> {
         // A panic under this lock leaves the queue as it was.
         (self.0.queue.lock()).unwrap_or_else(PoisonError::into_inner)

@@ -6,9 +6,9 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::book::{NewRecord, RecordBook, RecordsError, records_dir};
+use super::book::{RecordBook, records_dir};
 use super::search::{reader, scan};
-use super::{Record, RecordKind, StoredRecord};
+use super::{RecordKind, RecordsError, StoredRecord};
 use crate::chain::line::{Head, Line};
 use crate::chain::lines::{LineReader, ReadLineError};
 use crate::chain::verify::{ChainVerifier, DatedHead};
@@ -61,6 +61,8 @@ impl RecordDeletion {
         reader(ledger)?;
         let mut book = RecordBook::open(ledger, wait)?;
         book.begin_month(now)?;
+        // Somebody may be asked next, and no writer waits for the answer.
+        book.release();
         let files = reader(ledger)?;
         let (tip, mut tree) = start_of_rest(&files)?;
         let mut found = Self {
@@ -96,12 +98,11 @@ impl RecordDeletion {
         let Some(last) = self.files.last().map(|it| it.last) else {
             return Ok(());
         };
+        self.book.take_turn()?;
         // Each is short, so that a record of them is never cut.
         for some in self.files.chunks(32) {
-            let text = serde_json::to_string(some).unwrap_or_default();
-            let record = Record::new(now, text);
             self.book
-                .append(vec![NewRecord::new(RecordKind::Deletion, &record)], now)?;
+                .write_note(RecordKind::Deletion, None, &some, now)?;
         }
         self.book.delete_files_before(last + 1)
     }

@@ -14,14 +14,14 @@ use crate::values::time::Timestamp;
 
 /// The ledger's answer about a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Judgement {
+pub(super) struct Judgement {
     /// The last entry that was known.
-    pub entry: u64,
+    entry: u64,
     /// The grant that allowed it, or came closest.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub grant: Option<GrantId>,
+    grant: Option<GrantId>,
     /// `granted`, or why not.
-    pub reason: CheckReason,
+    pub(super) reason: CheckReason,
 }
 
 impl Judgement {

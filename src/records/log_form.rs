@@ -1,16 +1,25 @@
 //! Logs as people have them: what their lines are about, and which members mean what.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::ops::Range;
 
-use super::log_line::LogLine;
-use super::persons::Persons;
-use super::{Judgement, Record, RecordKind};
-use crate::keys::secret::SecretError;
+use serde::Serialize;
+
+use super::draft::{RecordDraft, RecordDrafts, SharedMembers};
+use super::judgement::{Judgement, RecentAnswers};
+use super::log_line::{LogLine, lines_of, time, unquoted};
+use super::persons::PersonKeys;
+use super::{RecordKind, RecordedLog, RecordsError, is_late};
+use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
 use crate::values::digest::Digest;
 use crate::values::id::Subject;
 use crate::values::scope::Context;
 use crate::values::time::Timestamp;
+
+/// The most bytes of the records of one submission. With a batch that is nearly full they still fit into one write.
+const MAX_SUBMISSION_BYTES: usize = 56 << 20;
 
 /// The members of a log's line that become members of the record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,7 +43,7 @@ pub enum LogMember {
 }
 
 impl LogMember {
-    /// The names under which it is found, unless somebody gives another.
+    /// The names under which it is found, unless somebody gives another. Of several in one line the first of this list counts.
     const fn usual_names(self) -> &'static [&'static str] {
         match self {
             Self::About => &["about"],
@@ -60,7 +69,7 @@ pub struct LogForm {
     pub subjects: BTreeMap<String, Subject>,
     /// The circumstances of all of it.
     pub context: Context,
-    /// The names of members that are not called as usual.
+    /// The names of members that are not called as usual. `patient.id` is the member `id` of the object `patient`.
     pub members: BTreeMap<LogMember, String>,
 }
 
@@ -77,33 +86,33 @@ impl LogForm {
         }
     }
 
-    /// Makes a record of a line, judged by what the ledger knows now: `state` is [settled](State::settled).
-    ///
-    /// # Errors
-    /// [`SecretError`] where the person's pseudonym can't be had.
-    pub fn record(
+    /// Takes a member out of a line, if `read` can make something of its value.
+    #[inline(always)]
+    fn take<'a, T>(
         &self,
-        line: &str,
+        member: LogMember,
+        line: &mut LogLine<'a>,
+        read: fn(&'a str) -> Option<T>,
+    ) -> Option<T> {
+        match self.members.get(&member) {
+            Some(path) => line.take_nested(path, read),
+            None => member
+                .usual_names()
+                .iter()
+                .find_map(|name| line.take(name, read)),
+        }
+    }
+
+    /// Asks the ledger about a line's model, version and tool.
+    fn judge(
+        &self,
+        actor: LoggedActor<'_>,
         state: &State,
-        persons: &Persons,
-        now: Timestamp,
-    ) -> Result<Record, SecretError> {
-        let mut line = LogLine::new(line);
-        let names = |member: LogMember| match self.members.get(&member) {
-            Some(name) => vec![name.as_str()],
-            None => member.usual_names().to_vec(),
-        };
-        let happened_at = line.take_time(&names(LogMember::Time)).unwrap_or(now);
-        let mut text = |member| line.take_text(&names(member));
-        let model = text(LogMember::Model).map(short);
-        let version = text(LogMember::Version).map(short);
-        let request = text(LogMember::Request).map(short);
-        let about = text(LogMember::About).map(short);
-        let tool = text(LogMember::Tool).map(short);
-        let person = text(LogMember::Person);
-        let input = line.take(&names(LogMember::Input));
+        at: Timestamp,
+    ) -> (JudgedActor, Range<Timestamp>) {
+        let [model, version, tool] = actor.map(|it| it.map(name));
         // A log may name subjects as the group does.
-        let named = |name: &String| {
+        let named = |name: &str| {
             self.subjects
                 .get(name)
                 .cloned()
@@ -115,37 +124,125 @@ impl LogForm {
             // What is said of all lines counts, and what can be no circumstance is none.
             let _ = value.as_ref().map(|value| context.set(key, value));
         }
-        Ok(Record {
-            about,
-            input: input.map(|it| Digest::of(it.as_bytes())),
-            judgement: self.judge(subject.as_ref(), &context, state, happened_at),
-            context,
-            model,
-            person: person.map(|it| persons.pseudonym(&it)).transpose()?,
-            request,
-            subject,
-            tool,
-            version,
-            ..Record::new(happened_at, line.rest())
-        })
-    }
-
-    fn judge(
-        &self,
-        subject: Option<&Subject>,
-        context: &Context,
-        state: &State,
-        at: Timestamp,
-    ) -> Option<Judgement> {
-        let judge = || Judgement::of(state, self.kind, subject, context, at).0;
-        self.kind.is_judged().then(judge)
+        let (judgement, period) = Judgement::of(state, self.kind, subject.as_ref(), &context, at);
+        let judgement = self.kind.is_judged().then_some(judgement);
+        let members = SharedMembers {
+            context: json(Some(context).filter(|it| !it.is_empty())),
+            judgement: json(judgement),
+            model: json(model),
+            subject: json(subject),
+            tool: json(tool),
+            version: json(version),
+        };
+        let denial = judgement
+            .map(|it| it.reason)
+            .filter(|it| *it != CheckReason::Granted);
+        (JudgedActor { members, denial }, period)
     }
 }
 
+/// The model, version and tool as they stand in a line.
+type LoggedActor<'a> = [Option<&'a str>; 3];
+
+struct JudgedActor {
+    members: SharedMembers,
+    denial: Option<CheckReason>,
+}
+
+/// Makes records of the lines of one submission.
+pub(super) struct LogReader<'a> {
+    form: &'a LogForm,
+    state: &'a State,
+    now: Timestamp,
+    report: RecordedLog,
+    output: String,
+}
+
+impl<'a> LogReader<'a> {
+    /// A reader that judges by a [settled](State::settled) state.
+    pub(super) fn new(form: &'a LogForm, state: &'a State, now: Timestamp) -> Self {
+        Self {
+            form,
+            state,
+            now,
+            report: RecordedLog::default(),
+            output: String::new(),
+        }
+    }
+
+    /// Adds a record for each line that is not empty.
+    pub(super) fn read(
+        mut self,
+        log: &[u8],
+        persons: &mut PersonKeys,
+        drafts: &mut RecordDrafts,
+    ) -> Result<RecordedLog, RecordsError> {
+        let lines: Vec<_> = lines_of(log).collect();
+        let (mut answers, before) = (RecentAnswers::new(), drafts.bytes());
+        for line in &lines {
+            self.report.latin1 += u64::from(matches!(line, Cow::Owned(_)));
+            self.add(LogLine::new(line), &mut answers, persons, drafts)?;
+            if drafts.bytes() - before > MAX_SUBMISSION_BYTES {
+                return Err(RecordsError::TooMany(self.report.recorded));
+            }
+        }
+        Ok(self.report)
+    }
+
+    fn add<'l>(
+        &mut self,
+        mut line: LogLine<'l>,
+        answers: &mut RecentAnswers<LoggedActor<'l>, JudgedActor>,
+        persons: &mut PersonKeys,
+        drafts: &mut RecordDrafts,
+    ) -> Result<(), RecordsError> {
+        use LogMember::{About, Input, Model, Person, Request, Time, Tool, Version};
+        let (form, report) = (self.form, &mut self.report);
+        let logged_at = form.take(Time, &mut line, time);
+        let at = logged_at.unwrap_or(self.now);
+        let mut take = |member| form.take(member, &mut line, Some);
+        let actor = [take(Model), take(Version), take(Tool)];
+        let judged = answers.answer(actor, at, || form.judge(actor, self.state, at));
+        let (about, request) = (take(About).map(name), take(Request).map(name));
+        let person = take(Person)
+            .map(|it| persons.pseudonym(&unquoted(it)))
+            .transpose()?;
+        let is_kept = drafts.push(&RecordDraft {
+            kind: form.kind,
+            happened_at: at,
+            about: about.as_deref(),
+            input: take(Input).map(|it| Digest::of(it.as_bytes())),
+            person,
+            request: request.as_deref(),
+            shared: &judged.members,
+            output: line.rest(&mut self.output),
+        });
+        if let Some(reason) = judged.denial {
+            report.denied += 1;
+            *report.reasons.entry(reason).or_default() += 1;
+        }
+        report.recorded += 1;
+        report.late += u64::from(is_late(at, self.now));
+        report.undated += u64::from(logged_at.is_none());
+        report.without_person += u64::from(person.is_none());
+        report.without_request += u64::from(request.or(about).is_none());
+        report.cut += u64::from(!is_kept);
+        Ok(())
+    }
+}
+
+fn json(value: Option<impl Serialize>) -> Option<String> {
+    serde_json::to_string(&value?).ok()
+}
+
+fn name(value: &str) -> Cow<'_, str> {
+    short(unquoted(value))
+}
+
 /// A name or id. A long one is named by its hash.
-pub(super) fn short(text: String) -> String {
+pub(super) fn short(text: Cow<'_, str>) -> Cow<'_, str> {
     if text.len() <= 1_024 {
         return text;
     }
-    format!("sha256:{}", Digest::of(text.as_bytes()))
+    format!("sha256:{}", Digest::of(text.as_bytes())).into()
 }

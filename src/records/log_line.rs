@@ -3,112 +3,161 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use serde::de::{Deserializer, MapAccess, Visitor};
+use chrono::DateTime;
+use serde::de::{Deserializer as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
 use crate::values::time::Timestamp;
 
+/// The lines of a log that are not empty, without white space or a byte order mark around them. One that is not UTF-8 is read
+/// as Latin-1, which loses no byte; only such a line is owned.
+pub(super) fn lines_of(log: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
+    let mut start = 0;
+    let ends = memchr::memchr_iter(b'\n', log).chain([log.len()]);
+    ends.filter_map(move |end| {
+        let line = log.get(std::mem::replace(&mut start, end + 1)..end)?;
+        let line = line
+            .strip_prefix("\u{feff}".as_bytes())
+            .unwrap_or(line)
+            .trim_ascii();
+        let latin1 = |_| line.iter().copied().map(char::from).collect();
+        (!line.is_empty()).then(|| str::from_utf8(line).map_or_else(latin1, Cow::Borrowed))
+    })
+}
+
 /// A line of a log. Whatever it is can be recorded; if it is a JSON object, its members can be taken out.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogLine<'a> {
+pub(super) struct LogLine<'a> {
     text: &'a str,
-    /// The names and the raw values of its members.
-    members: Vec<(String, &'a str)>,
+    /// In their order, also where a name is there twice.
+    pub(super) members: Vec<LoggedMember<'a>>,
     is_whole: bool,
 }
 
-/// The members of an object in their order, also where one is there twice.
-struct Members<'a>(Vec<(String, &'a RawValue)>);
+pub(super) struct LoggedMember<'a> {
+    pub(super) name: Cow<'a, str>,
+    /// The name and the value as they stand in the line.
+    pub(super) quoted: &'a str,
+    pub(super) value: &'a str,
+    /// The value taken apart, once somebody has looked for a member of it.
+    inner: Option<Box<LogLine<'a>>>,
+}
 
-impl<'de> serde::Deserialize<'de> for Members<'de> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct InOrder;
-        impl<'de> Visitor<'de> for InOrder {
-            type Value = Members<'de>;
+/// Reads the members of `plain`, and returns what stands in the same places of `text`.
+struct MembersOf<'a, 'p> {
+    text: &'a str,
+    plain: &'p str,
+}
 
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an object")
-            }
+impl<'a, 'p> Visitor<'p> for MembersOf<'a, 'p> {
+    type Value = Vec<LoggedMember<'a>>;
 
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-                let mut members = Vec::new();
-                while let Some(member) = map.next_entry()? {
-                    members.push(member);
-                }
-                Ok(Members(members))
-            }
-        }
-        deserializer.deserialize_map(InOrder)
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
     }
+
+    fn visit_map<A: MapAccess<'p>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+        let mut members = Vec::with_capacity(12);
+        while let Some((name, value)) = map.next_entry()? {
+            let [quoted, value] = [name, value].map(|it| original(it, self.plain, self.text));
+            members.push(LoggedMember {
+                name: unquoted(quoted),
+                quoted,
+                value,
+                inner: None,
+            });
+        }
+        Ok(members)
+    }
+}
+
+/// The part of `text` that stands where `part` does in `plain`.
+fn original<'a>(part: &RawValue, plain: &str, text: &'a str) -> &'a str {
+    let start = part.get().as_ptr().addr() - plain.as_ptr().addr();
+    text.get(start..start + part.get().len())
+        .unwrap_or_default()
 }
 
 impl<'a> LogLine<'a> {
     /// Takes a line apart. Python's `NaN` and `Infinity` are values as others.
-    #[must_use]
-    pub fn new(text: &'a str) -> Self {
-        let text = text.trim();
-        let plain = with_plain_numbers(text);
-        let members = serde_json::from_str(&plain).map_or_else(
-            |_| Vec::new(),
-            |Members(members)| {
-                // The plain text has the same places.
-                let place = |value: &str| value.as_ptr() as usize - plain.as_ptr() as usize;
-                let members = members.into_iter().filter_map(|(name, value)| {
-                    let (start, value) = (place(value.get()), value.get());
-                    Some((name, text.get(start..start + value.len())?))
-                });
-                members.collect()
-            },
-        );
+    pub(super) fn new(text: &'a str) -> Self {
+        let read = |plain: &str| {
+            let mut json = serde_json::Deserializer::from_str(plain);
+            let members = json.deserialize_map(MembersOf { text, plain }).ok()?;
+            json.end().is_ok().then_some(members)
+        };
+        let members = text
+            .starts_with('{')
+            .then(|| read(text).or_else(|| read(&with_plain_numbers(text))));
         Self {
             text,
-            members,
+            members: members.flatten().unwrap_or_default(),
             is_whole: true,
         }
     }
 
-    /// Takes out the first member that has one of these names and a value, and returns that as it stands.
-    pub fn take(&mut self, names: &[&str]) -> Option<&'a str> {
-        let wanted =
-            |(name, value): &(String, &str)| names.contains(&name.as_str()) && *value != "null";
-        let place = self.members.iter().position(wanted)?;
+    /// Takes out the first member with this name, if it is not null and `read` can make something of it.
+    #[inline(always)]
+    pub(super) fn take<T>(&mut self, name: &str, read: fn(&'a str) -> Option<T>) -> Option<T> {
+        let mut members = self.members.iter().enumerate();
+        let (place, member) = members.find(|(_, it)| it.name == name && it.value != "null")?;
+        let value = read(member.value)?;
+        self.members.remove(place);
         self.is_whole = false;
-        Some(self.members.remove(place).1)
+        Some(value)
     }
 
-    /// As [`take`](Self::take), as text: a string without its quotes.
-    pub fn take_text(&mut self, names: &[&str]) -> Option<String> {
-        let value = self.take(names)?;
-        Some(serde_json::from_str(value).unwrap_or_else(|_| value.to_owned()))
-    }
-
-    /// Takes out the time, if one of these members is one.
-    pub fn take_time(&mut self, names: &[&str]) -> Option<Timestamp> {
-        let is_time = |(name, value): &(String, &str)| {
-            names.contains(&name.as_str()) && time(value).is_some()
-        };
-        let place = self.members.iter().position(is_time)?;
+    /// As [`take`](Self::take). Where no member has the name, its dots lead into objects: `patient.id`.
+    pub(super) fn take_nested<T>(
+        &mut self,
+        path: &str,
+        read: fn(&'a str) -> Option<T>,
+    ) -> Option<T> {
+        if let Some(value) = self.take(path, read) {
+            return Some(value);
+        }
+        let (name, rest) = path
+            .split_once('.')
+            .filter(|_| path.matches('.').count() <= MAX_DEPTH)?;
+        let LoggedMember { value, inner, .. } =
+            self.members.iter_mut().find(|it| it.name == name)?;
+        let inner = inner.get_or_insert_with(|| Box::new(Self::new(value)));
+        let value = inner.take_nested(rest, read)?;
         self.is_whole = false;
-        time(self.members.remove(place).1)
+        Some(value)
     }
 
-    /// Whatever was not taken out, each value as it stood in the line. Of an `output` that is all that is left, the value.
-    #[must_use]
-    pub fn rest(&self) -> String {
+    /// Everything that was not taken out, each value as it stood. Of an `output` that is all that is left, the value.
+    pub(super) fn rest<'b>(&self, buffer: &'b mut String) -> &'b str {
+        buffer.clear();
+        match self.members.as_slice() {
+            [only] if !self.is_whole && only.name == "output" => only.write_value(buffer),
+            _ => self.write(buffer),
+        }
+        buffer
+    }
+
+    fn write(&self, text: &mut String) {
         if self.is_whole {
-            return self.text.to_owned();
+            return text.push_str(self.text);
         }
-        if let [(name, value)] = self.members.as_slice()
-            && name == "output"
-        {
-            return (*value).to_owned();
+        text.reserve(self.text.len());
+        text.push('{');
+        for (place, member) in self.members.iter().enumerate() {
+            text.extend((place > 0).then_some(','));
+            text.push_str(member.quoted);
+            text.push(':');
+            member.write_value(text);
         }
-        let quoted = |name: &str| serde_json::to_string(name).unwrap_or_default();
-        let members = self.members.iter();
-        let members: Vec<String> = members
-            .map(|(name, value)| format!("{}:{value}", quoted(name)))
-            .collect();
-        format!("{{{}}}", members.join(","))
+        text.push('}');
+    }
+}
+
+impl LoggedMember<'_> {
+    fn write_value(&self, text: &mut String) {
+        match &self.inner {
+            Some(inner) => inner.write(text),
+            None => text.push_str(self.value),
+        }
     }
 }
 
@@ -121,7 +170,7 @@ pub(super) fn unquoted(value: &str) -> Cow<'_, str> {
     }
 }
 
-/// The deepest objects that are taken apart for a table.
+/// The deepest objects that are taken apart.
 const MAX_DEPTH: usize = 8;
 
 /// The values of a text by their names. Those of objects have names such as `output.scores.refund`.
@@ -131,15 +180,13 @@ pub fn flat(name: &str, text: &str) -> Vec<(String, String)> {
     while let Some((name, text, depth)) = objects.pop() {
         let line = LogLine::new(text);
         if line.members.is_empty() || depth == MAX_DEPTH {
-            let value = serde_json::from_str(text).unwrap_or_else(|_| text.to_owned());
+            let value = unquoted(text).into_owned();
             values.push((name, value));
             continue;
         }
         let dot = if name.is_empty() { "" } else { "." };
         let members = line.members.into_iter().rev();
-        objects.extend(
-            members.map(|(member, value)| (format!("{name}{dot}{member}"), value, depth + 1)),
-        );
+        objects.extend(members.map(|it| (format!("{name}{dot}{}", it.name), it.value, depth + 1)));
     }
     values
 }
@@ -177,30 +224,35 @@ fn with_plain_numbers(text: &str) -> Cow<'_, str> {
     Cow::Owned(plain)
 }
 
-/// A time as logs write it: RFC 3339, with a space or without an offset (then it is UTC), or seconds, milliseconds or
-/// microseconds since 1970.
-fn time(value: &str) -> Option<Timestamp> {
-    if let Ok(text) = serde_json::from_str::<String>(value) {
-        let text = text.replacen(' ', "T", 1).replacen(',', ".", 1);
-        let in_utc = || Timestamp::parse_rfc3339(&format!("{text}Z"));
-        return Timestamp::parse_rfc3339(&text).or_else(|_| in_utc()).ok();
+/// A time as logs write it: RFC 3339, also without an offset (then it is UTC) or without a colon in it; or seconds down to
+/// nanoseconds since 1970. Digits below the microsecond are dropped.
+pub(super) fn time(value: &str) -> Option<Timestamp> {
+    let text = unquoted(value);
+    if text.as_bytes().get(4) != Some(&b'-') {
+        return epoch_time(&text);
     }
-    let (whole, fraction) = value.split_once('.').unwrap_or((value, ""));
+    let instant = DateTime::parse_from_rfc3339(&text).or_else(|_| {
+        let text = text.replacen(',', ".", 1);
+        let missing = if text.len() == 10 { "T00:00:00Z" } else { "Z" };
+        DateTime::parse_from_rfc3339(&[&text, missing].concat()).or_else(|_| text.parse())
+    });
+    Timestamp::from_micros(instant.ok()?.timestamp_micros().try_into().ok()?)
+}
+
+/// A number since 1970, whose size tells its unit.
+fn epoch_time(number: &str) -> Option<Timestamp> {
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     let whole: u64 = whole.parse().ok()?;
-    let digits = match whole {
-        1_000_000_000..100_000_000_000 => 6,
-        100_000_000_000..100_000_000_000_000 => 3,
-        100_000_000_000_000.. => 0,
-        _ => return None,
+    let digits = match whole.checked_ilog10()? {
+        _ if !fraction.bytes().all(|it| it.is_ascii_digit()) => return None,
+        ..9 => return None,
+        9..11 => 6,
+        11..14 => 3,
+        14..17 => 0,
+        17.. => return Timestamp::from_micros(whole / 1_000),
     };
-    let fraction: String = fraction
-        .chars()
-        .chain(std::iter::repeat('0'))
-        .take(digits)
-        .collect();
-    let fraction: u64 = format!("0{fraction}").parse().ok()?;
-    let unit = 10_u64.pow(u32::try_from(digits).ok()?);
-    Timestamp::from_micros(whole.checked_mul(unit)?.checked_add(fraction)?)
+    let fraction = fraction.bytes().chain(std::iter::repeat(b'0')).take(digits);
+    Timestamp::from_micros(fraction.fold(whole, |sum, it| sum * 10 + u64::from(it - b'0')))
 }
 
 #[cfg(test)]
@@ -209,24 +261,27 @@ mod tests {
 
     #[test]
     fn members_are_taken_out_and_the_rest_stays_as_it_was() {
-        let mut line = LogLine::new(
-            r#" {"ts":1793694764.51,"risk":NaN,"a\"b":[1.50,-Infinity],"m":"q\u0065","n":null,"s":"NaN"} "#,
-        );
-        assert_eq!(line.take_text(&["m"]).as_deref(), Some("qe"));
-        assert_eq!(line.take(&["n"]), None);
-        assert_eq!(
-            line.take_time(&["s", "ts"]).unwrap().to_string(),
-            "2026-11-03T08:32:44.510000Z"
-        );
-        assert_eq!(
-            line.rest(),
-            r#"{"risk":NaN,"a\"b":[1.50,-Infinity],"n":null,"s":"NaN"}"#
-        );
-        let mut line = LogLine::new(r#"{"model":"x","output":[0.1, 0.9]}"#);
-        line.take(&["model"]);
-        assert_eq!(line.rest(), "[0.1, 0.9]");
-        for text in ["{}", "0.93", "\"a label\"", "no JSON at all", r#"{"a":1,"#] {
-            assert_eq!(LogLine::new(text).rest(), text);
+        #[rustfmt::skip]
+        let cases = [
+            (r#"{"r":NaN,"a\"b":[1.50,-Infinity],"\u006d":"q\u0065"}"#, "m", Some("qe"), r#"{"r":NaN,"a\"b":[1.50,-Infinity]}"#),
+            (r#"{"m": null, "s": "NaN"}"#, "m", None, r#"{"m": null, "s": "NaN"}"#),
+            (r#"{"m":"x","output":[0.1, 0.9]}"#, "m", Some("x"), "[0.1, 0.9]"),
+            (r#"{"p":{"id":7,"age":NaN},"r":1}"#, "p.id", Some("7"), r#"{"p":{"age":NaN},"r":1}"#),
+            (r#"{"p":{"id":7},"p.id":8}"#, "p.id", Some("8"), r#"{"p":{"id":7}}"#),
+            (r#"{"output":{"id":7,"r":1}}"#, "output.id", Some("7"), r#"{"r":1}"#),
+            (r#"{"p": [7]}"#, "p.id", None, r#"{"p": [7]}"#),
+            (r#"{"m":1} and more"#, "m", None, r#"{"m":1} and more"#),
+            (r#"{"m":1,"#, "m", None, r#"{"m":1,"#),
+            ("no JSON at all", "m", None, "no JSON at all"),
+        ];
+        for (text, path, taken, rest) in cases {
+            let mut line = LogLine::new(text);
+            assert_eq!(
+                line.take_nested(path, Some).map(unquoted).as_deref(),
+                taken,
+                "{text}"
+            );
+            assert_eq!(line.rest(&mut String::new()), rest);
         }
     }
 
@@ -265,6 +320,18 @@ mod tests {
             ("1793694764", "2026-11-03T08:32:44.000000Z"),
             ("1793694764510.25", "2026-11-03T08:32:44.510250Z"),
             ("1793694764510250", "2026-11-03T08:32:44.510250Z"),
+            ("1793694764510250999", "2026-11-03T08:32:44.510250Z"),
+            ("\"1793694764.51\"", "2026-11-03T08:32:44.510000Z"),
+            (
+                "\"2026-11-03T08:15:00.123456789Z\"",
+                "2026-11-03T08:15:00.123456Z",
+            ),
+            (
+                "\"2026-11-03T09:15:00+0100\"",
+                "2026-11-03T08:15:00.000000Z",
+            ),
+            ("\"2026-11-03\"", "2026-11-03T00:00:00.000000Z"),
+            ("1793694764.5e3", "none"),
             ("17", "none"),
             ("\"yesterday\"", "none"),
             ("-1", "none"),

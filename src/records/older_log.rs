@@ -1,11 +1,16 @@
 //! Logs that were kept before, and what can be checked of them.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use serde::Serialize;
 use serde_json::value::RawValue;
 
+use super::book::RecordBook;
+use super::{RecordKind, RecordsError};
+use crate::storage::LockTimeout;
 use crate::values::digest::Digest;
+use crate::values::time::Timestamp;
 
 /// A log that somebody else wrote. Its entries are not made to look like ours: its hash is recorded, and what was found.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -30,6 +35,21 @@ pub struct BrokenChain {
 }
 
 impl OlderLog {
+    /// Records the log under its name, beside a ledger.
+    ///
+    /// # Errors
+    /// [`RecordsError`].
+    pub fn record(
+        &self,
+        name: &str,
+        ledger: &Path,
+        wait: LockTimeout,
+        now: Timestamp,
+    ) -> Result<(), RecordsError> {
+        let mut book = RecordBook::open(ledger, wait)?;
+        book.write_note(RecordKind::OlderLog, Some((name, self.sha256)), self, now)
+    }
+
     /// Looks at a log, and follows its hashes if it has some: each over the entry's JSON with sorted keys, without spaces and
     /// without `entry_hash`.
     ///

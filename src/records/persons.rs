@@ -1,104 +1,228 @@
-//! Pseudonyms of persons, each of which can be forgotten (REC-4).
+//! Pseudonyms of persons, each of whom can be forgotten (REC-4).
+//!
+//! The keys stand in one private file, a hash table that is read and written in place: memory does not grow with the number
+//! of persons, one sync serves all who are new, and no key is ever copied, so that overwriting it destroys it.
+//!
+//! ```text
+//! header   1 KiB: a secret of 32 bytes, then zeros
+//! level 0  256 buckets of 16 slots; a slot is HMAC-SHA-256(secret, name) and the person's key
+//! level 1  four times as many, for those whose bucket in level 0 was full; and so on
+//! ```
 
-use std::collections::BTreeMap;
+use std::fs::File;
 use std::io;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use aws_lc_rs::hmac;
+use indexmap::IndexMap;
+use zeroize::Zeroizing;
 
+use super::RecordsError;
+use super::book::{RecordBook, records_dir};
+use crate::keys::private_files;
 use crate::keys::secret::{self, SecretError};
+use crate::storage::{LockTimeout, files};
 use crate::values::digest::Digest;
 
-/// The file with the secret that hides who has a pseudonym.
-const SECRET: &str = "persons.secret";
+/// Bytes of a slot. It lies within one sector, so that a crash leaves all of it or nothing.
+const SLOT: usize = 64;
+const BUCKET: usize = 16 * SLOT;
+const FREE: [u8; SLOT] = [0; SLOT];
 
-/// The most pseudonyms that are kept in memory.
-const MOST_LATEST: usize = 10_000;
+/// The slot of a person who was forgotten. It is not free: a search goes on behind it.
+const FORGOTTEN: [u8; SLOT] = [0xff; SLOT];
 
-/// The persons that records are about.
+/// The most names whose pseudonyms are kept in memory, and the longest of them in bytes.
+const MOST_RECENT: usize = 16_384;
+const LONGEST_RECENT: usize = 256;
+
+/// Returns the pseudonym that a person has in the records beside a ledger, if any.
 ///
-/// Each has a key of its own in a private directory. Who destroys it unlinks all records of the person, for good: nobody
-/// can tell any more whose they are.
-pub struct Persons {
-    dir: PathBuf,
-    names: hmac::Key,
-    /// The pseudonyms that were asked for lately.
-    latest: Mutex<BTreeMap<String, Digest>>,
+/// # Errors
+/// [`RecordsError`] where the keys are missing or can't be used.
+pub fn pseudonym(ledger: &Path, person: &str) -> Result<Option<Digest>, RecordsError> {
+    Ok(PersonKeys::open(ledger, false)?.find(person)?.pseudonym)
 }
 
-impl Persons {
-    /// The persons whose keys are in `dir`.
-    ///
-    /// # Errors
-    /// [`SecretError`] where the directory's secret can't be read, or is open to others.
-    pub fn open(dir: &Path) -> Result<Self, SecretError> {
-        let secret = secret::existing_or_new(dir, SECRET)?;
+/// Destroys a person's key, durably: nobody can tell any more which records were theirs. Later records get another pseudonym,
+/// whichever program writes them.
+///
+/// # Errors
+/// [`RecordsError`] where the keys can't be written, or another program keeps its turn for longer than `wait`.
+pub fn forget(ledger: &Path, person: &str, wait: LockTimeout) -> Result<(), RecordsError> {
+    let _turn = RecordBook::open(ledger, wait)?;
+    let mut keys = PersonKeys::open(ledger, true)?;
+    let slot = keys.find(person)?;
+    if slot.pseudonym.is_some() {
+        let written = keys.file.write_all_at(&FORGOTTEN, slot.offset);
+        let synced = written.and_then(|()| keys.file.sync_all());
+        synced.map_err(failed(&keys.path))?;
+    }
+    Ok(())
+}
+
+/// The keys of persons. A writer opens them anew for each turn: between two, anybody may have been forgotten.
+pub(super) struct PersonKeys {
+    path: PathBuf,
+    file: File,
+    bytes: u64,
+    names: hmac::Key,
+    bucket: Zeroizing<[u8; BUCKET]>,
+    recent: IndexMap<String, Digest>,
+    /// The offsets of the keys that were made since the last sync.
+    new: Vec<u64>,
+    /// True if a key was used that may not be on the disk yet: a writer that was killed leaves such keys, too.
+    needs_sync: bool,
+    was_synced: bool,
+}
+
+/// The slot in which a person's key stands, or would.
+struct KeySlot {
+    tag: hmac::Tag,
+    offset: u64,
+    level_end: u64,
+    pseudonym: Option<Digest>,
+}
+
+impl PersonKeys {
+    /// Makes the file where there is none. The caller has the turn to write.
+    pub(super) fn create(ledger: &Path) -> Result<(), SecretError> {
+        let path = keys_path(ledger);
+        private_files::ensure_dir(files::parent_of(&path))?;
+        if files::exists(&path).map_err(failed(&path))? {
+            return Ok(());
+        }
+        let mut header = Zeroizing::new([0; BUCKET]);
+        header[..32].copy_from_slice(secret::random()?.as_slice());
+        files::replace(&path, private_files::FILE_MODE, header.as_slice()).map_err(failed(&path))
+    }
+
+    pub(super) fn open(ledger: &Path, writes: bool) -> Result<Self, RecordsError> {
+        let path = keys_path(ledger);
+        if !files::exists(&path).map_err(failed(&path))? {
+            return Err(RecordsError::NoPersons(path));
+        }
+        let open = if writes {
+            files::open_in_place
+        } else {
+            files::open
+        };
+        private_files::check_dir(files::parent_of(&path)).map_err(SecretError::from)?;
+        let file = private_files::checked(&path, open(&path)).map_err(SecretError::from)?;
+        let bytes = file.metadata().map_err(failed(&path))?.len();
+        // The file grows by whole levels: any other length is that of a copy that was cut short.
+        if !levels().any(|(start, _)| start == bytes) {
+            return Err(RecordsError::NoPersons(path));
+        }
+        let mut bucket = Zeroizing::new([0; BUCKET]);
+        file.read_exact_at(bucket.as_mut_slice(), 0)
+            .map_err(failed(&path))?;
         Ok(Self {
-            dir: dir.to_owned(),
-            names: hmac::Key::new(hmac::HMAC_SHA256, secret.as_slice()),
-            latest: Mutex::default(),
+            names: hmac::Key::new(hmac::HMAC_SHA256, &bucket[..32]),
+            path,
+            file,
+            bytes,
+            bucket,
+            recent: IndexMap::new(),
+            new: Vec::new(),
+            needs_sync: false,
+            was_synced: false,
         })
     }
 
-    /// Returns whether there is a secret in `dir`, without which all pseudonyms would be new ones.
-    #[must_use]
-    pub fn exist(dir: &Path) -> bool {
-        dir.join(SECRET).exists()
-    }
-
-    fn latest(&self) -> MutexGuard<'_, BTreeMap<String, Digest>> {
-        // What a panic leaves is still true.
-        self.latest.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// The file of a person's key. Its name tells nobody who that is.
-    fn file(&self, person: &str) -> String {
-        let tag = hmac::sign(&self.names, person.as_bytes());
-        Digest::of(tag.as_ref()).to_string()
-    }
-
-    /// The pseudonym of a person; a new one where it has none.
-    ///
-    /// # Errors
-    /// [`SecretError`] where its key can't be read or made.
-    pub fn pseudonym(&self, person: &str) -> Result<Digest, SecretError> {
-        let mut latest = self.latest();
-        if let Some(pseudonym) = latest.get(person) {
+    /// The pseudonym of a person, a new one if need be. No record may carry it before [`sync`](Self::sync).
+    pub(super) fn pseudonym(&mut self, person: &str) -> Result<Digest, SecretError> {
+        if let Some(pseudonym) = self.recent.get(person) {
             return Ok(*pseudonym);
         }
-        let key = secret::existing_or_new(&self.dir, &self.file(person))?;
-        let pseudonym = Digest::of(key.as_slice());
-        if latest.len() >= MOST_LATEST {
-            latest.clear();
+        let slot = self.find(person)?;
+        self.needs_sync |= slot.pseudonym.is_none() || !self.was_synced;
+        let pseudonym = slot.pseudonym.map_or_else(|| self.add(&slot), Ok)?;
+        if self.recent.len() < MOST_RECENT && person.len() <= LONGEST_RECENT {
+            self.recent.insert(person.to_owned(), pseudonym);
         }
-        latest.insert(person.to_owned(), pseudonym);
         Ok(pseudonym)
     }
 
-    /// The pseudonym of a person who has one.
-    ///
-    /// # Errors
-    /// [`SecretError`] where its key can't be read.
-    pub fn known(&self, person: &str) -> Result<Option<Digest>, SecretError> {
-        if !self.dir.join(self.file(person)).exists() {
-            return Ok(None);
+    /// Makes the keys durable whose pseudonyms were handed out.
+    pub(super) fn sync(&mut self) -> Result<(), SecretError> {
+        if !self.needs_sync {
+            return Ok(());
         }
-        self.pseudonym(person).map(Some)
+        let new = std::mem::take(&mut self.new);
+        if let Err(error) = self.file.sync_all() {
+            // The page cache would go on showing keys that the disk never gets.
+            for offset in new {
+                let _ = self.file.write_all_at(&FREE, offset);
+            }
+            self.recent.clear();
+            return Err(failed(&self.path)(error));
+        }
+        (self.needs_sync, self.was_synced) = (false, true);
+        Ok(())
     }
 
-    /// Destroys a person's key, and returns the pseudonym that nobody can link to it any more.
-    ///
-    /// # Errors
-    /// [`SecretError`] where the key can't be read or removed.
-    pub fn forget(&self, person: &str) -> Result<Option<Digest>, SecretError> {
-        let Some(pseudonym) = self.known(person)? else {
-            return Ok(None);
-        };
-        self.latest().remove(person);
-        let path = self.dir.join(self.file(person));
-        crate::storage::files::remove(&path)
-            .map_err(|source: io::Error| SecretError::Io { path, source })?;
-        Ok(Some(pseudonym))
+    fn find(&mut self, person: &str) -> Result<KeySlot, SecretError> {
+        let tag = hmac::sign(&self.names, person.as_bytes());
+        let number = tag
+            .as_ref()
+            .first_chunk()
+            .map_or(0, |it| u64::from_be_bytes(*it));
+        for (start, buckets) in levels() {
+            let offset = start + number % buckets * BUCKET as u64;
+            if start < self.bytes {
+                let read = self.file.read_exact_at(self.bucket.as_mut_slice(), offset);
+                read.map_err(failed(&self.path))?;
+            } else {
+                self.bucket.fill(0);
+            }
+            let mut slots = self
+                .bucket
+                .as_chunks::<SLOT>()
+                .0
+                .iter()
+                .zip((offset..).step_by(SLOT));
+            let found = slots.find(|(it, _)| it[..32] == *tag.as_ref() || **it == FREE);
+            if let Some((slot, offset)) = found {
+                return Ok(KeySlot {
+                    tag,
+                    offset,
+                    level_end: start + buckets * BUCKET as u64,
+                    pseudonym: (*slot != FREE).then(|| Digest::of(&slot[32..])),
+                });
+            }
+        }
+        Err(failed(&self.path)(io::ErrorKind::FileTooLarge.into()))
     }
+
+    fn add(&mut self, slot: &KeySlot) -> Result<Digest, SecretError> {
+        if self.bytes < slot.level_end {
+            self.file
+                .set_len(slot.level_end)
+                .map_err(failed(&self.path))?;
+            self.bytes = slot.level_end;
+        }
+        let key = secret::random()?;
+        let content = Zeroizing::new([slot.tag.as_ref(), key.as_slice()].concat());
+        self.new.push(slot.offset);
+        self.file
+            .write_all_at(&content, slot.offset)
+            .map_err(failed(&self.path))?;
+        Ok(Digest::of(key.as_slice()))
+    }
+}
+
+/// The offset of each level, and its number of buckets. The last ones lie beyond the longest file that is opened.
+fn levels() -> impl Iterator<Item = (u64, u64)> {
+    let next = |(start, buckets): &(u64, u64)| Some((start + buckets * BUCKET as u64, buckets * 4));
+    std::iter::successors(Some((BUCKET as u64, 256)), next).take(16)
+}
+
+fn keys_path(ledger: &Path) -> PathBuf {
+    files::resolve(&records_dir(ledger).join("persons")).join("keys")
+}
+
+fn failed(path: &Path) -> impl FnOnce(io::Error) -> SecretError + '_ {
+    |error| private_files::io_error(path)(error).into()
 }

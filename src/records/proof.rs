@@ -4,10 +4,9 @@
 
 use std::path::Path;
 
-use super::StoredRecord;
-use super::book::RecordsError;
 use super::deletion::start_of_rest;
 use super::search::reader;
+use super::{RecordsError, StoredRecord};
 use crate::chain::lines::LineReader;
 use crate::receipts::file::ReceiptEntry;
 use crate::values::merkle::{InclusionProver, LeafHash};

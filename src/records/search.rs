@@ -6,9 +6,9 @@ use std::path::Path;
 use memchr::memmem::Finder;
 use serde_json::json;
 
-use super::book::{RecordsError, records_dir};
+use super::book::records_dir;
 use super::log_form::short;
-use super::{RecordKind, StoredRecord};
+use super::{RecordKind, RecordsError, StoredRecord};
 use crate::chain::lines::LineReader;
 use crate::rules::grants::CheckReason;
 use crate::storage::{LedgerReader, OpenError};

@@ -184,7 +184,8 @@ fn first_of(files: &LedgerFiles, segments: &[SegmentInfo], day: Timestamp) -> io
 #[allow(clippy::disallowed_methods, reason = "a test damages files")]
 mod tests {
     use super::*;
-    use crate::records::{Judgement, NewRecord, Record, RecordBook};
+    use crate::records::book::RecordBook;
+    use crate::records::draft::{RecordDraft, RecordDrafts, SharedMembers};
     use crate::storage::LockTimeout;
 
     fn at(text: &str) -> Timestamp {
@@ -193,25 +194,28 @@ mod tests {
 
     /// Records uses on a day, each by a name and an answer.
     fn record(book: &mut RecordBook, day: &str, uses: &[(&str, CheckReason)]) {
-        let records = uses.iter().map(|(name, reason)| {
-            let context = [("happened_at", "then"), ("subject", "another")];
-            let mut record =
-                Record::new(at(day), "{\"model\":\"no\",\"subject\":\"no\"}".to_owned());
-            for (key, value) in context {
-                record.context.set(key, value).unwrap();
-            }
-            match name.parse() {
-                Ok(subject) => record.subject = Some(subject),
-                Err(_) => record.model = Some((*name).to_owned()),
-            }
-            record.judgement = Some(Judgement {
-                entry: 1,
-                grant: None,
-                reason: *reason,
+        let mut drafts = RecordDrafts::default();
+        for (name, reason) in uses {
+            let shared = SharedMembers {
+                context: Some(r#"{"happened_at":"then","subject":"another"}"#.into()),
+                judgement: Some(format!(r#"{{"entry":1,"reason":"{reason}"}}"#)),
+                model: Some(format!("{:?}", name.trim_start_matches("urn:"))),
+                subject: name.starts_with("urn:").then(|| format!("{name:?}")),
+                ..SharedMembers::default()
+            };
+            drafts.push(&RecordDraft {
+                kind: RecordKind::Prediction,
+                happened_at: at(day),
+                output: r#"{"model":"no","subject":"no"}"#,
+                about: None,
+                input: None,
+                person: None,
+                request: None,
+                shared: &shared,
             });
-            NewRecord::new(RecordKind::Prediction, &record)
-        });
-        book.append(records.collect(), at(day)).unwrap();
+        }
+        let lines = drafts.chain(&mut book.tip(), at(day)).unwrap();
+        book.write(&lines.unwrap()).unwrap();
     }
 
     fn shown(uses: &UseCounts) -> Vec<String> {

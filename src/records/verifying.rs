@@ -15,11 +15,11 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
-use super::StoredRecord;
-use super::book::{RecordsError, records_dir};
+use super::book::records_dir;
 use super::deletion::start_of_rest;
 use super::judgement::{Judgement, RecentAnswers};
 use super::search::reader;
+use super::{RecordsError, StoredRecord};
 use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
 use crate::chain::lines::ReadLineError;
 use crate::chain::verify::{ChainVerifier, VerifyError};

@@ -48,6 +48,11 @@ impl<S: Storage> LedgerFiles<S> {
         }
     }
 
+    /// The ledger's directory.
+    pub(crate) fn dir(&self) -> &Path {
+        &self.layout.dir
+    }
+
     /// The segments, in order.
     ///
     /// # Errors

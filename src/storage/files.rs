@@ -146,6 +146,11 @@ pub fn open_append_or_create(path: &Path, mode: u32) -> io::Result<File> {
     open_with(path, OFlags::RDWR | OFlags::APPEND | OFlags::CREATE, mode)
 }
 
+/// Opens an existing file for reading and for writing anywhere in it.
+pub(crate) fn open_in_place(path: &Path) -> io::Result<File> {
+    open_with(path, OFlags::RDWR, 0)
+}
+
 /// Opens a file that is there to be locked, for reading and writing, and makes it where it is missing.
 pub fn open_lock(path: &Path, mode: u32) -> io::Result<File> {
     open_with(path, OFlags::RDWR | OFlags::CREATE, mode)

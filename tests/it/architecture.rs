@@ -16,7 +16,9 @@ const PARTS: &[(&str, &[&str])] = &[
     ("keys", &["rules", "storage", "values"]),
     (
         "records",
-        &["chain", "keys", "receipts", "rules", "storage", "values"],
+        &[
+            "chain", "keys", "ledger", "receipts", "rules", "storage", "values",
+        ],
     ),
     (
         "ledger",

@@ -24,6 +24,7 @@ mod ledger;
 mod merkle;
 mod notes;
 mod receipts;
+mod records;
 mod repair;
 mod replaying;
 mod rules;

@@ -102,6 +102,12 @@ impl CliSession {
         self.global.now.unwrap_or_else(system_time)
     }
 
+    /// The clock behind [`now`](Self::now), for other threads.
+    pub fn clock(&self) -> Arc<dyn Fn() -> Timestamp + Send + Sync> {
+        let given = self.global.now;
+        Arc::new(move || given.unwrap_or_else(system_time))
+    }
+
     /// Refuses a time of the user's own where only the machine's clock counts.
     pub fn expect_own_clock(&self) -> Result<(), CliError> {
         let message = "this works by the machine's clock alone: leave --now out";

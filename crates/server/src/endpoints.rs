@@ -44,7 +44,7 @@ fn questions() -> Vec<Endpoint> {
             .gives(
                 "althing.recorded/1",
                 "recorded:integer denied:integer reasons:object late:integer undated:integer \
-                 without_person:integer without_request:integer cut:integer",
+                 without_person:integer without_request:integer cut:integer latin1:integer",
             ),
         get("explainAuthorization", "/v1/why", group::why, Read)
             .says("A check, and everything that its answer comes from")

@@ -96,7 +96,7 @@ const MAX_BODY: usize = 1 << 20;
 /// A body as text, and the room that it takes.
 pub(crate) struct RequestBody {
     text: String,
-    _room: ShareGuard,
+    room: ShareGuard,
 }
 
 impl FromRequest<Arc<Service>> for RequestBody {
@@ -129,7 +129,7 @@ impl FromRequest<Arc<Service>> for RequestBody {
         let text = String::from_utf8(bytes.into());
         Ok(Self {
             text: text.map_err(|error| HttpError::bad_request("body.malformed", error))?,
-            _room: room,
+            room,
         })
     }
 }
@@ -140,8 +140,8 @@ impl RequestBody {
         self.text.trim_start().starts_with('[')
     }
 
-    pub(crate) fn text(&self) -> &str {
-        &self.text
+    pub(crate) fn into_parts(self) -> (String, ShareGuard) {
+        (self.text, self.room)
     }
 
     /// Reads the body as JSON.

@@ -1,16 +1,12 @@
 //! Records that services hand in: of what their models and agents did.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use axum::Json;
 use axum::extract::Path;
-use tokio::runtime::Handle;
+use axum::http::StatusCode;
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -19,124 +15,10 @@ use crate::error::HttpError;
 use crate::group::take_context;
 use crate::parameters::{Parameters, RequestBody};
 use crate::service::{Asker, Service};
-use althing::ledger::clock::system_time;
-use althing::records::{
-    LOG, LogForm, LogMember, NewRecord, RecordBook, RecordKind, RecordedLog, RecordsError, verify,
-};
-use althing::storage::LockTimeout;
+use althing::Command;
+use althing::records::{LOG, LogForm, LogMember, RecordKind, RecordedLog, RecordsError, verify};
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
-use althing::{Command, Ledger, LedgerError, State};
-
-/// Time that other programs wait at most for their turn to record.
-const TURN: Duration = Duration::from_millis(100);
-
-/// The most requests that one durable write takes.
-const GROUP: usize = 4_096;
-
-/// The way to the one thread that records, for all requests that wait with one sync.
-pub(crate) struct RecordDesk(Sender<RecordRequest>);
-
-/// Lines of a log, and whoever waits until they are durable.
-struct RecordRequest {
-    form: LogForm,
-    body: RequestBody,
-    answer: oneshot::Sender<Result<RecordedLog, HttpError>>,
-}
-
-impl RecordDesk {
-    /// Starts the thread. It opens the records when there is the first one.
-    pub(crate) fn start(ledger: Ledger, dir: PathBuf, wait: LockTimeout) -> io::Result<Self> {
-        let (sender, requests) = channel();
-        let clerk = RecordClerk {
-            ledger,
-            dir,
-            wait,
-            book: None,
-            runtime: Handle::current(),
-        };
-        let run = move || clerk.run(&requests);
-        thread::Builder::new().name("records".into()).spawn(run)?;
-        Ok(Self(sender))
-    }
-}
-
-struct RecordClerk {
-    ledger: Ledger,
-    dir: PathBuf,
-    wait: LockTimeout,
-    book: Option<RecordBook>,
-    runtime: Handle,
-}
-
-impl RecordClerk {
-    fn run(mut self, requests: &Receiver<RecordRequest>) {
-        let mut begun = Instant::now();
-        loop {
-            let first = requests.recv_timeout(TURN);
-            if let (Some(book), true) = (&mut self.book, begun.elapsed() >= TURN) {
-                book.release();
-                begun = Instant::now();
-            }
-            match first {
-                Ok(first) => self.record(first, requests),
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return,
-            }
-        }
-    }
-
-    /// Records what a request has, and what others have that wait.
-    fn record(&mut self, first: RecordRequest, requests: &Receiver<RecordRequest>) {
-        let group = std::iter::once(first).chain(requests.try_iter().take(GROUP));
-        let (mut records, mut answers) = (Vec::new(), Vec::new());
-        // Judged by what the group has decided up to now.
-        let state = self.ledger.state();
-        for request in group {
-            match self.records_of(&request, &state, &mut records) {
-                Ok(report) => answers.push((request.answer, report)),
-                // Who has gone does not want it.
-                Err(error) => drop(request.answer.send(Err(error))),
-            }
-        }
-        let written = match &mut self.book {
-            Some(book) => book.append(records, system_time()).map_err(HttpError::from),
-            None => Ok(()),
-        };
-        // Waking the runtime once instead of once for each answer leaves both threads more time.
-        self.runtime.spawn(async move {
-            for (answer, report) in answers {
-                let _ = answer.send(written.clone().map(|()| report));
-            }
-        });
-    }
-
-    fn records_of(
-        &mut self,
-        request: &RecordRequest,
-        state: &Result<Arc<State>, Arc<LedgerError>>,
-        records: &mut Vec<NewRecord>,
-    ) -> Result<RecordedLog, HttpError> {
-        let state = state
-            .as_ref()
-            .map_err(|error| HttpError::busy(error.code(), error))?;
-        let book = match &mut self.book {
-            Some(book) => book,
-            closed => closed.insert(RecordBook::open(&self.dir, self.wait)?),
-        };
-        let RecordRequest { form, body, .. } = request;
-        let (now, mut report) = (system_time(), RecordedLog::default());
-        let mut own = Vec::new();
-        for line in body.text().lines().filter(|line| !line.trim().is_empty()) {
-            let record = form.record(line, state, &book.persons, now);
-            let record = record.map_err(RecordsError::from)?;
-            report.count(&record, now);
-            own.push(NewRecord::new(form.kind, &record));
-        }
-        records.append(&mut own);
-        Ok(report)
-    }
-}
 
 /// Time after which the head of the records is signed again.
 const MONTH: Seconds = Seconds::days(30);
@@ -165,7 +47,7 @@ async fn anchor_if_due(service: &Arc<Service>) -> Result<(), HttpError> {
     let (dir, state) = (service.dir.clone(), Arc::clone(&view.state));
     let verified = match spawn_blocking(move || verify(&dir, &state)).await {
         Ok(Err(RecordsError::None(_))) => return Ok(()),
-        Ok(verified) => verified?,
+        Ok(verified) => verified.map_err(|error| HttpError::from(&error))?,
         Err(error) => return Err(internal(error)),
     };
     if last.is_some_and(|last| !verified.continues(last)) {
@@ -201,11 +83,16 @@ pub(crate) async fn record(
     let form = form(&what, &mut parameters)?;
     parameters.end()?;
     let (answer, answered) = oneshot::channel();
-    let lost = |_| HttpError::busy("records.lost", "nobody records any more");
-    let request = RecordRequest { form, body, answer };
-    (asker.service.desk.0.send(request)).map_err(|_| lost(()))?;
-    let report = answered.await.map_err(|_| lost(()))??;
-    Ok(Json(report))
+    let (lines, room) = body.into_parts();
+    asker
+        .service
+        .records
+        .append_then(form, lines, move |result| {
+            // The lines take their room until they are written, also if the client has gone.
+            let _ = answer.send((result, room));
+        });
+    let (result, _room) = answered.await.map_err(|_| &RecordsError::Closed)?;
+    result.map(Json).map_err(|error| HttpError::from(&*error))
 }
 
 fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
@@ -243,8 +130,13 @@ fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
     })
 }
 
-impl From<RecordsError> for HttpError {
-    fn from(error: RecordsError) -> Self {
-        Self::busy(error.code(), error)
+impl From<&RecordsError> for HttpError {
+    fn from(error: &RecordsError) -> Self {
+        match error {
+            RecordsError::TooMany(_) => {
+                Self::new(StatusCode::PAYLOAD_TOO_LARGE, error.code(), error)
+            }
+            _ => Self::busy(error.code(), error),
+        }
     }
 }

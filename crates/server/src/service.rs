@@ -15,14 +15,13 @@ use crate::access::{AccessMode, Client};
 use crate::error::HttpError;
 use crate::metrics::Metrics;
 use crate::pages::LoginCookies;
-use crate::records::RecordDesk;
 use crate::shares::{FairShares, ShareGuard};
 use crate::tokens::TokenFile;
 use crate::{PublicUrl, ServeError, ServerConfig};
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::JournaledKey;
 use althing::ledger::{LedgerObserver, LedgerOptions, LedgerView, LedgerWriter, WriteTrouble};
-use althing::records::UseCounts;
+use althing::records::{Records, UseCounts};
 use althing::storage::{FileStore, LedgerFiles};
 use althing::{Command, Entry, Ledger, LedgerError, NodeId, PublicKey, State, Timestamp};
 use althing_hosting::{Candidacy, LedgerCopy, MachineKey, SignedHeads, vouched_until};
@@ -61,7 +60,7 @@ pub(crate) struct Service {
     pub(crate) url: PublicUrl,
     /// True once the service ends.
     pub(crate) ending: watch::Sender<bool>,
-    pub(crate) desk: RecordDesk,
+    pub(crate) records: Records,
     /// The last head, and who has seen it.
     pub(crate) heads: Arc<std::sync::Mutex<SignedHeads>>,
     pub(crate) machine: Option<MachineKey>,
@@ -142,7 +141,7 @@ impl Service {
             vouched: watch::Sender::new(
                 (ledger.last_view()).and_then(|it| vouched_until(&config.ledger, &it.state)),
             ),
-            desk: RecordDesk::start(ledger.clone(), config.ledger.clone(), config.wait)?,
+            records: Records::open(&ledger).map_err(io::Error::other)?,
             ledger,
             files,
             news,

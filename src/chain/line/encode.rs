@@ -182,10 +182,32 @@ impl EncodedBatch {
 /// [`EncodeError`] where a line would not decode again: nothing is ever written that a reader
 /// would refuse.
 pub fn encode_batch(head: &Head, entries: &[NewEntry]) -> Result<EncodedBatch, EncodeError> {
-    let first = entries.first().ok_or(EncodeError::Empty)?;
-    let mut encoder = Encoder::new(head, first.timestamp, entries);
     for (place, entry) in entries.iter().enumerate() {
         entry.check(place)?;
+    }
+    let entries = entries.iter();
+    encode_canonical(
+        head,
+        entries.map(|it| (it.timestamp, &*it.operation, it.data.as_bytes())),
+    )
+}
+
+/// The time, the operation and the data of a line.
+type LineContent<'a> = (Timestamp, &'a str, &'a [u8]);
+
+/// As [`encode_batch`], for a caller whose operations and data are well formed by the way it makes them.
+pub(crate) fn encode_canonical<'a>(
+    head: &Head,
+    entries: impl ExactSizeIterator<Item = LineContent<'a>> + Clone,
+) -> Result<EncodedBatch, EncodeError> {
+    const ENVELOPE: usize = 384;
+    let (first, ..) = entries.clone().next().ok_or(EncodeError::Empty)?;
+    let bytes = entries
+        .clone()
+        .map(|(.., data)| data.len() + ENVELOPE)
+        .sum();
+    let mut encoder = Encoder::new(head, first, entries.len(), bytes);
+    for (place, entry) in entries.enumerate() {
         encoder.push(place, entry)?;
     }
     Ok(encoder.batch)
@@ -219,29 +241,31 @@ struct Encoder {
 }
 
 impl Encoder {
-    fn new(head: &Head, first: Timestamp, entries: &[NewEntry]) -> Self {
-        const ENVELOPE: usize = 384;
-        let bytes = entries.iter().map(|it| it.data.len() + ENVELOPE).sum();
+    fn new(head: &Head, first: Timestamp, count: usize, bytes: usize) -> Self {
         Self {
             batch: EncodedBatch {
                 bytes: Vec::with_capacity(bytes),
-                entries: Vec::with_capacity(entries.len()),
+                entries: Vec::with_capacity(count),
                 ..EncodedBatch::begun(*head, first)
             },
-            count: entries.len().to_string(),
+            count: count.to_string(),
             time: first.to_string(),
             hash: head.hash.hex(),
         }
     }
 
-    fn push(&mut self, entry: usize, new: &NewEntry) -> Result<(), EncodeError> {
+    fn push(
+        &mut self,
+        entry: usize,
+        (timestamp, operation, data): LineContent<'_>,
+    ) -> Result<(), EncodeError> {
         let batch = &mut self.batch;
-        if new.timestamp < batch.last_timestamp {
+        if timestamp < batch.last_timestamp {
             return Err(EncodeError::Time { entry });
         }
-        if new.timestamp > batch.last_timestamp {
-            batch.last_timestamp = new.timestamp;
-            self.time = new.timestamp.to_string();
+        if timestamp > batch.last_timestamp {
+            batch.last_timestamp = timestamp;
+            self.time = timestamp.to_string();
         }
         let seq = next_seq(&batch.head)?;
         let start = batch.bytes.len();
@@ -256,13 +280,13 @@ impl Encoder {
             "],\"timestamp\":\"",
             &self.time,
             "\",\"operation\":\"",
-            &new.operation,
+            operation,
             "\",\"data\":",
-            &new.data,
-            ",\"prev_hash\":\"",
         ] {
             batch.bytes.extend_from_slice(text.as_bytes());
         }
+        batch.bytes.extend_from_slice(data);
+        batch.bytes.extend_from_slice(b",\"prev_hash\":\"");
         batch.bytes.extend_from_slice(&self.hash);
         batch.bytes.push(b'"');
         let hash = Digest::of(batch.bytes.get(start..).unwrap_or_default());

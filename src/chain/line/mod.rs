@@ -20,6 +20,7 @@ use crate::values::digest::Digest;
 
 pub(crate) use decode::{LINE_START, LinePosition};
 pub use decode::{Line, LineError};
+pub(crate) use encode::encode_canonical;
 pub use encode::{EncodeError, EncodedBatch, EncodedEntry, NewEntry, encode_batch};
 
 /// The only line version that is written and read.

@@ -1,14 +1,9 @@
 //! `althing record`: put a log of what models and agents did on a chain of its own, judged by the ledger.
 
+mod input;
+
 use std::collections::BTreeMap;
-use std::io::{self, BufRead as _, BufReader, Read as _};
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
-use std::thread;
-use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -22,13 +17,8 @@ use crate::statement_file::read_text;
 use crate::style::{fields, plural};
 use althing::Ledger;
 use althing::ledger::LedgerOptions;
-use althing::records::{
-    LogForm, LogMember, NewRecord, OlderLog, Persons, Record, RecordBook, RecordKind, RecordedLog,
-    RecordsError,
-};
-use althing::rules::State;
+use althing::records::{LogForm, LogMember, OlderLog, RecordKind, RecordedLog, Records};
 use althing::values::id::Subject;
-use althing::values::time::Timestamp;
 
 /// Records what models and agents did, from a log on standard input.
 #[derive(Debug, Subcommand)]
@@ -38,10 +28,18 @@ pub enum RecordCommand {
         "  althing record prediction --subject did:example:triage --context environment=prod < predictions.jsonl
   tail -F predictions.jsonl | althing record prediction --subjects models.json --person patient
 
-Each line is recorded as it stands, whatever it is, and can't be erased: look at the last lines of the report. These
-members are found, unless you name others: timestamp, @timestamp, time, ts, at, when; model, model_name, agent;
-model_version; request, request_id; person, patient, patient_id, user, user_id; tool; about. models.json maps the names in the log to those that the group uses:
-{\"credit-lgbm\": \"did:example:credit\"}"
+Each line is recorded as it stands, whatever it is, and can't be erased. These fields are taken out of it, unless you
+name others; a dot leads into an object, as in --person patient.id:
+
+  --time           timestamp, @timestamp, time, ts, at, when
+  --model          model, model_name, agent
+  --model-version  model_version
+  --request        request, request_id
+  --person         person, patient, patient_id, user, user_id
+  --tool           tool
+  --about          about
+
+models.json maps the names in the log to those that the group uses: {\"credit-lgbm\": \"did:example:credit\"}"
     ))]
     Prediction(RecordedLogArgs),
     /// Uses of a tool by an agent.
@@ -117,7 +115,8 @@ impl CommandReport for RecordedLog {
             ("without a time", self.undated),
             ("without a request", self.without_request),
             ("without a person", self.without_person),
-            ("only hashed", self.cut),
+            ("too long, only hashed", self.cut),
+            ("not UTF-8, read as Latin-1", self.latin1),
         ] {
             if count > 0 {
                 lines.push((name, count.to_string()));
@@ -129,16 +128,6 @@ impl CommandReport for RecordedLog {
         fields(&lines)
     }
 }
-
-/// The most lines that one durable write takes.
-const GROUP: usize = 16_384;
-
-/// The silence after which what has come is written, and the time after which it is written in any case.
-const SILENCE: Duration = Duration::from_millis(100);
-const PATIENCE: Duration = Duration::from_secs(1);
-
-/// The longest line, in bytes: 64 MiB.
-const MAX_LINE: u64 = 64 << 20;
 
 /// Runs `althing record`.
 pub fn run(
@@ -156,98 +145,13 @@ pub fn run(
     // Once against what was seen of the ledger; from then on it is followed.
     let options = LedgerOptions {
         checked: Some(session.view()?.head),
+        wait: session.wait(),
+        clock: session.clock(),
         ..LedgerOptions::default()
     };
-    let dir = session.dir()?;
-    let ledger = Ledger::open_with(dir, options)?;
-    let book = RecordBook::open(dir, session.wait())?;
-    let persons = Arc::clone(&book.persons);
-    let is_over = Arc::new(AtomicBool::new(false));
-    for signal in [signal_hook::consts::SIGTERM, signal_hook::consts::SIGINT] {
-        signal_hook::flag::register(signal, Arc::clone(&is_over)).map_err(|it| log_error(&it))?;
-    }
-    let lines = read_lines().map_err(|it| log_error(&it))?;
-    let report = thread::scope(|scope| {
-        // While records are written, the next ones are made.
-        let (sender, groups) = sync_channel(1);
-        let writing = scope.spawn(move || write(book, groups));
-        let mut ended: Option<Instant> = None;
-        while let Some(group) = gather(&lines, &is_over) {
-            let group = group.map_err(|it| log_error(&it))?;
-            let state = ledger.state().map_err(|error| {
-                CliError::new(ExitReason::Failure, error.code(), error.to_string())
-            })?;
-            let now = session.now();
-            let records = records(&group, &form, &state, &persons, now)?;
-            // Who writes no more says why.
-            if sender.send((records, now)).is_err() {
-                break;
-            }
-            // Whoever ends this while more keeps coming does not wait for ever.
-            if is_over.load(Ordering::Relaxed)
-                && ended.get_or_insert_with(Instant::now).elapsed() > PATIENCE
-            {
-                break;
-            }
-        }
-        drop(sender);
-        let written = writing.join();
-        written.unwrap_or_else(|_| Err(log_error(&io::Error::other("the writer panicked"))))
-    })?;
-    output.report(&report);
+    let records = Records::open(&Ledger::open_with(session.dir()?, options)?)?;
+    output.report(&input::record(records, form)?);
     Ok(ExitReason::Ok)
-}
-
-type NewRecords = (Vec<NewRecord>, RecordedLog);
-
-/// Makes records of lines on all cores.
-fn records(
-    lines: &[String],
-    form: &LogForm,
-    state: &State,
-    persons: &Persons,
-    now: Timestamp,
-) -> Result<NewRecords, CliError> {
-    let threads = thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    let part = |lines: &[String]| {
-        let mut records = Vec::with_capacity(lines.len());
-        let mut report = RecordedLog::default();
-        for line in lines.iter().filter(|line| !line.trim().is_empty()) {
-            let record = form.record(line, state, persons, now)?;
-            report.count(&record, now);
-            records.push(NewRecord::new(form.kind, &record));
-        }
-        Ok::<_, RecordsError>((records, report))
-    };
-    thread::scope(|scope| {
-        let parts = lines.chunks(lines.len().div_ceil(threads).max(64));
-        let parts: Vec<_> = parts
-            .map(|lines| scope.spawn(move || part(lines)))
-            .collect();
-        let mut all = NewRecords::default();
-        for part in parts {
-            let part = part.join();
-            let (records, report) =
-                part.map_err(|_| log_error(&io::Error::other("a line can't be read")))??;
-            all.0.extend(records);
-            all.1.add(&report);
-        }
-        Ok(all)
-    })
-}
-
-/// Writes records as they come.
-fn write(
-    mut book: RecordBook,
-    groups: Receiver<(NewRecords, Timestamp)>,
-) -> Result<RecordedLog, CliError> {
-    let mut report = RecordedLog::default();
-    for ((records, counts), now) in groups {
-        book.append(records, now)?;
-        book.release();
-        report.add(&counts);
-    }
-    Ok(report)
 }
 
 /// Records a log that was kept before.
@@ -262,15 +166,8 @@ fn anchor_older(
         CliError::new(ExitReason::ChainBroken, "record.broken-chain", message)
     })?;
     session.view()?;
-    let now = session.now();
     let name = log.file.file_name().unwrap_or_default().to_string_lossy();
-    let record = Record {
-        input: Some(found.sha256),
-        request: Some(name.into_owned()),
-        ..Record::new(now, serde_json::to_string(&found).unwrap_or_default())
-    };
-    let mut book = RecordBook::open(session.dir()?, session.wait())?;
-    book.append(vec![NewRecord::new(RecordKind::OlderLog, &record)], now)?;
+    found.record(&name, session.dir()?, session.wait(), session.now())?;
     output.report(&OlderLogReport(found));
     Ok(ExitReason::Ok)
 }
@@ -294,67 +191,6 @@ impl CommandReport for OlderLogReport {
             ("sha256", self.0.sha256.to_string()),
         ])
     }
-}
-
-fn log_error(error: &io::Error) -> CliError {
-    CliError::new(
-        ExitReason::Failure,
-        "record.log",
-        format!("the log can't be read: {error}"),
-    )
-}
-
-/// Reads standard input on a thread of its own, so that nobody waits for a line that does not come.
-fn read_lines() -> io::Result<Receiver<io::Result<Vec<String>>>> {
-    let (sender, lines) = sync_channel(16);
-    let read = move || {
-        let mut input = BufReader::with_capacity(1 << 20, io::stdin());
-        loop {
-            let lines = next_lines(&mut input);
-            let is_over = !matches!(&lines, Ok(lines) if !lines.is_empty());
-            if lines.as_ref().is_ok_and(Vec::is_empty) || sender.send(lines).is_err() || is_over {
-                return;
-            }
-        }
-    };
-    thread::Builder::new().name("log".into()).spawn(read)?;
-    Ok(lines)
-}
-
-/// The next line, and those that have come with it; none at the end.
-fn next_lines(input: &mut BufReader<impl io::Read>) -> io::Result<Vec<String>> {
-    let mut lines = Vec::new();
-    while lines.is_empty() || input.buffer().contains(&b'\n') {
-        let mut line = Vec::new();
-        match input.take(MAX_LINE).read_until(b'\n', &mut line)? as u64 {
-            0 => break,
-            MAX_LINE => return Err(io::Error::other("a line is longer than 64 MiB")),
-            _ => lines.push(String::from_utf8_lossy(&line).into_owned()),
-        }
-    }
-    Ok(lines)
-}
-
-/// The lines that came until there was silence; `None` at the end of the log, or when somebody ends this.
-fn gather(
-    lines: &Receiver<io::Result<Vec<String>>>,
-    is_over: &AtomicBool,
-) -> Option<io::Result<Vec<String>>> {
-    let mut group = Vec::new();
-    let mut since: Option<Instant> = None;
-    while group.len() < GROUP && since.is_none_or(|since| since.elapsed() < PATIENCE) {
-        match lines.recv_timeout(SILENCE) {
-            Ok(Ok(lines)) => {
-                since.get_or_insert_with(Instant::now);
-                group.extend(lines);
-            }
-            Ok(Err(error)) => return Some(Err(error)),
-            Err(RecvTimeoutError::Timeout)
-                if group.is_empty() && !is_over.load(Ordering::Relaxed) => {}
-            Err(_) => break,
-        }
-    }
-    (!group.is_empty()).then_some(Ok(group))
 }
 
 impl RecordedLogArgs {

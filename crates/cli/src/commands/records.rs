@@ -13,7 +13,8 @@ use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use crate::style::{fields, good, plural};
 use althing::records::{
-    LOG, RecordCounts, RecordDeletion, RecordQuery, RecordsError, VerifiedRecords, persons, verify,
+    LOG, RecordCounts, RecordDeletion, RecordQuery, RecordsError, VerifiedRecords, forget,
+    pseudonym, verify,
 };
 use althing::rules::{Command, State};
 use althing::values::digest::Digest;
@@ -148,8 +149,8 @@ impl CommandReport for ForgetReport {
     fn text(&self) -> String {
         let records = plural(self.unlinked as usize, "record");
         format!(
-            "forgotten: {records} no longer lead to this person\nRequest ids still do in your own logs, and so does every \
-             receipt that you gave away.\n"
+            "forgotten: {records} can no longer be linked to this person\nRequest ids in your own logs still link them, and so do \
+             backups of the keys, and exports and receipts that you gave away.\n"
         )
     }
 }
@@ -168,33 +169,36 @@ pub fn run(
         }
         RecordsCommand::Prune(prune) => delete(prune, session, output)?,
         RecordsCommand::Anchor(anchor) => return sign_head(anchor, session, output),
-        RecordsCommand::Forget(forget) => {
-            let dir = session.dir()?;
-            let persons = persons(dir)?;
-            let Some(pseudonym) = persons.known(&forget.person).map_err(RecordsError::from)? else {
-                let message = "no record is about this person, or it was forgotten before";
-                return Err(CliError::new(
-                    ExitReason::Failure,
-                    "records.no-person",
-                    message,
-                ));
-            };
-            let mut unlinked = 0;
-            let query = RecordQuery {
-                person: Some(pseudonym),
-                ..RecordQuery::default()
-            };
-            query.search::<RecordsError>(dir, |_| {
-                unlinked += 1;
-                Ok(())
-            })?;
-            let records = plural(unlinked as usize, "record");
-            session.confirm_loss(&format!("Unlink {records} from this person for ever?"))?;
-            persons.forget(&forget.person).map_err(RecordsError::from)?;
-            output.report(&ForgetReport { unlinked });
-        }
+        RecordsCommand::Forget(asked) => unlink(&asked.person, session, output)?,
     }
     Ok(ExitReason::Ok)
+}
+
+/// Destroys a person's key, once somebody has agreed.
+fn unlink(person: &str, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
+    let dir = session.dir()?;
+    let query = RecordQuery {
+        person: pseudonym(dir, person)?,
+        ..RecordQuery::default()
+    };
+    if query.person.is_none() {
+        let message = "no record is about this person, or they were forgotten before";
+        return Err(CliError::new(
+            ExitReason::Failure,
+            "records.no-person",
+            message,
+        ));
+    }
+    let mut unlinked = 0;
+    query.search::<RecordsError>(dir, |_| {
+        unlinked += 1;
+        Ok(())
+    })?;
+    let records = plural(unlinked as usize, "record");
+    session.confirm_loss(&format!("Unlink {records} from this person for ever?"))?;
+    forget(dir, person, session.wait())?;
+    output.report(&ForgetReport { unlinked });
+    Ok(())
 }
 
 impl VerifyReport {

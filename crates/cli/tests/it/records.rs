@@ -5,6 +5,7 @@ use std::io::Write as _;
 use std::process::Stdio;
 use std::time::Duration;
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Map, Value};
 
 use crate::harness::{Place, copy_dir, ran};
@@ -191,29 +192,76 @@ fn a_person_has_a_pseudonym_until_it_is_forgotten() {
 }
 
 #[test]
-fn a_log_that_goes_on_is_written_after_a_moment_of_silence_and_at_its_end() {
+fn a_log_that_goes_on_is_written_at_once_and_up_to_its_last_whole_line() {
+    for (more, is_terminated, exit, expected) in [
+        ("{\"tool\":\"cancel\"}", false, 0, &["create", "cancel"][..]),
+        ("{\"tool\":\"cancel\"}\n", true, 0, &["create", "cancel"]),
+        ("{\"patient\":\"Anna Lind\",", true, 1, &["create"]),
+    ] {
+        let place = Place::founded();
+        let line = format!(
+            "record action --subject did:example:x --now {}",
+            place.now()
+        );
+        let mut child = place.command(&line).stdin(Stdio::piped()).spawn().unwrap();
+        let mut log = child.stdin.take().unwrap();
+        log.write_all(b"{\"tool\":\"create\"}\n").unwrap();
+        let mut waited = 0;
+        while place.run("records find").stdout.is_empty() {
+            std::thread::sleep(Duration::from_millis(20));
+            waited += 1;
+            assert!(waited < 1_000, "nothing is written");
+        }
+        log.write_all(more.as_bytes()).unwrap();
+        if is_terminated {
+            kill_process(Pid::from_child(&child), Signal::TERM).unwrap();
+        } else {
+            drop(log);
+        }
+        ran(&line, child.wait_with_output().unwrap()).exits(exit);
+        let records = found(&place, "");
+        let tools: Vec<_> = records.iter().map(|it| it["tool"].clone()).collect();
+        assert_eq!(tools, expected);
+    }
+}
+
+/// A limit on the size of files stands in for a full disk.
+#[test]
+fn after_a_failed_write_the_error_says_where_to_go_on() {
     let place = Place::founded();
-    let line = format!(
-        "record action --subject did:example:x --now {}",
+    let lines: Vec<_> = (0..25_000).map(|it| format!("{it}\n")).collect();
+    place.file("log", lines.concat());
+    let record = "record prediction --subject did:example:x";
+    let script = format!(
+        "trap '' XFSZ; ulimit -f 12000; exec \"$0\" {record} --now {} < log",
         place.now()
     );
-    let mut child = place.command(&line).stdin(Stdio::piped()).spawn().unwrap();
-    let mut log = child.stdin.take().unwrap();
-    log.write_all(b"{\"tool\":\"orders.create\"}\n").unwrap();
-    let mut waited = 0;
-    while place.run("records find").stdout.is_empty() {
-        std::thread::sleep(Duration::from_millis(20));
-        waited += 1;
-        assert!(waited < 1_000, "nothing is written");
-    }
-    log.write_all(b"{\"tool\":\"orders.cancel\"}").unwrap();
-    drop(log);
-    ran(&line, child.wait_with_output().unwrap()).exits(0);
-    let tools: Vec<Value> = found(&place, "")
-        .into_iter()
-        .map(|it| it["tool"].clone())
-        .collect();
-    assert_eq!(tools, ["orders.create", "orders.cancel"]);
+    let mut shell = std::process::Command::new("/bin/sh");
+    shell.args(["-c", &script, env!("CARGO_BIN_EXE_althing")]);
+    shell
+        .env_clear()
+        .env("HOME", place.path(""))
+        .current_dir(place.path(""));
+    let told = ran(record, shell.output().unwrap());
+    assert_ne!(told.code, 0);
+    let (_, rest) = told.stderr.split_once("tail -n +").expect(&told.stderr);
+    let next: usize = rest.split('`').next().unwrap().parse().unwrap();
+    place
+        .run_with(record, lines[next - 1..].concat().as_bytes())
+        .exits(0);
+    let records = place.json_lines("records export");
+    let outputs = records.iter().map(|it| it["output"].as_str().unwrap());
+    assert!(outputs.eq(lines.iter().map(|it| it.trim())));
+}
+
+#[test]
+fn a_log_in_utf_16_is_refused_before_its_names_are_recorded_in_clear() {
+    let place = Place::founded();
+    let log = "\u{feff}{\"patient\":\"Anna Lind\"}\n".encode_utf16();
+    let log: Vec<u8> = log.flat_map(u16::to_le_bytes).collect();
+    let told = place.run_with("record prediction --subject did:example:x", &log);
+    assert!(told.exits(1).stderr.contains("iconv"));
+    assert_eq!(found(&place, "").len(), 0);
 }
 
 #[test]

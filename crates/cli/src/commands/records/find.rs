@@ -10,7 +10,7 @@ use crate::error::CliError;
 use crate::output::CliOutput;
 use crate::resolve;
 use crate::session::CliSession;
-use althing::records::{RecordQuery, RecordsError, StoredRecord, flat, persons};
+use althing::records::{RecordQuery, StoredRecord, flat, pseudonym};
 use althing::{Subject, Timestamp};
 use althing_views::text::csv_line;
 
@@ -94,9 +94,7 @@ struct Selection<'a> {
 impl<'a> Selection<'a> {
     fn new(find: &FindArgs, last: u64, session: &'a CliSession) -> Result<Self, CliError> {
         let person = match &find.person {
-            Some(name) => persons(session.dir()?)?
-                .known(name)
-                .map_err(RecordsError::from)?,
+            Some(name) => pseudonym(session.dir()?, name)?,
             None => None,
         };
         let grant = match &find.grant {

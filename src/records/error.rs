@@ -1,0 +1,85 @@
+//! Failures of writing, finding and verifying records.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use crate::chain::line::EncodeError;
+use crate::chain::lines::ReadLineError;
+use crate::chain::verify::VerifyError;
+use crate::keys::secret::SecretError;
+use crate::ledger::LedgerError;
+use crate::storage::{AppendError, OpenError};
+
+/// Why records can't be written, found or verified.
+#[derive(Debug, thiserror::Error)]
+pub enum RecordsError {
+    /// There are no records yet.
+    #[error("{} holds no records yet", .0.display())]
+    None(PathBuf),
+    /// Everybody would get another pseudonym.
+    #[error("the keys of persons in {} are missing or cut short: everybody would get a second pseudonym", .0.display())]
+    NoPersons(PathBuf),
+    /// The ledger can't say what is allowed.
+    #[error(transparent)]
+    Ledger(Arc<LedgerError>),
+    /// The lines of one submission don't fit into one write.
+    #[error(
+        "expected at most 56 MiB of records at a time, found more in the first {0} lines: hand in fewer"
+    )]
+    TooMany(u64),
+    /// The writer was closed, or has no thread.
+    #[error("nothing is recorded any more: the writer has ended")]
+    Closed,
+    /// The chain can't be opened.
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    /// The records were not acknowledged.
+    #[error(transparent)]
+    Append(#[from] AppendError),
+    /// A record can't be written as a line.
+    #[error("a record can't be written: {0}")]
+    Encode(#[from] EncodeError),
+    /// A record is not what records are.
+    #[error("line {seq} is no record")]
+    Malformed {
+        /// Its number.
+        seq: u64,
+    },
+    /// The key of a person can't be used.
+    #[error(transparent)]
+    Person(#[from] SecretError),
+    /// The records can't be read.
+    #[error(transparent)]
+    Read(#[from] ReadLineError),
+    /// A line was changed, removed or put in.
+    #[error(transparent)]
+    Chain(#[from] VerifyError),
+    /// Records are missing.
+    #[error("record {seq} is missing, and no other one says that it was deleted")]
+    Missing {
+        /// Its number.
+        seq: u64,
+    },
+}
+
+impl RecordsError {
+    /// The stable code.
+    #[must_use]
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::None(_) => "records.none",
+            Self::NoPersons(_) => "records.no-persons",
+            Self::Ledger(error) => error.code(),
+            Self::TooMany(_) => "records.too-many",
+            Self::Closed => "records.closed",
+            Self::Open(error) => error.code(),
+            Self::Append(error) => error.code(),
+            Self::Encode(error) => error.code(),
+            Self::Malformed { .. } => "records.malformed",
+            Self::Person(error) => error.code(),
+            Self::Read(error) => error.code(),
+            Self::Chain(error) => error.code(),
+            Self::Missing { .. } => "records.missing",
+        }
+    }
+}

@@ -1,0 +1,293 @@
+//! The one thread that writes records: everything that waits goes into one durable write.
+
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "a writer has a clock and threads"
+)]
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use super::book::RecordBook;
+use super::draft::RecordDrafts;
+use super::log_form::LogReader;
+use super::persons::PersonKeys;
+use super::{LogForm, RecordedLog, RecordsError};
+use crate::chain::line::EncodedBatch;
+use crate::chain::verify::DatedHead;
+use crate::ledger::Ledger;
+
+/// Time after which a busy writer lets other programs write, and after which an idle one does.
+const TURN: Duration = Duration::from_millis(250);
+const IDLE: Duration = Duration::from_millis(20);
+
+/// Bytes of records from which a batch takes no further submission.
+const FULL_BYTES: usize = 4 << 20;
+
+/// Bytes from which a write takes long enough to be worth a thread, so that the next batch is made meanwhile.
+const LONG_BYTES: usize = 256 << 10;
+
+/// The outcome of a submission. All that share a write share its error.
+pub type RecordResult = Result<RecordedLog, Arc<RecordsError>>;
+
+type Answer = Box<dyn FnOnce(RecordResult) + Send>;
+
+/// One member's records of what its models and agents did, each judged by a ledger.
+///
+/// Clones are the same records, for any thread. Other programs may write to them, too.
+///
+/// ```no_run
+/// use althing::records::{LogForm, RecordKind};
+/// use althing::{Ledger, Records};
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let records = Records::open(&Ledger::open("governance")?)?;
+/// let form = LogForm::new(RecordKind::Prediction, Some("did:example:triage".parse()?));
+/// let report = records.append(form, r#"{"request":"b1f6","patient":"Anna Lind","risk":0.93}"#)?;
+/// assert_eq!((report.recorded, report.denied), (1, 0));
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Debug, Clone)]
+pub struct Records {
+    queue: Sender<LogSubmission>,
+    is_closed: Arc<AtomicBool>,
+    /// Dropped behind the queue, whose end ends the thread.
+    _thread: Arc<WriterThread>,
+}
+
+/// The writer's thread, which the last handle waits for: a program that ended within a turn would look like a crash.
+#[derive(Debug)]
+struct WriterThread(Option<JoinHandle<()>>);
+
+impl Drop for WriterThread {
+    fn drop(&mut self) {
+        let _ = self.0.take().map(JoinHandle::join);
+    }
+}
+
+struct LogSubmission {
+    form: Arc<LogForm>,
+    lines: Vec<u8>,
+    answer: Answer,
+}
+
+impl Records {
+    /// Starts the writer of the records beside a ledger, with the ledger's clock. The first record makes the files.
+    ///
+    /// # Errors
+    /// [`RecordsError::Closed`] if its thread can't be started.
+    pub fn open(ledger: &Ledger) -> Result<Self, RecordsError> {
+        let (queue, submissions) = channel();
+        let is_closed = Arc::default();
+        let writer = RecordWriter {
+            ledger: ledger.clone(),
+            submissions,
+            waiting: VecDeque::new(),
+            is_closed: Arc::clone(&is_closed),
+        };
+        let thread = thread::Builder::new().name("records".into());
+        let thread = thread
+            .spawn(move || writer.run())
+            .map_err(|_| RecordsError::Closed)?;
+        Ok(Self {
+            queue,
+            is_closed,
+            _thread: Arc::new(WriterThread(Some(thread))),
+        })
+    }
+
+    /// Records lines of a log, all or none, and returns once they are durable. Empty lines are left out.
+    ///
+    /// # Errors
+    /// [`RecordsError`]. No line is refused for what it says.
+    pub fn append(&self, form: impl Into<Arc<LogForm>>, lines: impl Into<Vec<u8>>) -> RecordResult {
+        let (answer, answered) = channel();
+        self.append_then(form, lines, move |result| drop(answer.send(result)));
+        answered.recv().map_err(|_| RecordsError::Closed)?
+    }
+
+    /// As [`append`](Self::append), without waiting: the caller limits how much waits. The writer calls each `answer` in the order
+    /// of submission, and drops it if it has panicked. An answer must not own a clone of these records: the last one waits for the
+    /// writer.
+    pub fn append_then(
+        &self,
+        form: impl Into<Arc<LogForm>>,
+        lines: impl Into<Vec<u8>>,
+        answer: impl FnOnce(RecordResult) + Send + 'static,
+    ) {
+        let _ = self.queue.send(LogSubmission {
+            form: form.into(),
+            lines: lines.into(),
+            answer: Box::new(answer),
+        });
+    }
+
+    /// Returns a function that lets no further write begin. Called from an answer, it keeps later lines from being recorded
+    /// behind a gap.
+    pub fn closer(&self) -> impl Fn() + Send + use<> {
+        let is_closed = Arc::clone(&self.is_closed);
+        move || is_closed.store(true, SeqCst)
+    }
+}
+
+struct RecordWriter {
+    ledger: Ledger,
+    submissions: Receiver<LogSubmission>,
+    /// Submissions that were received, and did not fit into the last batch.
+    waiting: VecDeque<LogSubmission>,
+    is_closed: Arc<AtomicBool>,
+}
+
+impl RecordWriter {
+    fn run(mut self) {
+        let mut book = None;
+        while let Some(first) = self.next_within(Duration::MAX) {
+            match self.begin_turn(&mut book) {
+                Ok((book, turn)) => turn.write_all(first, book),
+                Err(error) => {
+                    // Those who waited meanwhile don't wait as long again, one after the other.
+                    let error = Arc::new(error);
+                    self.waiting.extend(self.submissions.try_iter());
+                    for submission in std::iter::once(first).chain(self.waiting.drain(..)) {
+                        (submission.answer)(Err(Arc::clone(&error)));
+                    }
+                }
+            }
+            book.iter_mut().for_each(RecordBook::release);
+        }
+    }
+
+    fn next_within(&mut self, patience: Duration) -> Option<LogSubmission> {
+        let received = self.waiting.pop_front();
+        received.or_else(|| self.submissions.recv_timeout(patience).ok())
+    }
+
+    fn begin_turn<'a>(
+        &'a mut self,
+        book: &'a mut Option<RecordBook>,
+    ) -> Result<(&'a mut RecordBook, WriterTurn<'a>), RecordsError> {
+        let (dir, wait) = (self.ledger.dir(), self.ledger.options().wait);
+        let book = match book {
+            Some(book) => book,
+            unopened => unopened.insert(RecordBook::open(dir, wait)?),
+        };
+        book.take_turn()?;
+        let turn = WriterTurn {
+            persons: PersonKeys::open(dir, true)?,
+            drafts: RecordDrafts::default(),
+            tip: book.tip(),
+            begun: Instant::now(),
+            writer: self,
+        };
+        Ok((book, turn))
+    }
+}
+
+/// The time in which no other program writes records.
+struct WriterTurn<'a> {
+    writer: &'a mut RecordWriter,
+    persons: PersonKeys,
+    drafts: RecordDrafts,
+    /// The end of the last batch that was made, which may not be written yet.
+    tip: DatedHead,
+    begun: Instant,
+}
+
+impl WriterTurn<'_> {
+    fn write_all(mut self, first: LogSubmission, book: &mut RecordBook) {
+        let is_closed = &*Arc::clone(&self.writer.is_closed);
+        let mut next = Some(self.batch(first));
+        while let Some(batch) = next {
+            next = if batch.is_long() {
+                thread::scope(|scope| {
+                    scope.spawn(|| batch.write(book, is_closed));
+                    self.next_batch()
+                })
+            } else {
+                batch.write(book, is_closed);
+                // Where the write failed, the turn ends.
+                (book.tip() == self.tip)
+                    .then(|| self.next_batch())
+                    .flatten()
+            };
+        }
+    }
+
+    fn next_batch(&mut self) -> Option<RecordBatch> {
+        if self.begun.elapsed() >= TURN {
+            return None;
+        }
+        let first = self.writer.next_within(IDLE)?;
+        Some(self.batch(first))
+    }
+
+    /// Makes the lines of a submission and of those that wait behind it.
+    fn batch(&mut self, first: LogSubmission) -> RecordBatch {
+        let ledger = &self.writer.ledger;
+        // Before the look at the ledger: each is judged by all that was decided when it came.
+        self.writer
+            .waiting
+            .extend(self.writer.submissions.try_iter());
+        let (state, now) = (ledger.state(), (ledger.options().clock)());
+        let (mut next, mut answers) = (Some(first), Vec::new());
+        self.drafts.truncate(0);
+        while let Some(LogSubmission {
+            form,
+            lines,
+            answer,
+        }) = next.take()
+        {
+            let before = self.drafts.count();
+            let report = state
+                .clone()
+                .map_err(RecordsError::Ledger)
+                .and_then(|state| {
+                    LogReader::new(&form, &state, now).read(
+                        &lines,
+                        &mut self.persons,
+                        &mut self.drafts,
+                    )
+                });
+            if report.is_err() {
+                // It ends the batch: a failure is told before anything behind it is written.
+                self.drafts.truncate(before);
+            } else if self.drafts.bytes() < FULL_BYTES {
+                next = self.writer.waiting.pop_front();
+            }
+            answers.push((answer, report.map_err(Arc::new)));
+        }
+        let synced = self.persons.sync().map_err(RecordsError::from);
+        let lines = synced.and_then(|()| self.drafts.chain(&mut self.tip, now));
+        RecordBatch { lines, answers }
+    }
+}
+
+/// The lines of one write, if there are any, and those who wait for it.
+struct RecordBatch {
+    lines: Result<Option<EncodedBatch>, RecordsError>,
+    answers: Vec<(Answer, RecordResult)>,
+}
+
+impl RecordBatch {
+    fn is_long(&self) -> bool {
+        matches!(&self.lines, Ok(Some(lines)) if lines.bytes().len() >= LONG_BYTES)
+    }
+
+    fn write(self, book: &mut RecordBook, is_closed: &AtomicBool) {
+        let written = match self.lines {
+            _ if is_closed.load(SeqCst) => Err(RecordsError::Closed),
+            Ok(Some(lines)) => book.write(&lines),
+            nothing => nothing.map(drop),
+        };
+        let written = written.map_err(Arc::new);
+        for (answer, report) in self.answers {
+            answer(written.clone().and(report));
+        }
+    }
+}

@@ -1,0 +1,341 @@
+//! Records through the library: many writers, many persons, any bytes, any history.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use althing::chain::line::Line;
+use althing::ledger::LedgerOptions;
+use althing::records::{
+    LogForm, RecordDeletion, RecordKind, RecordQuery, RecordsError, StoredRecord, forget,
+    pseudonym, verify,
+};
+use althing::storage::LockTimeout;
+use althing::testing::{TestGroup, actions, strategies};
+use althing::values::time::Seconds;
+use althing::{Context, Digest, GrantKind, Ledger, Records, Timestamp};
+use proptest::prelude::*;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+const WAIT: LockTimeout = LockTimeout::For(Duration::from_secs(60));
+
+/// A member's machine, with a clock that can be set.
+struct Machine {
+    records: Records,
+    ledger: Ledger,
+    clock: Arc<Mutex<Timestamp>>,
+    dir: TempDir,
+}
+
+impl Machine {
+    fn new() -> Self {
+        let mut group = TestGroup::default();
+        group.pass(&[0, 1], actions::authorize("triage"));
+        Self::of(&group)
+    }
+
+    fn of(group: &TestGroup) -> Self {
+        let (dir, clock) = (
+            tempfile::tempdir().unwrap(),
+            Arc::new(Mutex::new(group.now)),
+        );
+        let time = Arc::clone(&clock);
+        let options = LedgerOptions {
+            clock: Arc::new(move || *time.lock().unwrap()),
+            wait: WAIT,
+            ..LedgerOptions::default()
+        };
+        let ledger = Ledger::with_writer(group.writer_in(dir.path()), options).unwrap();
+        Self {
+            records: Records::open(&ledger).unwrap(),
+            ledger,
+            clock,
+            dir,
+        }
+    }
+
+    fn path(&self) -> &Path {
+        self.dir.path()
+    }
+
+    fn keys(&self) -> PathBuf {
+        self.path().join("records/persons/keys")
+    }
+
+    fn record(&self, log: impl Into<Vec<u8>>) -> Result<u64, &'static str> {
+        let report = self.records.append(form(), log);
+        report.map(|it| it.recorded).map_err(|it| it.code())
+    }
+
+    /// One member of all records, which have to verify, read by the ledger's reader of lines and by `serde_json`.
+    fn column(&self, name: &str) -> Vec<Value> {
+        let verified = verify(self.path(), &self.ledger.state().unwrap()).unwrap();
+        assert_eq!(verified.counts.recalled, 0);
+        let mut values = Vec::new();
+        let found = RecordQuery::default().search::<RecordsError>(self.path(), |record| {
+            let data = Line::decode(record.line.raw()).unwrap().data;
+            values.push(serde_json::from_str::<Value>(data).unwrap()[name].take());
+            Ok(())
+        });
+        found.unwrap();
+        values
+    }
+}
+
+fn form() -> LogForm {
+    LogForm::new(RecordKind::Prediction, Some(actions::model("triage")))
+}
+
+#[test]
+fn writers_take_turns_and_agree_on_each_pseudonym() {
+    let machine = Machine::new();
+    let other = Records::open(&machine.ledger).unwrap();
+    std::thread::scope(|scope| {
+        for (thread, records) in [&machine.records, &other].repeat(4).into_iter().enumerate() {
+            scope.spawn(move || {
+                for number in 0..50 {
+                    let line = json!({"request": thread * 50 + number, "user": number});
+                    records.append(form(), line.to_string()).unwrap();
+                }
+            });
+        }
+    });
+    for (name, expected) in [("request", 400), ("person", 50)] {
+        let values = machine.column(name);
+        let distinct: BTreeSet<_> = values.iter().map(Value::to_string).collect();
+        assert_eq!((values.len(), distinct.len()), (400, expected));
+    }
+}
+
+/// Enough persons to fill the first level of the table of keys.
+#[test]
+fn a_running_writer_forgets_those_who_were_forgotten_and_nobody_else() {
+    let machine = Machine::new();
+    let log: String = (0..6_000)
+        .map(|it| format!("{{\"user\":{it}}}\n"))
+        .collect();
+    machine.record(log.clone()).unwrap();
+    let forgotten = [0, 1, 5_999];
+    for person in forgotten.map(|it| it.to_string()) {
+        let known = pseudonym(machine.path(), &person).unwrap().unwrap();
+        let has_key = || {
+            fs::read(machine.keys())
+                .unwrap()
+                .chunks(32)
+                .any(|it| Digest::of(it) == known)
+        };
+        assert!(has_key());
+        forget(machine.path(), &person, WAIT).unwrap();
+        assert!(!has_key());
+        assert_eq!(pseudonym(machine.path(), &person).unwrap(), None);
+    }
+    machine.record(log).unwrap();
+    let persons = machine.column("person");
+    let changed = (0..6_000).filter(|it| persons[*it] != persons[it + 6_000]);
+    assert_eq!(changed.collect::<Vec<_>>(), forgotten);
+    assert_eq!(
+        json!(pseudonym(machine.path(), "1").unwrap()),
+        persons[6_001]
+    );
+}
+
+#[test]
+fn nothing_is_recorded_while_the_keys_can_not_be_relied_on() {
+    let remove: fn(&Path) = |it| fs::remove_file(it).unwrap();
+    let cut = |it: &Path| fs::write(it, &fs::read(it).unwrap()[..4_096]).unwrap();
+    let share = |it: &Path| fs::set_permissions(it, fs::Permissions::from_mode(0o644)).unwrap();
+    for (damage, expected) in [
+        (remove, "records.no-persons"),
+        (cut, "records.no-persons"),
+        (share, "secret.permissions"),
+    ] {
+        let mut machine = Machine::new();
+        let (line, backup) = (r#"{"user":"anna"}"#, machine.path().join("backup"));
+        machine.record(line).unwrap();
+        machine.records = Records::open(&machine.ledger).unwrap();
+        fs::copy(machine.keys(), &backup).unwrap();
+        damage(&machine.keys());
+        assert_eq!(machine.record(line), Err(expected));
+        fs::rename(backup, machine.keys()).unwrap();
+        machine.record(line).unwrap();
+        let persons = machine.column("person");
+        assert_eq!(persons[..1], persons[1..]);
+    }
+}
+
+#[test]
+fn a_writer_goes_on_when_its_last_file_was_pruned() {
+    let machine = Machine::new();
+    machine.record("1").unwrap();
+    let now = machine
+        .clock
+        .lock()
+        .unwrap()
+        .saturating_add(Seconds::days(40));
+    *machine.clock.lock().unwrap() = now;
+    let deletion = RecordDeletion::find(machine.path(), now, now, WAIT).unwrap();
+    assert_eq!(deletion.records, 1);
+    deletion.carry_out(now).unwrap();
+    assert_eq!(machine.record("2"), Ok(1));
+    assert_eq!(machine.column("output")[1..], ["2"]);
+}
+
+/// The form whose records are longest.
+fn longest_form() -> LogForm {
+    let mut form = form();
+    for key in 0..64 {
+        form.context
+            .set(&format!("{key:064}"), &"\"".repeat(256))
+            .unwrap();
+    }
+    form
+}
+
+#[test]
+fn a_submission_that_fails_leaves_nothing_and_may_stop_those_behind_it() {
+    for (closes, expected) in [(false, &["before", "after"][..]), (true, &["before"])] {
+        let machine = Machine::new();
+        let (close, (told, answer)) = (machine.records.closer(), std::sync::mpsc::channel());
+        machine.records.append_then(form(), "before", drop);
+        machine
+            .records
+            .append_then(longest_form(), "1\n".repeat(2_000), move |result| {
+                closes.then(close);
+                told.send(result).unwrap();
+            });
+        assert_eq!(machine.record("after").is_err(), closes);
+        assert_eq!(
+            answer.recv().unwrap().unwrap_err().code(),
+            "records.too-many"
+        );
+        assert_eq!(machine.column("output"), expected);
+    }
+}
+
+#[test]
+fn an_output_is_kept_as_long_as_the_longest_record_has_room_for_it() {
+    let machine = Machine::new();
+    let name = "\u{1}".repeat(1_024);
+    for (output, is_kept) in [
+        ("x".repeat(921_594), true),
+        ("x".repeat(921_595), false),
+        ("\"".repeat(300_000), false),
+    ] {
+        let line = json!({"about": name, "model": name, "model_version": name, "request": name, "tool": name, "output": output});
+        let report = machine
+            .records
+            .append(longest_form(), line.to_string())
+            .unwrap();
+        let hash = (!is_kept).then(|| Digest::of(json!(output).to_string().as_bytes()));
+        assert_eq!(machine.column("cut").pop(), Some(json!(hash)));
+        assert_eq!(report.cut, u64::from(!is_kept));
+    }
+}
+
+#[test]
+fn a_person_is_found_however_the_log_was_saved() {
+    let machine = Machine::new();
+    for (line, latin1) in [
+        ("\u{feff}{\"patient\":\"Müller\"}\r\n".as_bytes(), 0),
+        (br#"{"patient": "M\u00fcller"}"#, 0),
+        (r#"{"user":"a doctor","patient":"Müller"}"#.as_bytes(), 0),
+        (b"{\"patient\":\"M\xfcller\"}", 1),
+    ] {
+        assert_eq!(machine.records.append(form(), line).unwrap().latin1, latin1);
+    }
+    let expected = json!(pseudonym(machine.path(), "Müller").unwrap().unwrap());
+    assert_eq!(machine.column("person"), vec![expected; 4]);
+}
+
+/// Each byte of a record's data is dropped, doubled and replaced, and the line hashed anew.
+#[test]
+fn the_reader_of_records_takes_no_line_that_is_not_canonical() {
+    let machine = Machine::new();
+    machine
+        .record(r#"{"about":"a","model":"é","request":"r","tool":"t","user":1,"x":"\n"}"#)
+        .unwrap();
+    let line = fs::read(
+        machine
+            .path()
+            .join("records/ledger/00000000000000000001.jsonl"),
+    )
+    .unwrap();
+    let (covered, mut taken) = (&line[..line.len() - 82], 0);
+    for (at, byte) in covered.iter().enumerate() {
+        let doubled = [*byte; 2];
+        for other in b"{}[\",:\\ 0z\t".chunks(1).chain([&doubled[..], &[]]) {
+            let mut line = [&covered[..at], other, &covered[at + 1..]].concat();
+            line.extend(format!(",\"entry_hash\":\"{}\"}}", Digest::of(&line)).bytes());
+            if let Ok(record) = StoredRecord::read(&line) {
+                assert_eq!(Line::decode(&line), Ok(record.line));
+                taken += 1;
+            }
+        }
+    }
+    assert!(taken > 500, "{taken}");
+}
+
+proptest! {
+    #![proptest_config(crate::config(48))]
+
+    #[test]
+    fn any_text_comes_back_as_it_was(texts in prop::collection::vec("(?s).{0,40}", 1..40)) {
+        let machine = Machine::new();
+        let lines = texts.iter().map(|it| json!({"model": it, "tool": it, "request": it, "output": {it: it}}));
+        machine.record(lines.map(|it| format!("{it}\n")).collect::<String>()).unwrap();
+        for name in ["model", "tool", "request"] {
+            prop_assert_eq!(&machine.column(name), &texts);
+        }
+        let outputs: Vec<_> = texts.iter().map(|it| json!({it: it}).to_string()).collect();
+        prop_assert_eq!(machine.column("output"), outputs);
+    }
+
+    #[test]
+    fn any_bytes_become_records(bytes in prop::collection::vec(any::<u8>(), 0..2_000)) {
+        let machine = Machine::new();
+        let log = [b"{", &bytes[..]].concat();
+        let lines = log.split(|it| *it == b'\n').filter(|it| !it.trim_ascii().is_empty()).count();
+        prop_assert_eq!(machine.record(log), Ok(lines as u64));
+        prop_assert_eq!(machine.column("output").len(), lines);
+    }
+
+    /// The writer reuses answers. Around each event, forwards and backwards, they have to be those of the rules.
+    #[test]
+    fn each_record_has_the_answer_of_its_own_instant(history in strategies::histories_with_grants(10)) {
+        let mut group = history.play();
+        let (all, start) = (group.present(), group.now.saturating_add(Seconds::days(1)));
+        let terms = althing::GrantTerms {
+            not_before: Some(start),
+            duration_seconds: Some(Seconds::days(9)),
+            ..althing::GrantTerms::unlimited(actions::model("timed"))
+        };
+        for action in [althing::Action::AuthorizeModel(terms), actions::freeze("timed", 2)] {
+            if let Ok(id) = group.try_propose(all[0], action) {
+                all.iter().for_each(|it| drop(group.vote(*it, id, althing::Decision::Approve)));
+            }
+            group.wait_days(3);
+        }
+        let (machine, grants) = (Machine::of(&group), &group.state.grants);
+        let events = group.history.iter().map(|it| it.at.as_micros());
+        let days = (0..15).map(|it| start.saturating_add(Seconds::days(it)).as_micros());
+        let instants: Vec<_> = events.chain(days).flat_map(|it| [it - 1, it]).filter_map(Timestamp::from_micros).collect();
+        let subjects = grants.iter().map(|(_, it)| it.terms.subject.clone());
+        let subjects: BTreeSet<_> = subjects.chain([actions::model("none")]).collect();
+        let mut expected = Vec::new();
+        for instants in [instants.clone(), instants.into_iter().rev().collect()] {
+            let mut log = String::new();
+            for (at, subject) in instants.iter().flat_map(|at| subjects.iter().map(move |it| (*at, it))) {
+                log += &format!("{}\n", json!({"at": at, "model": subject}));
+                let verdict = grants.check(GrantKind::Model, subject, &Context::default(), at);
+                expected.push(json!([verdict.reason, verdict.grant]));
+            }
+            machine.records.append(LogForm::new(RecordKind::Prediction, None), log).unwrap();
+        }
+        let found = machine.column("judgement").into_iter().map(|it| json!([it["reason"], it["grant"]]));
+        prop_assert_eq!(found.collect::<Vec<_>>(), expected);
+    }
+}
