@@ -58,7 +58,8 @@ impl<'a, 'p> Visitor<'p> for MembersOf<'a, 'p> {
     fn visit_map<A: MapAccess<'p>>(self, mut map: A) -> Result<Self::Value, A::Error> {
         let mut members = Vec::with_capacity(12);
         while let Some((name, value)) = map.next_entry()? {
-            let [quoted, value] = [name, value].map(|it| original(it, self.plain, self.text));
+            let [quoted, value] =
+                [name, value].map(|it: &RawValue| original(it.get(), self.plain, self.text));
             members.push(LoggedMember {
                 name: unquoted(quoted),
                 quoted,
@@ -71,10 +72,9 @@ impl<'a, 'p> Visitor<'p> for MembersOf<'a, 'p> {
 }
 
 /// The part of `text` that stands where `part` does in `plain`.
-fn original<'a>(part: &RawValue, plain: &str, text: &'a str) -> &'a str {
-    let start = part.get().as_ptr().addr() - plain.as_ptr().addr();
-    text.get(start..start + part.get().len())
-        .unwrap_or_default()
+pub(super) fn original<'a>(part: &str, plain: &str, text: &'a str) -> &'a str {
+    let start = part.as_ptr().addr() - plain.as_ptr().addr();
+    text.get(start..start + part.len()).unwrap_or_default()
 }
 
 impl<'a> LogLine<'a> {
@@ -192,7 +192,7 @@ pub fn flat(name: &str, text: &str) -> Vec<(String, String)> {
 }
 
 /// The text with a number of the same length in place of each `NaN` and `Infinity` outside strings.
-fn with_plain_numbers(text: &str) -> Cow<'_, str> {
+pub(super) fn with_plain_numbers(text: &str) -> Cow<'_, str> {
     const UNUSUAL: [(&str, &str); 2] = [("NaN", "0.0"), ("Infinity", "0.000000")];
     if !UNUSUAL.iter().any(|(name, _)| text.contains(name)) {
         return Cow::Borrowed(text);

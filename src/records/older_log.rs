@@ -1,23 +1,36 @@
 //! Logs that were kept before, and what can be checked of them.
 
-use std::collections::BTreeMap;
+use std::io::{self, BufRead, Read as _};
 use std::path::Path;
 
 use serde::Serialize;
 use serde_json::value::RawValue;
+use sha2::{Digest as _, Sha256};
 
 use super::book::RecordBook;
-use super::{RecordKind, RecordsError};
+use super::log_line::{LogLine, LoggedMember, lines_of, original, unquoted, with_plain_numbers};
+use super::{RecordKind, RecordsError, governance_export};
 use crate::storage::LockTimeout;
 use crate::values::digest::Digest;
 use crate::values::time::Timestamp;
+
+/// The most bytes that are looked at together: a line, or a JSON list. Longer lines count as several, longer lists as text.
+const MAX_BYTES: usize = 128 << 20;
+
+/// The deepest values whose keys are sorted.
+const MAX_DEPTH: usize = 32;
+
+/// The most findings that are told one by one.
+const MOST_FINDINGS: usize = 20;
 
 /// A log that somebody else wrote. Its entries are not made to look like ours: its hash is recorded, and what was found.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct OlderLog {
     /// The number of its entries.
     pub entries: u64,
-    /// `hash-chain`, of which every link was checked; `json-list`; or `text`.
+    /// The entries of an export that don't agree with the others, in words.
+    pub findings: Vec<String>,
+    /// `hash-chain`, of which every link was checked; `pqc-ai-governance`, whose entries were compared; `json-list`; or `text`.
     pub format: &'static str,
     /// The hash of the last entry of a hash chain.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -26,12 +39,15 @@ pub struct OlderLog {
     pub sha256: Digest,
 }
 
-/// A hash chain that is broken.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("line {line}: expected the hash of the line before, and its own over all else in it")]
-pub struct BrokenChain {
-    /// The first line that does not fit.
-    pub line: usize,
+/// Reasons for which an older log is not recorded.
+#[derive(Debug, thiserror::Error)]
+pub enum OlderLogError {
+    /// Its hash chain is broken at the entry with this number.
+    #[error("entry {0}: expected the hash of the entry before, and its own over all else in it")]
+    BrokenChain(u64),
+    /// It can't be read.
+    #[error(transparent)]
+    Io(#[from] io::Error),
 }
 
 impl OlderLog {
@@ -54,125 +70,100 @@ impl OlderLog {
     /// without `entry_hash`.
     ///
     /// # Errors
-    /// [`BrokenChain`].
-    pub fn examine(bytes: &[u8]) -> Result<Self, BrokenChain> {
-        let text = String::from_utf8_lossy(bytes);
-        let lines: Vec<&str> = text
-            .lines()
-            .filter(|line| !line.trim().is_empty())
-            .collect();
-        let list: Option<Vec<&RawValue>> = serde_json::from_str(&text).ok();
-        let (entries, format, last_hash) = if hashes(lines.first().copied()).is_some() {
-            (lines.len(), "hash-chain", Some(follow(&lines)?))
-        } else if let Some(list) = list {
-            (list.len(), "json-list", None)
-        } else {
-            (lines.len(), "text", None)
+    /// [`OlderLogError`].
+    pub fn examine(mut log: impl BufRead) -> Result<Self, OlderLogError> {
+        let mut found = Self {
+            entries: 0,
+            findings: Vec::new(),
+            format: "text",
+            last_hash: None,
+            sha256: Digest::ZERO,
         };
-        Ok(Self {
-            entries: entries as u64,
-            format,
-            last_hash,
-            sha256: Digest::of(bytes),
-        })
-    }
-}
-
-/// Follows a chain, and returns its last hash.
-fn follow(lines: &[&str]) -> Result<String, BrokenChain> {
-    let mut last = Digest::ZERO.to_string();
-    for (place, line) in lines.iter().enumerate() {
-        let broken = BrokenChain { line: place + 1 };
-        let (previous, own, covered) = hashes(Some(line)).ok_or(broken)?;
-        if previous != last || own != Digest::of(covered.as_bytes()).to_string() {
-            return Err(broken);
+        let (mut hash, mut bytes, mut list) = (Sha256::new(), Vec::new(), Some(String::new()));
+        while (&mut log)
+            .take(MAX_BYTES as u64)
+            .read_until(b'\n', &mut bytes)?
+            > 0
+        {
+            hash.update(&bytes);
+            for line in lines_of(&bytes) {
+                found.entries += 1;
+                list = list
+                    .map(|it| it + &line)
+                    .filter(|it| it.starts_with('[') && it.len() <= MAX_BYTES);
+                found.follow(&line)?;
+            }
+            bytes.clear();
         }
-        last = own;
+        found.sha256 = Digest::from_bytes(hash.finalize().into());
+        if let Some(Ok(entries)) = list.as_deref().map(serde_json::from_str::<Vec<_>>) {
+            found.compare(&entries);
+        }
+        Ok(found)
     }
-    Ok(last)
+
+    /// Checks the next link. If any line has hashes, all must have them.
+    fn follow(&mut self, line: &str) -> Result<(), OlderLogError> {
+        let Some([previous, own, computed]) = hashes(line) else {
+            let broken = |_| Err(OlderLogError::BrokenChain(self.entries));
+            return self.last_hash.as_ref().map_or(Ok(()), broken);
+        };
+        let last = match self.last_hash.take() {
+            Some(last) => last,
+            None if self.entries == 1 => Digest::ZERO.to_string(),
+            None => return Err(OlderLogError::BrokenChain(1)),
+        };
+        if previous != last || own != computed {
+            return Err(OlderLogError::BrokenChain(self.entries));
+        }
+        (self.format, self.last_hash) = ("hash-chain", Some(own));
+        Ok(())
+    }
+
+    fn compare(&mut self, entries: &[&RawValue]) {
+        (self.entries, self.format) = (entries.len() as u64, "json-list");
+        if let Some(mut findings) = governance_export::findings(entries.iter().map(|it| it.get())) {
+            let more = findings.len().saturating_sub(MOST_FINDINGS);
+            findings.truncate(MOST_FINDINGS);
+            findings.extend((more > 0).then(|| format!("and {more} more")));
+            (self.format, self.findings) = ("pqc-ai-governance", findings);
+        }
+    }
 }
 
-/// The hash of the entry before, an entry's own, and what that covers.
-fn hashes(line: Option<&str>) -> Option<(String, String, String)> {
-    let mut members: BTreeMap<String, &RawValue> = serde_json::from_str(line?).ok()?;
-    let own = serde_json::from_str(members.remove("entry_hash")?.get()).ok()?;
-    let previous = serde_json::from_str(members.get("prev_hash")?.get()).ok()?;
-    Some((previous, own, object(&members)))
+/// The hash of the entry before, the hash that an entry states as its own, and the one that it has.
+fn hashes(line: &str) -> Option<[String; 3]> {
+    let mut line = LogLine::new(line);
+    let own = unquoted(line.take("entry_hash", Some)?);
+    let previous = unquoted(line.members.iter().find(|it| it.name == "prev_hash")?.value);
+    let computed = Digest::of(sorted_object(line.members, 0).as_bytes());
+    Some([previous.into(), own.into(), computed.to_string()])
 }
 
-fn object(members: &BTreeMap<String, &RawValue>) -> String {
-    let quoted = |name: &str| serde_json::to_string(name).unwrap_or_default();
-    let members = members.iter();
-    let members: Vec<String> = members
-        .map(|(name, value)| format!("{}:{}", quoted(name), sorted(value.get())))
-        .collect();
-    format!("{{{}}}", members.join(","))
+fn sorted_object(mut members: Vec<LoggedMember<'_>>, depth: usize) -> String {
+    members.sort_by(|one, other| one.name.cmp(&other.name));
+    let member = |it: &LoggedMember<'_>| format!("{}:{}", it.quoted, sorted(it.value, depth + 1));
+    format!(
+        "{{{}}}",
+        members.iter().map(member).collect::<Vec<_>>().join(",")
+    )
 }
 
 /// A value with sorted keys and without spaces. Strings and numbers stay as they were written.
-fn sorted(value: &str) -> String {
-    if let Ok(members) = serde_json::from_str::<BTreeMap<String, &RawValue>>(value) {
-        return object(&members);
+fn sorted(value: &str, depth: usize) -> String {
+    if depth > MAX_DEPTH {
+        return value.to_owned();
     }
-    if let Ok(items) = serde_json::from_str::<Vec<&RawValue>>(value) {
-        let items: Vec<String> = items.iter().map(|it| sorted(it.get())).collect();
-        return format!("[{}]", items.join(","));
+    let (members, plain) = (LogLine::new(value).members, with_plain_numbers(value));
+    if !members.is_empty() {
+        return sorted_object(members, depth);
     }
-    value.to_owned()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// As Python's `json.dumps(entry, sort_keys=True, separators=(",", ":"))` gives it.
-    fn entry(previous: &str, risk: &str) -> (String, String) {
-        let covered =
-            format!(r#"{{"a":{{"b":[1,{risk}],"c":"x: y, z"}},"prev_hash":"{previous}"}}"#);
-        let own = Digest::of(covered.as_bytes()).to_string();
-        let line = format!(
-            r#"{{"prev_hash": "{previous}", "a": {{"c": "x: y, z", "b": [1, {risk}]}}, "entry_hash": "{own}"}}"#
-        );
-        (line, own)
-    }
-
-    #[test]
-    fn each_link_of_an_older_chain_is_checked() {
-        let (first, hash) = entry(&Digest::ZERO.to_string(), "0.50");
-        let (second, last) = entry(&hash, "1e-05");
-        let log = format!("{first}\n{second}\n");
-        let found = OlderLog::examine(log.as_bytes()).unwrap();
-        assert_eq!(
-            (found.entries, found.format, found.last_hash),
-            (2, "hash-chain", Some(last))
-        );
-        for (changed, line) in [
-            (log.replace("0.50", "0.51"), 1),
-            (log.replace("1e-05", "2e-05"), 2),
-            (format!("{second}\n"), 1),
-            (format!("{first}\n{first}\n"), 2),
-            (format!("{first}\nno entry\n"), 2),
-        ] {
-            assert_eq!(
-                OlderLog::examine(changed.as_bytes()),
-                Err(BrokenChain { line })
-            );
-        }
-    }
-
-    #[test]
-    fn of_other_logs_the_entries_are_counted() {
-        for (log, entries, format) in [
-            (
-                r#"[{"operation":"vote_cast"},{"operation":"node_added"}]"#,
-                2,
-                "json-list",
-            ),
-            ("a,b\n1,2\n\n3,4\n", 3, "text"),
-            ("", 0, "text"),
-        ] {
-            let found = OlderLog::examine(log.as_bytes()).unwrap();
-            assert_eq!((found.entries, found.format), (entries, format), "{log}");
-        }
-    }
+    let Ok(items) = serde_json::from_str::<Vec<&RawValue>>(&plain) else {
+        return value.to_owned();
+    };
+    let item = |it: &RawValue| sorted(original(it.get(), &plain, value), depth + 1);
+    format!(
+        "[{}]",
+        items.into_iter().map(item).collect::<Vec<_>>().join(",")
+    )
 }

@@ -23,6 +23,7 @@ mod kills;
 mod ledger;
 mod merkle;
 mod notes;
+mod older_logs;
 mod receipts;
 mod records;
 mod repair;

@@ -3,6 +3,8 @@
 mod input;
 
 use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::BufReader;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
@@ -17,7 +19,9 @@ use crate::statement_file::read_text;
 use crate::style::{fields, plural};
 use althing::Ledger;
 use althing::ledger::LedgerOptions;
-use althing::records::{LogForm, LogMember, OlderLog, RecordKind, RecordedLog, Records};
+use althing::records::{
+    LogForm, LogMember, OlderLog, OlderLogError, RecordKind, RecordedLog, Records,
+};
 use althing::values::id::Subject;
 
 /// Records what models and agents did, from a log on standard input.
@@ -160,11 +164,15 @@ fn anchor_older(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let bytes = std::fs::read(&log.file).map_err(|error| CliError::file(&log.file, &error))?;
-    let found = OlderLog::examine(&bytes).map_err(|error| {
+    let file = File::open(&log.file).map_err(|error| CliError::file(&log.file, &error))?;
+    let found = OlderLog::examine(BufReader::new(file)).map_err(|error| match error {
+    OlderLogError::Io(error) => CliError::file(&log.file, &error),
+    OlderLogError::BrokenChain(_) => {
         let message = format!("{}: {error}", log.file.display());
-        CliError::new(ExitReason::ChainBroken, "record.broken-chain", message)
-    })?;
+        let hint = "compare it with a backup; join a log of several files first, the oldest at the top";
+        CliError::new(ExitReason::ChainBroken, "record.broken-chain", message).hint(hint)
+    }
+})?;
     session.view()?;
     let name = log.file.file_name().unwrap_or_default().to_string_lossy();
     found.record(&name, session.dir()?, session.wait(), session.now())?;
@@ -181,15 +189,26 @@ impl CommandReport for OlderLogReport {
     const SCHEMA: &'static str = "althing.older-log/1";
 
     fn text(&self) -> String {
-        let chain = match &self.0.last_hash {
-            Some(hash) => format!("every link checked, the last hash is {hash}"),
-            None => "none: only the file's own hash is recorded".to_owned(),
+        let checked = match (&self.0.last_hash, self.0.format) {
+            (Some(hash), _) => format!("every link; the last hash is {hash}"),
+            (None, "pqc-ai-governance") => {
+                "whether its entries agree: it has no hashes or signatures".to_owned()
+            }
+            (None, _) => "nothing: only the file's own hash is recorded".to_owned(),
         };
-        fields(&[
+        let mut lines = vec![
+            ("format", self.0.format.to_owned()),
             ("entries", self.0.entries.to_string()),
-            ("hash chain", chain),
             ("sha256", self.0.sha256.to_string()),
-        ])
+            ("checked", checked),
+        ];
+        lines.extend(
+            self.0
+                .findings
+                .iter()
+                .map(|it| ("does not fit", it.clone())),
+        );
+        fields(&lines)
     }
 }
 
