@@ -1,9 +1,8 @@
 """Records events as one would without Althing, and prints how many seconds it took.
 
-    python3 peers.py sqlite|chain each|once|never EVENTS NEW_FILE
+    python3 peers.py sqlite|chain|logger each|once EVENTS NEW_FILE
 
-`each` makes every event durable before the next, and `once` all of them at the end. `never` is how loggers in services
-do it: they open the file for each line, and sync nothing.
+`each` makes every event durable before the next, and `once` all of them at the end. The logger makes nothing durable.
 """
 
 import hashlib
@@ -12,6 +11,7 @@ import os
 import sqlite3
 import sys
 import time
+from datetime import datetime, timezone
 
 
 def sqlite(path, how):
@@ -25,33 +25,46 @@ def sqlite(path, how):
 
 
 def chain(path, how):
-    """A line for each event, with the hash of the line before."""
-    kept = None if how == "never" else open(path, "w")
+    """The least that is a chain: a line for each event with the hash of the line before, buffered."""
+    kept = open(path, "w")
     previous = "0" * 64
 
     def append(event):
         nonlocal previous
         line = json.dumps({"event": json.loads(event), "previous": previous}, sort_keys=True)
         previous = hashlib.sha256(line.encode()).hexdigest()
-        if not kept:
-            with open(path, "a") as file:
-                file.write(line + "\n")
-            return
         kept.write(line + "\n")
         if how == "each":
             sync()
 
     def sync():
-        if kept:
-            kept.flush()
-            os.fsync(kept.fileno())
+        kept.flush()
+        os.fsync(kept.fileno())
 
     return append, sync
 
 
+def logger(path, _):
+    """A hash-chained log of predictions: each line is dated, states its own hash, and is flushed."""
+    file, previous, number = open(path, "wb"), "0" * 64, 0
+
+    def append(event):
+        nonlocal previous, number
+        number += 1
+        now = datetime.now(timezone.utc).isoformat(timespec="microseconds")
+        entry = {"v": 1, "seq": number, "batch": [1, 1], "timestamp": now, "operation": "prediction",
+                 "data": json.loads(event), "prev_hash": previous}
+        covered = json.dumps(entry, sort_keys=True, separators=(",", ":"))
+        previous = entry["entry_hash"] = hashlib.sha256(covered.encode()).hexdigest()
+        file.write(json.dumps(entry, separators=(",", ":")).encode() + b"\n")
+        file.flush()
+
+    return append, file.close
+
+
 _, peer, how, events, path = sys.argv
 begun = time.perf_counter()
-append, sync = {"sqlite": sqlite, "chain": chain}[peer](path, how)
+append, sync = {"sqlite": sqlite, "chain": chain, "logger": logger}[peer](path, how)
 with open(events) as lines:
     for event in lines:
         append(event)

@@ -8,23 +8,26 @@
     reason = "a benchmark has a clock, threads and files"
 )]
 
+mod clients;
 mod pages;
+mod program;
 mod records;
 
 use std::env;
 use std::error::Error;
 use std::fs;
+use std::io::Write as _;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command as Process, ExitCode};
 use std::sync::Arc;
 use std::sync::mpsc::channel;
 use std::thread;
 use std::time::Instant;
 
+use althing::chain::line::Line;
 use althing::ledger::{LedgerOptions, LedgerWriter, WriteTime};
-use althing::replay::{UncheckedSignatures, replay};
-use althing::storage::{FileStore, LedgerFiles, LedgerReader};
+use althing::storage::{FileStore, LedgerFiles};
 use althing::testing::{SignatureMode, TestGroup, actions};
 use althing::{Command, Decision, KeyAlgorithm, Ledger, Policy};
 use althing_server::{ServerConfig, serve};
@@ -57,8 +60,8 @@ type Work<'a> = (&'a str, &'a mut dyn FnMut() -> Outcome<f64>);
 
 fn main() -> ExitCode {
     // It is the program that it measures, too.
-    if env::var_os("ALTHING_BENCHED").is_some() {
-        return althing_cli::main();
+    if env::var_os(program::BENCHED).is_some() {
+        return program::main();
     }
     match run() {
         Ok(()) => ExitCode::SUCCESS,
@@ -71,9 +74,9 @@ fn main() -> ExitCode {
 
 fn run() -> Outcome {
     let parts: [Part; 5] = [
-        ("ledgers", || read(10_000).and_then(|()| read(30_000))),
+        ("ledgers", start),
         ("votes", write),
-        ("clients", records::clients),
+        ("clients", clients::record),
         ("pages", pages::show),
         ("records", records::log),
     ];
@@ -88,28 +91,84 @@ fn run() -> Outcome {
     parts.try_for_each(|(_, part)| part())
 }
 
-/// Reads a ledger, beside a program that hashes the same bytes and does nothing else.
-fn read(entries: usize) -> Outcome {
-    let dir = filled(entries)?;
-    let segments = LedgerFiles::of_dir(dir.path()).segments()?;
-    compare(
-        &mut [
-            (&format!("opens a ledger of {entries} votes"), &mut || {
-                timed(|| Ok(Ledger::open(dir.path())?))
-            }),
-            ("replays it without a look at signatures", &mut || {
-                let reader = LedgerReader::open(dir.path())?;
-                timed(|| Ok(replay(reader.reader(), &UncheckedSignatures)?))
-            }),
-        ],
-        &mut [("`openssl dgst -sha256`", &mut || {
-            let mut openssl = Process::new("openssl");
-            openssl.current_dir(dir.path().join("ledger"));
-            openssl.args(["dgst", "-sha256"]);
-            openssl.args(segments.iter().map(|it| &it.name));
-            timed(|| output(&mut openssl))
-        })],
-    )
+/// Starts the program on a long ledger, beside the time that it may take and a program that only hashes the same bytes.
+fn start() -> Outcome {
+    let dir = filled(10_000)?;
+    let (dir, memory) = (dir.path(), dir.path().join("state"));
+    // At the time of the last entry, so that no deadline has come.
+    let now = Ledger::open(dir)?.view()?.state.now;
+    let ask = || {
+        timed(|| {
+            output(&mut program::command(
+                dir,
+                &format!("authorization list --now {now}"),
+            )?)
+        })
+    };
+    ask()?;
+    for (name, is_known, limit) in [("checked before", true, 0.3), ("never checked", false, 0.6)] {
+        compare(
+            &mut [(
+                &format!("starts on a ledger of 10000 votes, signatures {name}"),
+                &mut || {
+                    if !is_known {
+                        fs::remove_dir_all(&memory)?;
+                    }
+                    ask()
+                },
+            )],
+            &mut [
+                (&format!("the limit of {limit} s"), &mut || Ok(limit)),
+                (OPENSSL, &mut || openssl(dir)),
+            ],
+        )?;
+    }
+    Ok(())
+}
+
+const OPENSSL: &str = "`openssl dgst -sha256`";
+
+/// Hashes the files of a chain, and does nothing else.
+fn openssl(chain: &Path) -> Outcome<f64> {
+    let mut openssl = Process::new("openssl");
+    openssl.args(["dgst", "-sha256"]).args(segments(chain)?);
+    timed(|| output(&mut openssl))
+}
+
+fn segments(chain: &Path) -> Outcome<Vec<PathBuf>> {
+    let segments = LedgerFiles::of_dir(chain).segments()?.into_iter();
+    Ok(segments
+        .map(|it| chain.join("ledger").join(it.name))
+        .collect())
+}
+
+/// The lengths in bytes of the durable writes that made a chain.
+fn writes_of(chain: &Path) -> Outcome<Vec<usize>> {
+    let (mut writes, mut bytes) = (Vec::new(), 0);
+    for segment in segments(chain)? {
+        for line in fs::read_to_string(segment)?.lines() {
+            bytes += line.len() + 1;
+            if Line::decode(line.as_bytes())?.batch.is_last() {
+                writes.push(std::mem::take(&mut bytes));
+            }
+        }
+    }
+    Ok(writes)
+}
+
+const BARE_LOOP: &str = "a loop that only writes and syncs groups of the same size";
+
+fn bare_loop(writes: &[usize]) -> Outcome<f64> {
+    let dir = new_dir()?;
+    let mut file = fs::File::create(dir.path().join("bare"))?;
+    let bytes = vec![b'x'; writes.iter().copied().max().unwrap_or(0)];
+    timed(|| {
+        for length in writes {
+            file.write_all(&bytes[..*length])?;
+            file.sync_all()?;
+        }
+        Ok(())
+    })
 }
 
 /// A directory with a ledger of so many votes.
@@ -243,7 +302,7 @@ fn timed<T>(work: impl FnOnce() -> Outcome<T>) -> Outcome<f64> {
     Ok(seconds)
 }
 
-/// Prints how many times as long Althing takes as each of its peers: the median of all rounds.
+/// Prints how many times as long Althing takes as each of its peers: the median of all rounds, and their range.
 fn compare<'a>(ours: &mut [Work<'a>], peers: &mut [Work<'a>]) -> Outcome {
     let mut rounds = Vec::new();
     for _ in 0..ROUNDS {
@@ -255,7 +314,11 @@ fn compare<'a>(ours: &mut [Work<'a>], peers: &mut [Work<'a>]) -> Outcome {
             let ratios = rounds.iter().map(|seconds| seconds[one] / seconds[other]);
             let mut ratios: Vec<f64> = ratios.collect();
             ratios.sort_by(f64::total_cmp);
-            println!("| {work} | {peer} | {:.2} × as long |", ratios[ROUNDS / 2]);
+            let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|it| ratios[it]);
+            let digits = if median < 0.2 { 3 } else { 2 };
+            println!(
+                "| {work} | {peer} | {median:.digits$} × as long ({least:.digits$} to {most:.digits$}) |"
+            );
         }
     }
     Ok(())

@@ -1,0 +1,55 @@
+//! The program `althing` in a process of its own, as people start it.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command as Process, ExitCode, Stdio};
+
+use tempfile::TempDir;
+
+use crate::{Outcome, new_dir, output};
+
+/// The variable that makes this program `althing`. It names a file for the status of the process at its end.
+pub const BENCHED: &str = "ALTHING_BENCHED";
+
+/// Runs `althing`.
+pub fn main() -> ExitCode {
+    let code = althing_cli::main();
+    if let (Some(file), Ok(status)) = (std::env::var_os(BENCHED), fs::read("/proc/self/status")) {
+        let _ = fs::write(file, status);
+    }
+    code
+}
+
+/// A command line about the ledger in a directory, which holds keys and memory, too.
+pub fn command(dir: &Path, line: &str) -> Outcome<Process> {
+    let mut althing = Process::new(std::env::current_exe()?);
+    althing.args(line.split(' ')).stdin(Stdio::null());
+    althing
+        .env(BENCHED, dir.join("status"))
+        .arg("--ledger")
+        .arg(dir);
+    for name in ["keys", "state"] {
+        althing.arg(format!("--{name}")).arg(dir.join(name));
+    }
+    Ok(althing)
+}
+
+/// The most memory that the last command had, in MiB. Only Linux tells.
+pub fn peak_memory(dir: &Path) -> Option<u64> {
+    let status = fs::read_to_string(dir.join("status")).ok()?;
+    let kibibytes = status.split_once("VmHWM:")?.1.split_whitespace().next()?;
+    Some(kibibytes.parse::<u64>().ok()? >> 10)
+}
+
+/// A ledger that lets `did:example:x` run with `environment=prod`.
+pub fn with_grant() -> Outcome<TempDir> {
+    let dir = new_dir()?;
+    for line in [
+        "key new clinic",
+        "init --name Clinic --founder clinic",
+        "propose authorize-model did:example:x --scope environment=prod --title X --approve",
+    ] {
+        output(&mut command(dir.path(), line)?)?;
+    }
+    Ok(dir)
+}
