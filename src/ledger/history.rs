@@ -11,7 +11,7 @@
     reason = "it uses the machine's cores"
 )]
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::io::{self, Read};
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -25,8 +25,8 @@ use crate::chain::lines::{LineEnding, LineReader};
 use crate::replay::{Replay, ReplayResult, replay};
 use crate::values::key::{PublicKey, Signature, SignatureVerifier};
 
-/// Number of signatures that wait for a thread at most.
-const WAITING: usize = 1_024;
+/// Number of signatures that a thread takes at a time, and of such bundles that wait at most.
+const BUNDLE: usize = 32;
 
 /// Replays what `open` yields from its first byte, which may be twice. Signatures are not checked up to `checked`, an entry
 /// up to which they were checked before, if the history has it.
@@ -48,17 +48,27 @@ pub fn replay_on_all_cores<R: Read>(
 type Claim = (PublicKey, Vec<u8>, Signature);
 
 struct Deferred {
-    claims: SyncSender<Claim>,
+    claims: SyncSender<Vec<Claim>>,
+    bundle: RefCell<Vec<Claim>>,
     /// True up to the entry up to which all were checked before.
     is_checked: Cell<bool>,
+}
+
+impl Deferred {
+    fn hand_over(&self) {
+        // The receiver outlives this.
+        let _ = self.claims.send(self.bundle.take());
+    }
 }
 
 impl SignatureVerifier for Deferred {
     fn verify(&self, key: &PublicKey, message: &[u8], signature: &Signature) -> bool {
         if !self.is_checked.get() {
             let claim = (key.clone(), message.to_vec(), signature.clone());
-            // Nobody takes it where a thread has found a bad one already; then nothing here counts.
-            let _ = self.claims.send(claim);
+            self.bundle.borrow_mut().push(claim);
+        }
+        if self.bundle.borrow().len() == BUNDLE {
+            self.hand_over();
         }
         true
     }
@@ -71,7 +81,7 @@ pub(super) fn replay_if_good(
     checked: Option<Head>,
 ) -> Option<ReplayResult> {
     let threads = thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    let (sender, claims) = sync_channel(WAITING);
+    let (sender, claims) = sync_channel(BUNDLE);
     let claims = Mutex::new(claims);
     let is_good = AtomicBool::new(true);
     let replayed = thread::scope(|scope| {
@@ -80,9 +90,12 @@ pub(super) fn replay_if_good(
         }
         let deferred = Deferred {
             claims: sender,
+            bundle: RefCell::default(),
             is_checked: Cell::new(checked.is_some()),
         };
-        replay_up_to_bad(source, &deferred, checked)
+        let replayed = replay_up_to_bad(source, &deferred, checked);
+        deferred.hand_over();
+        replayed
     });
     replayed.filter(|_| is_good.load(Relaxed))
 }
@@ -104,17 +117,18 @@ fn replay_up_to_bad(
 }
 
 fn check_all(
-    claims: &Mutex<Receiver<Claim>>,
+    claims: &Mutex<Receiver<Vec<Claim>>>,
     verifier: &dyn SignatureVerifier,
     is_good: &AtomicBool,
 ) {
+    let holds = |(key, message, signature): &Claim| verifier.verify(key, message, signature);
     loop {
         let next = claims.lock().unwrap_or_else(PoisonError::into_inner).recv();
-        let Ok((key, message, signature)) = next else {
+        let Ok(bundle) = next else {
             return;
         };
         // The rest is taken without a look, so that the replay never waits for nobody.
-        if is_good.load(Relaxed) && !verifier.verify(&key, &message, &signature) {
+        if is_good.load(Relaxed) && !bundle.iter().all(holds) {
             is_good.store(false, Relaxed);
         }
     }

@@ -160,17 +160,19 @@ impl State {
 
     /// The members that approve, each with the smaller of its weights then and now (CON-6).
     fn approvals(&self, proposal: &ProposalState) -> Vec<(NodeId, u64)> {
-        self.weights_of(proposal, |elector, member| {
+        // This runs after each ballot, so members who can't be approving are not looked up.
+        let electorate = proposal.electorate.iter();
+        let voters = electorate.filter(|(_, it)| it.vote.is_some() && !it.rejects());
+        self.weights_of(voters, |elector, member| {
             elector.approves(member.replacements)
         })
     }
 
-    fn weights_of(
+    fn weights_of<'a>(
         &self,
-        proposal: &ProposalState,
+        electorate: impl Iterator<Item = (&'a NodeId, &'a Elector)>,
         is_wanted: impl Fn(&Elector, &Member) -> bool,
     ) -> Vec<(NodeId, u64)> {
-        let electorate = proposal.electorate.iter();
         let wanted = electorate.filter_map(|(node, elector)| {
             let member = self.members.present(*node)?;
             is_wanted(elector, member).then(|| (*node, elector.weight.min(member.weight).get()))
@@ -195,7 +197,8 @@ impl State {
                 tally.turnout = tally.total;
             }
             OtherVotes::Approve => {
-                tally = self.count(proposal, self.weights_of(proposal, |_, _| true));
+                let all = self.weights_of(proposal.electorate.iter(), |_, _| true);
+                tally = self.count(proposal, all);
                 (tally.reject, tally.turnout) = (0, tally.total);
             }
         }
