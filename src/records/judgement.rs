@@ -62,7 +62,7 @@ impl Judgement {
 /// The answers to the last few questions, each with the period in which it holds: a log asks the same again and again.
 pub(super) struct RecentAnswers<Q, A>(Vec<(Q, A, Range<Timestamp>)>);
 
-impl<Q: PartialEq, A> RecentAnswers<Q, A> {
+impl<Q, A> RecentAnswers<Q, A> {
     /// Few enough that looking through all is quicker than asking.
     const MOST: usize = 32;
 
@@ -70,20 +70,20 @@ impl<Q: PartialEq, A> RecentAnswers<Q, A> {
         Self(Vec::new())
     }
 
-    /// The answer to a question about the time `at`, from `ask` unless it is known.
+    /// The answer to a question about the time `at`, from `ask` unless it is known. Only then the question is copied.
     pub(super) fn answer(
         &mut self,
-        question: Q,
+        is_question: impl Fn(&Q) -> bool,
         at: Timestamp,
-        ask: impl FnOnce() -> (A, Range<Timestamp>),
+        ask: impl FnOnce() -> (Q, (A, Range<Timestamp>)),
     ) -> &A {
         let mut known = self.0.iter();
-        let known = known.rposition(|(it, _, period)| period.contains(&at) && *it == question);
+        let known = known.rposition(|(it, _, period)| period.contains(&at) && is_question(it));
         let place = known.unwrap_or_else(|| {
             if self.0.len() == Self::MOST {
                 self.0.clear();
             }
-            let (answer, period) = ask();
+            let (question, (answer, period)) = ask();
             self.0.push((question, answer, period));
             self.0.len() - 1
         });

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::{Arc, Weak};
 
 use serde::Serialize;
 
@@ -59,7 +60,7 @@ impl LogMember {
 }
 
 /// The way to read a log.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogForm {
     /// The kind of its records.
     pub kind: RecordKind,
@@ -149,65 +150,79 @@ struct JudgedActor {
     denial: Option<CheckReason>,
 }
 
-/// Makes records of the lines of one submission.
-pub(super) struct LogReader<'a> {
-    form: &'a LogForm,
-    state: &'a State,
-    now: Timestamp,
-    report: RecordedLog,
+/// A form, and an actor in a line of it.
+type ActorQuestion = (Arc<LogForm>, [Option<String>; 3]);
+
+/// Makes records of the lines of logs.
+pub(super) struct LogReader {
+    pub(super) persons: PersonKeys,
+    pub(super) drafts: RecordDrafts,
+    /// The state that `answers` come from.
+    state: Weak<State>,
+    answers: RecentAnswers<ActorQuestion, JudgedActor>,
     output: String,
 }
 
-impl<'a> LogReader<'a> {
-    /// A reader that judges by a [settled](State::settled) state.
-    pub(super) fn new(form: &'a LogForm, state: &'a State, now: Timestamp) -> Self {
+impl LogReader {
+    pub(super) fn new(persons: PersonKeys) -> Self {
         Self {
-            form,
-            state,
-            now,
-            report: RecordedLog::default(),
+            persons,
+            drafts: RecordDrafts::default(),
+            state: Weak::new(),
+            answers: RecentAnswers::new(),
             output: String::new(),
         }
     }
 
-    /// Adds a record for each line that is not empty.
+    /// Adds a draft for each line that is not empty, or none at all. `state` is [settled](State::settled).
     pub(super) fn read(
-        mut self,
+        &mut self,
+        form: &Arc<LogForm>,
         log: &[u8],
-        persons: &mut PersonKeys,
-        drafts: &mut RecordDrafts,
+        state: &Arc<State>,
+        now: Timestamp,
     ) -> Result<RecordedLog, RecordsError> {
-        let lines: Vec<_> = lines_of(log).collect();
-        let (mut answers, before) = (RecentAnswers::new(), drafts.bytes());
-        for line in &lines {
-            self.report.latin1 += u64::from(matches!(line, Cow::Owned(_)));
-            self.add(LogLine::new(line), &mut answers, persons, drafts)?;
-            if drafts.bytes() - before > MAX_SUBMISSION_BYTES {
-                return Err(RecordsError::TooMany(self.report.recorded));
-            }
+        if self.state.as_ptr() != Arc::as_ptr(state) {
+            (self.state, self.answers) = (Arc::downgrade(state), RecentAnswers::new());
         }
-        Ok(self.report)
+        let (count, bytes) = (self.drafts.count(), self.drafts.bytes());
+        let mut report = RecordedLog::default();
+        let read = lines_of(log).try_for_each(|line| {
+            report.latin1 += u64::from(matches!(line, Cow::Owned(_)));
+            self.add(form, LogLine::new(&line), state, now, &mut report)?;
+            if self.drafts.bytes() - bytes > MAX_SUBMISSION_BYTES {
+                return Err(RecordsError::TooMany(report.recorded));
+            }
+            Ok(())
+        });
+        read.inspect_err(|_| self.drafts.truncate(count))?;
+        Ok(report)
     }
 
-    fn add<'l>(
+    fn add(
         &mut self,
-        mut line: LogLine<'l>,
-        answers: &mut RecentAnswers<LoggedActor<'l>, JudgedActor>,
-        persons: &mut PersonKeys,
-        drafts: &mut RecordDrafts,
+        form: &Arc<LogForm>,
+        mut line: LogLine<'_>,
+        state: &State,
+        now: Timestamp,
+        report: &mut RecordedLog,
     ) -> Result<(), RecordsError> {
         use LogMember::{About, Input, Model, Person, Request, Time, Tool, Version};
-        let (form, report) = (self.form, &mut self.report);
         let logged_at = form.take(Time, &mut line, time);
-        let at = logged_at.unwrap_or(self.now);
+        let at = logged_at.unwrap_or(now);
         let mut take = |member| form.take(member, &mut line, Some);
         let actor = [take(Model), take(Version), take(Tool)];
-        let judged = answers.answer(actor, at, || form.judge(actor, self.state, at));
+        let is_same =
+            |it: &ActorQuestion| it.0 == *form && it.1.each_ref().map(Option::as_deref) == actor;
+        let judged = self.answers.answer(is_same, at, || {
+            let question = (Arc::clone(form), actor.map(|it| it.map(str::to_owned)));
+            (question, form.judge(actor, state, at))
+        });
         let (about, request) = (take(About).map(name), take(Request).map(name));
         let person = take(Person)
-            .map(|it| persons.pseudonym(&unquoted(it)))
+            .map(|it| self.persons.pseudonym(&unquoted(it)))
             .transpose()?;
-        let is_kept = drafts.push(&RecordDraft {
+        let is_kept = self.drafts.push(&RecordDraft {
             kind: form.kind,
             happened_at: at,
             about: about.as_deref(),
@@ -222,7 +237,7 @@ impl<'a> LogReader<'a> {
             *report.reasons.entry(reason).or_default() += 1;
         }
         report.recorded += 1;
-        report.late += u64::from(is_late(at, self.now));
+        report.late += u64::from(is_late(at, now));
         report.undated += u64::from(logged_at.is_none());
         report.without_person += u64::from(person.is_none());
         report.without_request += u64::from(request.or(about).is_none());

@@ -154,8 +154,8 @@ impl CheckedChunk {
             found.counts.late += u64::from(record.is_late());
             if record.reason == Some(CheckReason::Granted) {
                 let question = (record.kind, record.subject, record.context);
-                let ask = || was_allowed(record, state);
-                let was_allowed = answers.answer(question, record.happened_at, ask);
+                let ask = || (question, was_allowed(record, state));
+                let was_allowed = answers.answer(|it| *it == question, record.happened_at, ask);
                 found.counts.recalled += u64::from(!was_allowed);
             } else {
                 found.counts.denied += u64::from(record.reason.is_some());

@@ -14,7 +14,6 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use super::book::RecordBook;
-use super::draft::RecordDrafts;
 use super::log_form::LogReader;
 use super::persons::PersonKeys;
 use super::{LogForm, RecordedLog, RecordsError};
@@ -179,8 +178,7 @@ impl RecordWriter {
         };
         book.take_turn()?;
         let turn = WriterTurn {
-            persons: PersonKeys::open(dir, true)?,
-            drafts: RecordDrafts::default(),
+            reader: LogReader::new(PersonKeys::open(dir, true)?),
             tip: book.tip(),
             begun: Instant::now(),
             writer: self,
@@ -192,8 +190,7 @@ impl RecordWriter {
 /// The time in which no other program writes records.
 struct WriterTurn<'a> {
     writer: &'a mut RecordWriter,
-    persons: PersonKeys,
-    drafts: RecordDrafts,
+    reader: LogReader,
     /// The end of the last batch that was made, which may not be written yet.
     tip: DatedHead,
     begun: Instant,
@@ -236,34 +233,20 @@ impl WriterTurn<'_> {
             .extend(self.writer.submissions.try_iter());
         let (state, now) = (ledger.state(), (ledger.options().clock)());
         let (mut next, mut answers) = (Some(first), Vec::new());
-        self.drafts.truncate(0);
-        while let Some(LogSubmission {
-            form,
-            lines,
-            answer,
-        }) = next.take()
-        {
-            let before = self.drafts.count();
-            let report = state
-                .clone()
-                .map_err(RecordsError::Ledger)
-                .and_then(|state| {
-                    LogReader::new(&form, &state, now).read(
-                        &lines,
-                        &mut self.persons,
-                        &mut self.drafts,
-                    )
-                });
-            if report.is_err() {
-                // It ends the batch: a failure is told before anything behind it is written.
-                self.drafts.truncate(before);
-            } else if self.drafts.bytes() < FULL_BYTES {
+        self.reader.drafts.truncate(0);
+        while let Some(it) = next.take() {
+            let report = match &state {
+                Ok(state) => self.reader.read(&it.form, &it.lines, state, now),
+                Err(error) => Err(RecordsError::Ledger(Arc::clone(error))),
+            };
+            // A failure ends the batch, so that it is told before anything behind it is written.
+            if report.is_ok() && self.reader.drafts.bytes() < FULL_BYTES {
                 next = self.writer.waiting.pop_front();
             }
-            answers.push((answer, report.map_err(Arc::new)));
+            answers.push((it.answer, report.map_err(Arc::new)));
         }
-        let synced = self.persons.sync().map_err(RecordsError::from);
-        let lines = synced.and_then(|()| self.drafts.chain(&mut self.tip, now));
+        let synced = self.reader.persons.sync().map_err(RecordsError::from);
+        let lines = synced.and_then(|()| self.reader.drafts.chain(&mut self.tip, now));
         RecordBatch { lines, answers }
     }
 }

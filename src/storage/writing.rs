@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 use super::backend::StorageFile;
 use super::{AppendError, full_or};
 
-/// From here on it takes longer to hash a batch than to start a thread that does so during the write.
+/// From here on it takes longer to hash a batch than to start a thread that does so during the sync.
 const BYTES_OF_THEIR_OWN_THREAD: usize = 256 << 10;
 
 /// Writes and syncs a batch (WRITE-1). `hash` is that of the segment so far. Returns that behind the batch; `None` where it is
@@ -22,20 +22,17 @@ pub(super) fn write(
         hash.update(bytes);
         Some(hash)
     };
+    file.append(bytes)
+        .map_err(|error| full_or(error, AppendError::DurabilityUnknown))?;
+    let mut sync = || file.sync().map_err(AppendError::DurabilityUnknown);
     if bytes.len() < BYTES_OF_THEIR_OWN_THREAD {
-        append(file, bytes)?;
+        sync()?;
         return Ok(hashed());
     }
     thread::scope(|scope| {
         let hashing = thread::Builder::new().spawn_scoped(scope, hashed);
-        append(file, bytes)?;
+        sync()?;
         // Without the hash, the whole segment is read again when it is sealed.
         Ok(hashing.ok().and_then(|it| it.join().ok()?))
     })
-}
-
-fn append(file: &mut impl StorageFile, bytes: &[u8]) -> Result<(), AppendError> {
-    file.append(bytes)
-        .map_err(|error| full_or(error, AppendError::DurabilityUnknown))?;
-    file.sync().map_err(AppendError::DurabilityUnknown)
 }

@@ -111,6 +111,21 @@ fn writers_take_turns_and_agree_on_each_pseudonym() {
     }
 }
 
+#[test]
+fn the_next_record_knows_of_a_recall_and_of_its_own_form() {
+    let mut group = TestGroup::default();
+    group.pass(&[0, 1], actions::authorize("triage"));
+    let recall = group.propose(0, actions::revoke("triage"));
+    group.vote(0, recall, althing::Decision::Approve).unwrap();
+    let last = group.ballot(1, recall, althing::Decision::Approve);
+    let machine = Machine::of(&group);
+    let denied = |form| machine.records.append(form, "{}").unwrap().denied;
+    let other = LogForm::new(RecordKind::Prediction, Some(actions::model("other")));
+    assert_eq!([form(), other, form()].map(denied), [0, 1, 0]);
+    machine.ledger.submit(althing::Command::Vote(last)).unwrap();
+    assert_eq!(denied(form()), 1);
+}
+
 /// Enough persons to fill the first level of the table of keys.
 #[test]
 fn a_running_writer_forgets_those_who_were_forgotten_and_nobody_else() {
