@@ -7,6 +7,7 @@
 
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
+use wide::u8x16;
 
 use super::MAX_INTEGER;
 
@@ -111,19 +112,19 @@ impl<'a> ObjectReader<'a> {
     /// The next member's string with its quotes, if it has this name.
     #[inline(always)]
     pub(crate) fn string(&mut self, name: &str) -> Option<&'a str> {
-        self.member(name, |scanner| scanner.string().is_ok())
+        self.member(name, string_length)
     }
 
     /// The next member's value, if it has this name.
     #[inline(always)]
     pub(crate) fn value(&mut self, name: &str) -> Option<&'a str> {
-        self.member(name, |scanner| scanner.value(2).is_ok())
+        self.member(name, value_length)
     }
 
     /// Steps into the next member of the outer object, if it has this name.
     #[inline(always)]
     pub(crate) fn enter(&mut self, name: &str) -> Option<()> {
-        self.member(name, |_| true)?;
+        self.member(name, |_| Some(0))?;
         self.opening = b'{';
         Some(())
     }
@@ -140,19 +141,31 @@ impl<'a> ObjectReader<'a> {
     }
 
     #[inline(always)]
-    fn member(
-        &mut self,
-        name: &str,
-        scan: impl FnOnce(&mut Scanner<'a>) -> bool,
-    ) -> Option<&'a str> {
-        let text = self.rest.as_bytes().strip_prefix(&[self.opening, b'"'])?;
+    fn member(&mut self, name: &str, length: fn(&[u8]) -> Option<usize>) -> Option<&'a str> {
+        let [opening, b'"', text @ ..] = self.rest.as_bytes() else {
+            return None;
+        };
         let text = text.strip_prefix(name.as_bytes())?.strip_prefix(b"\":")?;
-        let mut scanner = Scanner { text, at: 0 };
-        scan(&mut scanner).then_some(())?;
+        let length = length(text).filter(|_| *opening == self.opening)?;
         let text = self.rest.get(self.rest.len() - text.len()..)?;
-        let (value, rest) = text.split_at_checked(scanner.at)?;
+        let (value, rest) = text.split_at_checked(length)?;
         (self.rest, self.opening) = (rest, b',');
         Some(value)
+    }
+}
+
+/// The length of the canonical value that a text begins with, as a member of an object in an object.
+fn value_length(text: &[u8]) -> Option<usize> {
+    let mut scanner = Scanner { text, at: 0 };
+    scanner.value(2).is_ok().then_some(scanner.at)
+}
+
+/// As [`value_length`], of a string. Most end without an escape that takes a scanner.
+fn string_length(text: &[u8]) -> Option<usize> {
+    let end = 1 + plain_run(text.strip_prefix(b"\"")?);
+    match text.get(end) {
+        Some(b'"') => Some(end + 1),
+        _ => value_length(text),
     }
 }
 
@@ -258,8 +271,6 @@ impl<'a> Scanner<'a> {
                     self.at += 1;
                     return Ok(&self.text[start..self.at - 1]);
                 }
-                // Nearly all escapes are those of quotes: the text of a log has many.
-                b'\\' if self.text.get(self.at + 1) == Some(&b'"') => self.at += 2,
                 b'\\' => self.escape()?,
                 _ => return self.fail(CanonicalProblem::Escape),
             }
@@ -298,46 +309,28 @@ impl<'a> Scanner<'a> {
     }
 }
 
-/// Returns how many bytes stand for themselves, up to a quote, a backslash or a control character.
+/// Returns a number of bytes of a string that need no closer look, up to a quote, a backslash or a control character.
 ///
-/// A signature is thousands of bytes between two quotes: those are looked for many bytes at a time. The text of a log has
-/// a quote every few bytes: those are looked for eight at a time.
+/// A signature is thousands of plain bytes, and the text of a log has an escaped quote every few: both are passed over in blocks.
+#[inline(always)]
 fn plain_run(text: &[u8]) -> usize {
-    const NEAR: usize = 64;
-    let mut near = 0;
-    while near < NEAR
-        && let Some(word) = text[near..].first_chunk()
-    {
-        let ends = ends_in(u64::from_le_bytes(*word));
-        if ends != 0 {
-            return near + ends.trailing_zeros() as usize / 8;
+    let (mut at, mut carried) = (0, 0);
+    for block in text.as_chunks().0 {
+        let block = u8x16::new(*block);
+        // One bit for each byte.
+        let equal = |other: u8x16| block.simd_eq(other).to_bitmask();
+        let escaped = equal(u8x16::splat(b'\\')) << 1 | carried;
+        let controls = equal(block & u8x16::splat(0x1f));
+        let end = ((equal(u8x16::splat(b'"')) ^ escaped) | controls).trailing_zeros();
+        if end < 16 {
+            // Any other escape is looked at from its backslash on.
+            return at + end as usize - (escaped >> end & 1) as usize;
         }
-        near += 8;
+        (at, carried) = (at + 16, escaped >> 16);
     }
-    let rest = &text[near..];
-    let run = memchr::memchr2(b'"', b'\\', rest).unwrap_or(rest.len());
-    let is_plain = |byte: &u8| *byte >= b' ';
-    // Without a way out early, the compiler compares many bytes at a time.
-    if rest[..run]
-        .iter()
-        .fold(true, |plain, byte| plain & is_plain(byte))
-    {
-        near + run
-    } else {
-        near + rest[..run].iter().take_while(|byte| is_plain(byte)).count()
-    }
-}
-
-/// The highest bit of each of eight bytes that is a quote, a backslash or a control character. Bits above the first may be
-/// wrong.
-const fn ends_in(word: u64) -> u64 {
-    const ONES: u64 = 0x0101_0101_0101_0101;
-    const fn below(word: u64, limit: u8) -> u64 {
-        word.wrapping_sub(ONES * limit as u64) & !word
-    }
-    let quotes = below(word ^ (ONES * b'"' as u64), 1);
-    let backslashes = below(word ^ (ONES * b'\\' as u64), 1);
-    (below(word, b' ') | quotes | backslashes) & (ONES << 7)
+    at -= carried as usize;
+    let is_plain = |byte: &&u8| !matches!(byte, ..b' ' | b'"' | b'\\');
+    at + text[at..].iter().take_while(is_plain).count()
 }
 
 fn is_safe_integer(number: &[u8]) -> bool {
@@ -502,6 +495,24 @@ mod tests {
             if check(&text).is_ok() {
                 let value: serde_json::Value = serde_json::from_str(&text).unwrap();
                 prop_assert_eq!(serde_json_canonicalizer::to_string(&value).unwrap(), text);
+            }
+        }
+    }
+
+    /// Every four of the characters that matter, on both sides of each border between the scanner's steps.
+    #[test]
+    fn a_string_is_judged_alike_wherever_its_escapes_stand() {
+        let characters = ['"', '\\', 'n', '#', ']', '\u{1f}', '¢'];
+        for (before, after) in (0..19).flat_map(|it| [(it, 0), (it, 17)]) {
+            for number in 0..7_usize.pow(4) {
+                let middle =
+                    String::from_iter([1, 7, 49, 343].map(|it| characters[number / it % 7]));
+                let text = format!("\"{}{middle}{}\"", " ".repeat(before), "x".repeat(after));
+                assert_eq!(
+                    check(&text).is_ok(),
+                    serde_json::from_str::<String>(&text).is_ok(),
+                    "{text}"
+                );
             }
         }
     }

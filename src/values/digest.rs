@@ -10,6 +10,8 @@ use sha2::{Digest as _, Sha256};
 /// Used for entry hashes, ledger ids, state hashes, input and artifact digests. Upper-case digits
 /// are refused so that equal digests have equal text.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+// So that it is moved in whole words, also inside a `Result`.
+#[repr(align(8))]
 pub struct Digest([u8; 32]);
 
 impl Digest {
@@ -56,10 +58,10 @@ impl Digest {
     pub fn hex(&self) -> [u8; 64] {
         let mut text = [0; 64];
         for (pair, byte) in text.chunks_exact_mut(2).zip(self.0) {
-            pair[0] = DIGITS[usize::from(byte >> 4)];
-            pair[1] = DIGITS[usize::from(byte & 0xf)];
+            (pair[0], pair[1]) = (byte >> 4, byte & 0xf);
         }
-        text
+        // Without a table, the compiler does many digits at a time.
+        text.map(|it| it + if it < 10 { b'0' } else { b'a' - 10 })
     }
 
     /// The first eight digits, for people.
@@ -80,8 +82,6 @@ const fn value(digit: u8) -> u8 {
         0xff
     }
 }
-
-const DIGITS: &[u8; 16] = b"0123456789abcdef";
 
 /// The text is not a digest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

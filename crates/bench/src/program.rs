@@ -11,6 +11,10 @@ use crate::{Outcome, new_dir, output};
 /// The variable that makes this program `althing`. It names a file for the status of the process at its end.
 pub const BENCHED: &str = "ALTHING_BENCHED";
 
+/// The allocator of the program.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Runs `althing`.
 pub fn main() -> ExitCode {
     let code = althing_cli::main();

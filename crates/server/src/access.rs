@@ -1,17 +1,20 @@
 //! Scopes, and who may ask for what.
 
+use std::convert::Infallible;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 use std::sync::Arc;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
-use axum::middleware::Next;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::Route;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use futures_util::future::{Either, ready};
 use serde::{Deserialize, Serialize};
+use tower::Service as _;
 
 use crate::error::HttpError;
 use crate::pages::LoginCookies;
@@ -162,14 +165,19 @@ pub(crate) fn require(token: &ApiToken, scope: TokenScope) -> Result<(), HttpErr
 }
 
 /// Lets a request for something of a scope pass, if it may.
-pub(crate) async fn pass(
-    State((service, scope)): State<(Arc<Service>, TokenScope)>,
+pub(crate) fn pass(
+    service: &Service,
+    scope: TokenScope,
     mut request: Request,
-    next: Next,
-) -> Result<Response, HttpError> {
-    let client = client(&service, scope, &request)?;
-    request.extensions_mut().insert(client);
-    Ok(next.run(request).await)
+    next: &mut Route,
+) -> impl Future<Output = Result<Response, Infallible>> + use<> {
+    match client(service, scope, &request) {
+        Ok(client) => {
+            request.extensions_mut().insert(client);
+            Either::Left(next.call(request))
+        }
+        Err(error) => Either::Right(ready(Ok(error.into_response()))),
+    }
 }
 
 fn client(service: &Service, scope: TokenScope, request: &Request) -> Result<Client, HttpError> {

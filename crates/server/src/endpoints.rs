@@ -37,7 +37,7 @@ fn questions() -> Vec<Endpoint> {
             .says("Whether a subject may act. A no is an answer, too: look at `allowed`")
             .takes("subject! kind! context* at as_known_at")
             .shows::<CheckView>(check),
-        post("recordUse", "/v1/records/{what}", records::record, Record)
+        post("recordUse", records::ROUTE, records::record, Record)
             .says("Records what a model or agent did: lines of its log, each as it stands. The parameters from \
                    `about` to `tool` name members that are not called as usual")
             .takes("what subject context* about input model model_version person request time tool")

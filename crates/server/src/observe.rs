@@ -1,21 +1,25 @@
 //! One line of the log and one count for every request, under an id that the client may choose.
 
+use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::{MatchedPath, Request};
 use axum::http::{HeaderName, HeaderValue};
-use axum::middleware::Next;
 use axum::response::Response;
+use axum::routing::Route;
+use futures_util::TryFutureExt as _;
+use tower::Service as _;
 use tracing::{Instrument as _, field};
 use uuid::Uuid;
 
 use crate::access::PeerAddress;
 use crate::error::HttpError;
 use crate::metrics::RequestLabels;
+use crate::records;
 use crate::routes::guarded;
-use crate::service::Service;
+use crate::service::LedgerNews;
 
 /// The header with the id of a request.
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
@@ -24,11 +28,11 @@ const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const MAX_ID_BYTES: usize = 64;
 
 /// Names, times and counts a request.
-pub(crate) async fn observe(
-    State(service): State<Arc<Service>>,
+pub(crate) fn observe(
+    news: Arc<LedgerNews>,
     request: Request,
-    next: Next,
-) -> Response {
+    next: &mut Route,
+) -> impl Future<Output = Result<Response, Infallible>> + use<> {
     let begun = Instant::now();
     let id = id_of(&request);
     let method = match request.method().as_str() {
@@ -53,40 +57,39 @@ pub(crate) async fn observe(
     let path = request.uri().path();
     // Feed readers and calendars ask for a password where they are told that there is one; so would browsers.
     let asks_for_password = ["/feed.atom", "/calendar.ics"].contains(&path);
-    let response = next.run(request).instrument(span.clone()).await;
-    let mut response = guarded(response, asks_for_password);
-    let problem = response.extensions().get::<HttpError>();
-    let (status, took) = (response.status().as_u16(), begun.elapsed());
-    span.in_scope(|| {
-        let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-        match problem {
-            // As text, which is escaped.
-            Some(HttpError { code, detail, .. }) if status >= 500 => {
-                tracing::error!(
-                    method,
-                    route,
-                    status,
-                    micros,
-                    code,
-                    detail = &**detail,
-                    "failed"
-                );
-            }
-            _ => {
-                let code = problem.map(|problem| problem.code);
-                tracing::info!(method, route, status, micros, code, "answered");
-            }
-        }
+    let answered = next.call(request).map_ok(move |response| {
+        let mut response = guarded(response, asks_for_password);
+        let (problem, took) = (response.extensions().get::<HttpError>(), begun.elapsed());
+        let labels = RequestLabels {
+            method,
+            route,
+            status: response.status().as_u16(),
+            code: problem.map_or("", |problem| problem.code),
+        };
+        log(&labels, problem, took);
+        news.metrics.answered(labels, took);
+        response.headers_mut().insert(REQUEST_ID, id);
+        response
     });
-    let labels = RequestLabels {
-        method,
-        route,
-        status,
-        code: problem.map_or("", |problem| problem.code),
-    };
-    service.news.metrics.answered(labels, took);
-    response.headers_mut().insert(REQUEST_ID, id);
-    response
+    answered.instrument(span)
+}
+
+fn log(request: &RequestLabels, problem: Option<&HttpError>, took: Duration) {
+    let (method, route, status) = (request.method, request.route.as_str(), request.status);
+    let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
+    let code = problem.map(|it| it.code);
+    // As text, which is escaped.
+    match problem
+        .filter(|_| status >= 500)
+        .map(|it| it.detail.as_str())
+    {
+        Some(detail) => tracing::error!(method, route, status, micros, code, detail, "failed"),
+        // Each has left its own line among the records.
+        None if (route, status) == (records::ROUTE, 200) => {
+            tracing::debug!(method, route, status, micros, "answered");
+        }
+        None => tracing::info!(method, route, status, micros, code, "answered"),
+    }
 }
 
 /// The client's id, if it is a plain word, or a new one.

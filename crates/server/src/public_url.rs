@@ -8,7 +8,7 @@ use axum::http::{HeaderValue, Uri, header};
 use axum::response::Response;
 use hyper::Request;
 use hyper::body::Incoming;
-use tower_service::Service as _;
+use tower::Service as _;
 
 /// An address such as `https://council.example/althing`, without a slash at its end.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

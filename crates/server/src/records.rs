@@ -1,12 +1,13 @@
 //! Records that services hand in: of what their models and agents did.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use axum::Json;
 use axum::extract::Path;
 use axum::http::StatusCode;
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -15,10 +16,62 @@ use crate::error::HttpError;
 use crate::group::take_context;
 use crate::parameters::{Parameters, RequestBody};
 use crate::service::{Asker, Service};
+use crate::shares::ShareGuard;
 use althing::Command;
-use althing::records::{LOG, LogForm, LogMember, RecordKind, RecordedLog, RecordsError, verify};
+use althing::records::{
+    LOG, LogForm, LogMember, RecordKind, RecordResult, RecordedLog, Records, RecordsError, verify,
+};
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
+
+/// The route of records.
+pub(crate) const ROUTE: &str = "/v1/records/{what}";
+
+/// The member's records, for requests that wait without a thread.
+pub(crate) struct RecordDesk {
+    records: Records,
+    answers: UnboundedSender<(oneshot::Sender<RecordResult>, RecordResult, ShareGuard)>,
+    /// The start of the present second, and the clients that the log has named in it.
+    logged: Mutex<(Instant, BTreeSet<Arc<str>>)>,
+}
+
+impl RecordDesk {
+    /// Starts the task that hands out answers: the writer wakes this one instead of each request, and is back at the disk sooner.
+    pub(crate) fn start(records: Records) -> Self {
+        let (answers, mut ready) = unbounded_channel();
+        let desk = Self {
+            records,
+            answers,
+            logged: Mutex::new((Instant::now(), BTreeSet::new())),
+        };
+        tokio::spawn(async move {
+            // Lines take their room until they are written, also if the client has gone.
+            while let Some((client, result, _room)) = ready.recv().await {
+                let _ = client.send(result);
+            }
+        });
+        desk
+    }
+
+    /// Names a client in the log, once a second at most. A line for each record would bury all others.
+    fn log(&self, client: &Arc<str>) {
+        let (since, clients) = &mut *self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        if since.elapsed() >= Duration::from_secs(1) {
+            (*since, *clients) = (Instant::now(), BTreeSet::new());
+        }
+        if clients.insert(Arc::clone(client)) {
+            tracing::info!("hands in records");
+        }
+    }
+
+    async fn record(&self, form: LogForm, body: RequestBody) -> RecordResult {
+        let ((lines, room), answers) = (body.into_parts(), self.answers.clone());
+        let (client, answered) = oneshot::channel();
+        let answer = move |result| drop(answers.send((client, result, room)));
+        self.records.append_then(form, lines, answer);
+        answered.await.map_err(|_| RecordsError::Closed)?
+    }
+}
 
 /// Time after which the head of the records is signed again.
 const MONTH: Seconds = Seconds::days(30);
@@ -82,16 +135,8 @@ pub(crate) async fn record(
 ) -> Result<Json<RecordedLog>, HttpError> {
     let form = form(&what, &mut parameters)?;
     parameters.end()?;
-    let (answer, answered) = oneshot::channel();
-    let (lines, room) = body.into_parts();
-    asker
-        .service
-        .records
-        .append_then(form, lines, move |result| {
-            // The lines take their room until they are written, also if the client has gone.
-            let _ = answer.send((result, room));
-        });
-    let (result, _room) = answered.await.map_err(|_| &RecordsError::Closed)?;
+    asker.service.records.log(&asker.client.id);
+    let result = asker.service.records.record(form, body).await;
     result.map(Json).map_err(|error| HttpError::from(&*error))
 }
 

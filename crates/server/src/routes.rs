@@ -9,8 +9,10 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::MethodRouter;
+use axum::routing::{MethodRouter, Route};
 use serde_json::{Value, json};
+use tower::layer::layer_fn;
+use tower::service_fn;
 
 use crate::access::{self, TokenScope};
 use crate::description::{Endpoint, describe};
@@ -74,10 +76,16 @@ pub(crate) fn router(service: &Arc<Service>) -> Router {
         }
         router = router.route(path, handler);
     }
+    // Not with `from_fn`, which copies all layers below it once more for each request.
+    let news = Arc::clone(&service.news);
+    let observer = layer_fn(move |mut next: Route| {
+        let news = Arc::clone(&news);
+        service_fn(move |request| observe(Arc::clone(&news), request, &mut next))
+    });
     router
         .merge(pages::router(service))
         .method_not_allowed_fallback(other_method)
-        .layer(from_fn_with_state(Arc::clone(service), observe))
+        .layer(observer)
         .with_state(Arc::clone(service))
 }
 
@@ -87,7 +95,11 @@ pub(crate) fn gated(
     scope: TokenScope,
     handler: MethodRouter<Arc<Service>>,
 ) -> MethodRouter<Arc<Service>> {
-    let gate = from_fn_with_state((Arc::clone(service), scope), access::pass);
+    let keeper = Arc::clone(service);
+    let gate = layer_fn(move |mut next: Route| {
+        let service = Arc::clone(&keeper);
+        service_fn(move |request| access::pass(&service, scope, request, &mut next))
+    });
     if matches!(scope, TokenScope::Check | TokenScope::Read) {
         let room = from_fn_with_state(Arc::clone(service), with_room);
         return handler.route_layer(room).route_layer(gate);

@@ -15,6 +15,7 @@ use crate::access::{AccessMode, Client};
 use crate::error::HttpError;
 use crate::metrics::Metrics;
 use crate::pages::LoginCookies;
+use crate::records::RecordDesk;
 use crate::shares::{FairShares, ShareGuard};
 use crate::tokens::TokenFile;
 use crate::{PublicUrl, ServeError, ServerConfig};
@@ -60,7 +61,7 @@ pub(crate) struct Service {
     pub(crate) url: PublicUrl,
     /// True once the service ends.
     pub(crate) ending: watch::Sender<bool>,
-    pub(crate) records: Records,
+    pub(crate) records: RecordDesk,
     /// The last head, and who has seen it.
     pub(crate) heads: Arc<std::sync::Mutex<SignedHeads>>,
     pub(crate) machine: Option<MachineKey>,
@@ -141,7 +142,7 @@ impl Service {
             vouched: watch::Sender::new(
                 (ledger.last_view()).and_then(|it| vouched_until(&config.ledger, &it.state)),
             ),
-            records: Records::open(&ledger).map_err(io::Error::other)?,
+            records: RecordDesk::start(Records::open(&ledger).map_err(io::Error::other)?),
             ledger,
             files,
             news,

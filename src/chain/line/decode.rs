@@ -49,6 +49,7 @@ impl<'a> Line<'a> {
     }
 
     /// Decodes everything around the data, for a caller that checks the data while it reads them.
+    #[inline]
     pub(crate) fn decode_envelope(raw: &'a [u8]) -> Result<Self, LineError> {
         if raw.len() > MAX_LINE_BYTES {
             return Err(LineError::TooLong);
@@ -250,6 +251,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// An integer from 0 to 2^53 − 1: digits only, no leading zero (LINE-2).
+    #[inline(always)]
     fn integer(&mut self, expected: &'static str) -> Result<u64, LineError> {
         let rest = self.rest();
         let length = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
@@ -271,6 +273,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// The version first: what follows it may look different in another one (LINE-2).
+    #[inline(always)]
     fn position(&mut self) -> Result<LinePosition, LineError> {
         self.literal("{\"v\":")?;
         let found = self.integer("a version")?;

@@ -149,6 +149,7 @@ pub fn node_hash(left: &Digest, right: &Digest) -> Digest {
     hash(0x01, &[left.as_bytes(), right.as_bytes()])
 }
 
+#[inline(always)]
 fn hash(prefix: u8, parts: &[&[u8]]) -> Digest {
     let mut hasher = Sha256::new_with_prefix([prefix]);
     for part in parts {

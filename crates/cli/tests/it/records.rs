@@ -1,7 +1,7 @@
 //! Records of what models and agents did, from logs as people write them.
 
 use std::fs;
-use std::io::Write as _;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -508,4 +508,57 @@ fn a_prediction_can_not_pass_for_a_deletion() {
     let first = "althing-ledger/records/ledger/00000000000000000001.jsonl";
     fs::remove_file(place.path(first)).unwrap();
     place.run("records verify").exits(10);
+}
+
+#[test]
+fn the_log_of_a_server_names_each_client_that_records_and_each_refusal() {
+    let place = Place::founded();
+    let mut serve = place.command("serve --listen 127.0.0.1:0 --json");
+    let mut server = serve
+        .stderr(fs::File::create(place.path("log")).unwrap())
+        .spawn()
+        .unwrap();
+    let told = BufReader::new(server.stdout.take().unwrap())
+        .lines()
+        .next()
+        .unwrap()
+        .unwrap();
+    let address = told
+        .split('"')
+        .find_map(|it| it.strip_prefix("http://"))
+        .unwrap();
+    for (client, kind) in [
+        ("ward", "prediction"),
+        ("pharmacy", "action"),
+        ("lab", "other"),
+    ] {
+        let create = place
+            .command(&format!("token create {client} --scope record --json"))
+            .output();
+        let token = ran(client, create.unwrap()).exits(0).json();
+        let mut stream = std::net::TcpStream::connect(address).unwrap();
+        let request = format!(
+            "POST /v1/records/{kind}?subject=did:example:x HTTP/1.0\r\nauthorization: Bearer {}\r\ncontent-length: 1\r\n\r\n1",
+            token["secret"].as_str().unwrap()
+        );
+        stream.write_all(request.as_bytes()).unwrap();
+        std::io::read_to_string(stream).unwrap();
+    }
+    server.kill().unwrap();
+    server.wait().unwrap();
+    let log = fs::read_to_string(place.path("log")).unwrap();
+    for (client, expected) in [
+        ("ward", "hands in records"),
+        ("pharmacy", "hands in records"),
+        ("lab", "status=404"),
+    ] {
+        let lines: Vec<_> = log
+            .lines()
+            .filter(|it| it.contains(&format!("client=\"{client}\"")))
+            .collect();
+        assert!(
+            matches!(lines[..], [line] if line.contains(expected)),
+            "{log}"
+        );
+    }
 }
