@@ -93,6 +93,17 @@ pub enum AccessMode {
     Tokens,
 }
 
+impl AccessMode {
+    /// Returns whether a scope is open without a token. Records are the member's own word: only its own machine may add to them.
+    const fn admits(self, scope: TokenScope, is_own_machine: bool) -> bool {
+        match (self, scope) {
+            (Self::Tokens, _) | (_, TokenScope::Sign) => false,
+            (Self::Open, TokenScope::Record) => is_own_machine,
+            (Self::Open, _) => true,
+        }
+    }
+}
+
 /// The address that a connection comes from, and the one client that all addresses of its owner are.
 #[derive(Debug, Clone)]
 pub(crate) struct PeerAddress(pub(crate) SocketAddr, pub(crate) Arc<str>);
@@ -202,7 +213,7 @@ fn client(service: &Service, scope: TokenScope, request: &Request) -> Result<Cli
         // Other pages can't use a cookie to change anything. One that opens nothing more than everybody may is none.
         None if is_reading || is_from_own_page(headers) => {
             let login = login(&service.cookies, tokens, headers)?;
-            let is_open = scope != TokenScope::Sign && service.access == AccessMode::Open;
+            let is_open = service.access.admits(scope, true);
             login.filter(|(token, _)| !is_open || token.opens(scope))
         }
         None => None,
@@ -221,14 +232,15 @@ fn client(service: &Service, scope: TokenScope, request: &Request) -> Result<Cli
             token: Some((token.id, end)),
         });
     }
-    if scope == TokenScope::Sign || service.access == AccessMode::Tokens {
+    let peer = request.extensions().get::<PeerAddress>();
+    let address = peer.map(|PeerAddress(address, _)| address.ip().to_canonical());
+    let is_own = address.is_some_and(|it| it.is_loopback());
+    if !service.access.admits(scope, is_own) {
         let message = format!("expected a bearer token with the scope {scope}");
         let status = StatusCode::UNAUTHORIZED;
         return Err(HttpError::new(status, "access.token-missing", message)
             .hint("the operator makes one with `althing token create`"));
     }
-    let peer = request.extensions().get::<PeerAddress>();
-    let address = peer.map(|PeerAddress(address, _)| address.ip().to_canonical());
     check_host(headers, address)?;
     if !is_reading {
         check_type(headers)?;
@@ -238,7 +250,7 @@ fn client(service: &Service, scope: TokenScope, request: &Request) -> Result<Cli
         token: None,
         has_login: false,
         may_sign: false,
-        is_own: address.is_some_and(|it| it.is_loopback()),
+        is_own,
     })
 }
 
@@ -343,6 +355,21 @@ pub(crate) fn block(address: IpAddr) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn open_access_lets_no_stranger_record() {
+        use TokenScope::{Check, Read, Record, Submit};
+        for (mode, is_own, expected) in [
+            (AccessMode::Open, true, &[Check, Read, Submit, Record][..]),
+            (AccessMode::Open, false, &[Check, Read, Submit]),
+            (AccessMode::Tokens, true, &[]),
+        ] {
+            let open = TokenScope::ALL
+                .into_iter()
+                .filter(|it| mode.admits(*it, is_own));
+            assert_eq!(open.collect::<Vec<_>>(), expected);
+        }
+    }
 
     #[test]
     fn an_owner_of_many_addresses_is_one_client_and_others_are_not() {
