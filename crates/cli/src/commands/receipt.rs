@@ -4,10 +4,11 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 use serde::Serialize;
 use serde_json::Value;
 
+use super::check::{self, CheckArgs};
 use super::checkpoint;
 use crate::args::parse_ledger;
 use crate::error::CliError;
@@ -43,6 +44,9 @@ pub enum ReceiptCommand {
   althing receipt create --record 4711 --checkpoint checkpoint.txt --out for-anna-lind.json"
     ))]
     Create(CreateReceiptArgs),
+    /// Ask a receipt whether a subject may act: `althing check`, which here never falls back on a ledger.
+    #[command(group(ArgGroup::new("asked").arg("receipt").required(true)))]
+    Verify(CheckArgs),
     /// Check a receipt, and say what it shows.
     #[command(after_long_help = help!(
         "  althing receipt show receipt.json --group 61919f817a71a6e5bfc99bc974df81e43d880c829320359e3b79054e7da02223"
@@ -156,6 +160,7 @@ pub fn run(
 ) -> Result<ExitReason, CliError> {
     match command {
         ReceiptCommand::Create(options) => create(options, session, output)?,
+        ReceiptCommand::Verify(asked) => return check::run(asked, session, output),
         ReceiptCommand::Show(options) => show(options, session, output)?,
         ReceiptCommand::Members => {
             let state = session.view()?.state;

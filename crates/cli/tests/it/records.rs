@@ -562,3 +562,40 @@ fn the_log_of_a_server_names_each_client_that_records_and_each_refusal() {
         );
     }
 }
+
+#[test]
+fn a_ledger_and_a_receipt_take_the_same_question() {
+    let place = Place::founded();
+    let grant = place.pass("authorize-model did:example:triage --scope environment=prod");
+    place.ok(&format!(
+        "receipt create {grant} --as ada --as bea --as dan --out r.json"
+    ));
+    for (question, exit) in [
+        (
+            "did:example:triage --kind model --context environment=prod",
+            0,
+        ),
+        (
+            "did:example:triage --kind model --context environment=test",
+            3,
+        ),
+        (
+            "did:example:triage --kind agent --context environment=prod",
+            3,
+        ),
+        (
+            "did:example:other --kind model --context environment=prod",
+            3,
+        ),
+    ] {
+        place.run(&format!("check {question}")).exits(exit);
+        place
+            .run(&format!("receipt verify {question} --receipt r.json"))
+            .exits(exit);
+        for instead in ["", "--why", "--at 5"] {
+            place
+                .run(&format!("receipt verify {question} {instead}"))
+                .exits(2);
+        }
+    }
+}
