@@ -86,13 +86,20 @@ class Call:
 
 
 def allowed(
-    subject: str, *, kind: str = "agent", request: object = None, person: object = None, **context: object
+    subject: str,
+    *,
+    kind: str = "agent",
+    request: object = None,
+    person: object = None,
+    on_failure: Literal["spool", "raise"] = "spool",
+    **context: object,
 ) -> Call:
     """Allows a `with` block, or raises `NotAllowed` before it. No answer is a no.
 
     The context is what the group may have limited: `tool="refill"`, `max_amount=20`.
+    If the server is lost during the block, "spool" keeps the record on disk, and "raise" raises `NotRecorded`.
     """
-    return Call(subject, kind, context, "keep", request=request, person=person)
+    return Call(subject, kind, context, "keep" if on_failure == "spool" else "raise", request=request, person=person)
 
 
 def audited(

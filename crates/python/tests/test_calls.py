@@ -120,6 +120,14 @@ def test_a_failure_is_raised_where_that_is_wanted(ledger):
         predict()
 
 
+def test_an_action_that_was_not_recorded_is_raised_where_that_is_wanted(ledger):
+    with pytest.raises(althing.NotRecorded) as caught:
+        with althing.allowed(AGENT, tool="refill", on_failure="raise") as action:
+            ledger.kill()
+            action.result = "ordered"
+    assert caught.value.result == "ordered"
+
+
 def test_a_refused_record_stays_and_blocks_no_others(ledger, tmp_path):
     ledger.kill()
     for subject in ("no subject", MODEL):
