@@ -7,7 +7,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::book::{RecordBook, records_dir};
-use super::search::{reader, scan};
+use super::search::{has_any, reader, scan};
 use super::{RecordKind, RecordsError, StoredRecord};
 use crate::chain::line::{Head, Line};
 use crate::chain::lines::{LineReader, ReadLineError};
@@ -140,7 +140,7 @@ pub(super) fn start_of_rest(
     };
     let mut end = None;
     let is_it = |it: &FileEnd| (it.last, it.hash) == (seq - 1, prev_hash) && it.is_well_formed();
-    scan::<RecordsError>(files, &[RecordKind::Deletion.name()], |record| {
+    scan::<RecordsError>(files, has_any(&[RecordKind::Deletion.name()]), |record| {
         if record.kind == RecordKind::Deletion && end.is_none() {
             let ends: Vec<FileEnd> = serde_json::from_str(&record.output()).unwrap_or_default();
             end = ends.into_iter().find(is_it);

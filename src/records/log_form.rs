@@ -87,6 +87,44 @@ impl LogForm {
         }
     }
 
+    /// Shows how the first line of a text would be read: each thing that is taken out by its name, then the `output`.
+    #[must_use]
+    pub fn preview(&self, text: &[u8]) -> Vec<(&'static str, Option<String>)> {
+        let text = lines_of(text).next().unwrap_or_default();
+        let mut line = LogLine::new(&text);
+        let it = self.take_all(&mut line);
+        let [model, version, tool] = it.actor;
+        let texts = [
+            ("model", model),
+            ("version", version),
+            ("tool", tool),
+            ("request", it.request),
+            ("about", it.about),
+            ("person", it.person),
+            ("input", it.input),
+        ];
+        let mut shown = vec![("time", it.logged_at.map(|at| at.to_string()))];
+        shown.extend(texts.map(|(name, value)| (name, value.map(|it| unquoted(it).into()))));
+        shown.push(("output", Some(line.rest(&mut String::new()).to_owned())));
+        shown
+    }
+
+    fn take_all<'a>(&self, line: &mut LogLine<'a>) -> TakenMembers<'a> {
+        use LogMember::{About, Input, Model, Person, Request, Time, Tool, Version};
+        TakenMembers {
+            logged_at: self.take(Time, line, time),
+            actor: [
+                self.take(Model, line, Some),
+                self.take(Version, line, Some),
+                self.take(Tool, line, Some),
+            ],
+            about: self.take(About, line, Some),
+            request: self.take(Request, line, Some),
+            person: self.take(Person, line, |it| (it != r#""""#).then_some(it)),
+            input: self.take(Input, line, Some),
+        }
+    }
+
     /// Takes a member out of a line, if `read` can make something of its value.
     #[inline(always)]
     fn take<'a, T>(
@@ -144,6 +182,16 @@ impl LogForm {
 
 /// The model, version and tool as they stand in a line.
 type LoggedActor<'a> = [Option<&'a str>; 3];
+
+/// The members that were taken out of a line, as they stood in it.
+struct TakenMembers<'a> {
+    logged_at: Option<Timestamp>,
+    actor: LoggedActor<'a>,
+    about: Option<&'a str>,
+    request: Option<&'a str>,
+    person: Option<&'a str>,
+    input: Option<&'a str>,
+}
 
 struct JudgedActor {
     members: SharedMembers,
@@ -207,26 +255,30 @@ impl LogReader {
         now: Timestamp,
         report: &mut RecordedLog,
     ) -> Result<(), RecordsError> {
-        use LogMember::{About, Input, Model, Person, Request, Time, Tool, Version};
-        let logged_at = form.take(Time, &mut line, time);
+        let TakenMembers {
+            logged_at,
+            actor,
+            about,
+            request,
+            person,
+            input,
+        } = form.take_all(&mut line);
         let at = logged_at.unwrap_or(now);
-        let mut take = |member| form.take(member, &mut line, Some);
-        let actor = [take(Model), take(Version), take(Tool)];
         let is_same =
             |it: &ActorQuestion| it.0 == *form && it.1.each_ref().map(Option::as_deref) == actor;
         let judged = self.answers.answer(is_same, at, || {
             let question = (Arc::clone(form), actor.map(|it| it.map(str::to_owned)));
             (question, form.judge(actor, state, at))
         });
-        let (about, request) = (take(About).map(name), take(Request).map(name));
-        let person = take(Person)
+        let (about, request) = (about.map(name), request.map(name));
+        let person = person
             .map(|it| self.persons.pseudonym(&unquoted(it)))
             .transpose()?;
         let is_kept = self.drafts.push(&RecordDraft {
             kind: form.kind,
             happened_at: at,
             about: about.as_deref(),
-            input: take(Input).map(|it| Digest::of(it.as_bytes())),
+            input: input.map(|it| Digest::of(it.as_bytes())),
             person,
             request: request.as_deref(),
             shared: &judged.members,

@@ -9,8 +9,8 @@ use serde_json::value::RawValue;
 
 use crate::values::time::Timestamp;
 
-/// The lines of a log that are not empty, without white space or a byte order mark around them. One that is not UTF-8 is read
-/// as Latin-1, which loses no byte; only such a line is owned.
+/// The lines of a log that are not empty, without white space or a byte order mark around them. Bytes that are not UTF-8 are
+/// read as Latin-1; only a line with such bytes is owned.
 pub(super) fn lines_of(log: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
     let mut start = 0;
     let ends = memchr::memchr_iter(b'\n', log).chain([log.len()]);
@@ -20,9 +20,29 @@ pub(super) fn lines_of(log: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
             .strip_prefix("\u{feff}".as_bytes())
             .unwrap_or(line)
             .trim_ascii();
-        let latin1 = |_| line.iter().copied().map(char::from).collect();
+        let latin1 = |_| {
+            let chunks = line
+                .utf8_chunks()
+                .map(|it| (it.valid().chars(), it.invalid().iter()));
+            chunks
+                .flat_map(|(valid, other)| valid.chain(other.copied().map(char::from)))
+                .collect()
+        };
         (!line.is_empty()).then(|| str::from_utf8(line).map_or_else(latin1, Cow::Borrowed))
     })
+}
+
+/// Says why a log that begins like this has no line for each record. Names in it would be recorded in clear.
+#[must_use]
+pub fn wrong_form(start: &[u8]) -> Option<&'static str> {
+    if matches!(start, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
+        return Some("expected UTF-8, found UTF-16: `iconv -f UTF-16 -t UTF-8` converts it");
+    }
+    let only_opens = lines_of(start)
+        .next()?
+        .bytes()
+        .all(|it| b"[{ ".contains(&it));
+    only_opens.then_some("expected one JSON value a line, found one over several lines: `jq -c .` converts objects, `jq -c '.[]'` a list")
 }
 
 /// A line of a log. Whatever it is can be recorded; if it is a JSON object, its members can be taken out.
@@ -173,13 +193,16 @@ pub(super) fn unquoted(value: &str) -> Cow<'_, str> {
 /// The deepest objects that are taken apart.
 const MAX_DEPTH: usize = 8;
 
+/// The longest name of an object that becomes columns, in bytes: each of them repeats it.
+const LONGEST_PREFIX: usize = 256;
+
 /// The values of a text by their names. Those of objects have names such as `output.scores.refund`.
 #[must_use]
 pub fn flat(name: &str, text: &str) -> Vec<(String, String)> {
     let (mut values, mut objects) = (Vec::new(), vec![(name.to_owned(), text, 0)]);
     while let Some((name, text, depth)) = objects.pop() {
         let line = LogLine::new(text);
-        if line.members.is_empty() || depth == MAX_DEPTH {
+        if line.members.is_empty() || depth == MAX_DEPTH || name.len() > LONGEST_PREFIX {
             let value = unquoted(text).into_owned();
             values.push((name, value));
             continue;
@@ -304,6 +327,7 @@ mod tests {
                 "output.f={}"
             ]
         );
+        assert_eq!(flat(&"x".repeat(257), r#"{"a":1,"b":2}"#).len(), 1);
         assert_eq!(flat("output", "0.93"), [("output".into(), "0.93".into())]);
     }
 

@@ -32,7 +32,7 @@ use crate::values::time::{Seconds, Timestamp};
 pub use deletion::RecordDeletion;
 pub use error::RecordsError;
 pub use log_form::{LogForm, LogMember};
-pub use log_line::flat;
+pub use log_line::{flat, wrong_form};
 pub use older_log::{OlderLog, OlderLogError};
 pub use persons::{forget, pseudonym};
 pub use proof::prove;
@@ -90,7 +90,7 @@ pub struct RecordedLog {
     pub without_request: u64,
     /// Those that were too long to be kept: the hash is.
     pub cut: u64,
-    /// Those that were not UTF-8, and were read as Latin-1.
+    /// Those with bytes that were not UTF-8, and were read as Latin-1.
     pub latin1: u64,
 }
 

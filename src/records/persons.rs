@@ -57,6 +57,11 @@ pub fn forget(ledger: &Path, person: &str, wait: LockTimeout) -> Result<(), Reco
     if slot.pseudonym.is_some() {
         let written = keys.file.write_all_at(&FORGOTTEN, slot.offset);
         let synced = written.and_then(|()| keys.file.sync_all());
+        if synced.is_err() {
+            // The disk may still have the key, so the next attempt has to find it.
+            let bucket = slot.offset - slot.offset % BUCKET as u64;
+            let _ = keys.file.write_all_at(keys.bucket.as_slice(), bucket);
+        }
         synced.map_err(failed(&keys.path))?;
     }
     Ok(())

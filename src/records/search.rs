@@ -1,6 +1,7 @@
 //! Finding records. Only lines in which the wanted bytes occur are read as records.
 
 use std::collections::BTreeSet;
+use std::ops::Bound::{Included, Unbounded};
 use std::path::Path;
 
 use memchr::memmem::Finder;
@@ -21,7 +22,7 @@ use crate::values::time::Timestamp;
 pub struct RecordQuery {
     /// The request: its own records, and follow-ups about it.
     pub request: Option<String>,
-    /// The pseudonym of a person: their records, and follow-ups about their requests.
+    /// The pseudonym of a person: their records, and follow-ups about requests that are theirs alone.
     pub person: Option<Digest>,
     /// The model or agent, as the group calls it.
     pub subject: Option<Subject>,
@@ -29,6 +30,8 @@ pub struct RecordQuery {
     pub model: Option<String>,
     /// The grant that allowed it.
     pub grant: Option<GrantId>,
+    /// A text that stands in the output, as the log wrote it.
+    pub text: Option<String>,
     /// The earliest time at which it happened.
     pub since: Option<Timestamp>,
     /// The time before which it happened.
@@ -50,10 +53,11 @@ impl RecordQuery {
             files => files?,
         };
         let wanted = WantedMembers::of(self, &files)?;
-        scan(&files, &wanted.needles(), |record| {
+        scan(&files, has_any(&wanted.needles()), |record| {
             let is_in_time = self.since.is_none_or(|it| it <= record.happened_at)
                 && self.until.is_none_or(|it| record.happened_at < it);
-            if is_in_time && wanted.are_in(record) {
+            let has_text = |it: &String| record.output().contains(it);
+            if is_in_time && wanted.are_in(record) && self.text.as_ref().is_none_or(has_text) {
                 see(record)?;
             }
             Ok(())
@@ -69,28 +73,21 @@ struct WantedMembers {
     model: Option<String>,
     grant: Option<String>,
     /// The person's requests. A follow-up names only these, and may be recorded before them.
-    requests: BTreeSet<String>,
+    requests: BTreeSet<Vec<u8>>,
 }
 
 impl WantedMembers {
     fn of(query: &RecordQuery, files: &LedgerReader) -> Result<Self, RecordsError> {
         let name = |it: &String| json!(short(it.into())).to_string();
         let person = query.person.map(|it| json!(it).to_string());
-        let mut requests = BTreeSet::new();
-        if let Some(person) = &person {
-            scan::<RecordsError>(files, &[person], |record| {
-                let own = record.request.filter(|_| record.person == Some(person));
-                requests.extend(own.map(str::to_owned));
-                Ok(())
-            })?;
-        }
+        let requests = person.as_ref().map(|it| own_requests(it, files));
         Ok(Self {
             request: query.request.as_ref().map(name),
             person,
             subject: query.subject.as_ref().map(|it| json!(it).to_string()),
             model: query.model.as_ref().map(name),
             grant: query.grant.map(|it| json!(it).to_string()),
-            requests,
+            requests: requests.transpose()?.unwrap_or_default(),
         })
     }
 
@@ -110,13 +107,47 @@ impl WantedMembers {
         // A follow-up that names another person is never shown to this one.
         let follows_person = record.kind == RecordKind::FollowUp
             && record.person.is_none()
-            && record.about.is_some_and(|it| self.requests.contains(it));
+            && record
+                .about
+                .is_some_and(|it| self.requests.contains(it.as_bytes()));
         (is(&self.request, record.request) || is(&self.request, record.about))
             && (is(&self.person, record.person) || follows_person)
             && is(&self.subject, record.subject)
             && is(&self.model, record.model)
             && is(&self.grant, record.grant.filter(|_| is_granted))
     }
+}
+
+/// The requests of a person that no record of another person has, too: of a shared one, nobody knows whom a follow-up is about.
+fn own_requests(person: &str, files: &LedgerReader) -> Result<BTreeSet<Vec<u8>>, RecordsError> {
+    let (mut own, mut shared) = (BTreeSet::<Vec<u8>>::new(), BTreeSet::new());
+    scan::<RecordsError>(files, has_any(&[person]), |record| {
+        own.extend(
+            record
+                .request
+                .filter(|_| record.person == Some(person))
+                .map(Vec::from),
+        );
+        Ok(())
+    })?;
+    // No quoted string begins with another one, so only the nearest can be the start of a text.
+    let starts_with_own = |text: &[u8]| {
+        let nearest = own
+            .range::<[u8], _>((Unbounded, Included(text)))
+            .next_back();
+        nearest.is_some_and(|it| text.starts_with(it))
+    };
+    let name = Finder::new("\"request\":");
+    let has_own = |line: &[u8]| {
+        name.find_iter(line)
+            .any(|at| starts_with_own(&line[at + name.needle().len()..]))
+    };
+    scan::<RecordsError>(files, has_own, |record| {
+        let is_other = record.person.is_some_and(|it| it != person);
+        shared.extend(record.request.filter(|_| is_other).map(Vec::from));
+        Ok(())
+    })?;
+    Ok(&own - &shared)
 }
 
 /// Opens the records beside a ledger for reading.
@@ -130,16 +161,21 @@ pub(super) fn reader(ledger: &Path) -> Result<LedgerReader, RecordsError> {
     }
 }
 
-/// Shows each record in whose line one of the needles occurs, wherever that is.
+/// A test of whether one of the needles occurs in a line, wherever that is.
+pub(super) fn has_any(needles: &[&str]) -> impl Fn(&[u8]) -> bool {
+    let finders: Vec<_> = needles.iter().map(Finder::new).collect();
+    move |line| finders.iter().any(|it| it.find(line).is_some())
+}
+
+/// Shows each record whose line passes a quick test.
 pub(super) fn scan<E: From<RecordsError>>(
     files: &LedgerReader,
-    needles: &[&str],
+    may_be_wanted: impl Fn(&[u8]) -> bool,
     mut see: impl FnMut(&StoredRecord<'_>) -> Result<(), E>,
 ) -> Result<(), E> {
-    let finders: Vec<_> = needles.iter().map(Finder::new).collect();
     let mut lines = LineReader::new(files.reader());
     while let Some(raw) = lines.next_line().map_err(RecordsError::from)? {
-        if finders.iter().any(|it| it.find(raw.bytes).is_some()) {
+        if may_be_wanted(raw.bytes) {
             see(&StoredRecord::read(raw.bytes)?)?;
         }
     }

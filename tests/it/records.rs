@@ -259,11 +259,13 @@ fn a_person_is_found_however_the_log_was_saved() {
         (br#"{"patient": "M\u00fcller"}"#, 0),
         (r#"{"user":"a doctor","patient":"Müller"}"#.as_bytes(), 0),
         (b"{\"patient\":\"M\xfcller\"}", 1),
+        (b"{\"patient\":\"M\xc3\xbcller\",\"cut\":\"\xc3\"}", 1),
+        (r#"{"patient":"","patient_id":"Müller"}"#.as_bytes(), 0),
     ] {
         assert_eq!(machine.records.append(form(), line).unwrap().latin1, latin1);
     }
     let expected = json!(pseudonym(machine.path(), "Müller").unwrap().unwrap());
-    assert_eq!(machine.column("person"), vec![expected; 4]);
+    assert_eq!(machine.column("person"), vec![expected; 6]);
 }
 
 /// Each byte of a record's data is dropped, doubled and replaced, and the line hashed anew.

@@ -241,7 +241,7 @@ impl CliSession {
         })
     }
 
-    fn warn(&self, text: &str) {
+    pub fn warn(&self, text: &str) {
         if !self.global.quiet {
             // A warning that nobody can read is lost.
             let _ = writeln!(io::stderr(), "warning: {text}");

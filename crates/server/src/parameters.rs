@@ -140,6 +140,10 @@ impl RequestBody {
         self.text.trim_start().starts_with('[')
     }
 
+    pub(crate) fn as_bytes(&self) -> &[u8] {
+        self.text.as_bytes()
+    }
+
     pub(crate) fn into_parts(self) -> (String, ShareGuard) {
         (self.text, self.room)
     }

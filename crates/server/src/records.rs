@@ -20,6 +20,7 @@ use crate::shares::ShareGuard;
 use althing::Command;
 use althing::records::{
     LOG, LogForm, LogMember, RecordKind, RecordResult, RecordedLog, Records, RecordsError, verify,
+    wrong_form,
 };
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
@@ -135,6 +136,9 @@ pub(crate) async fn record(
 ) -> Result<Json<RecordedLog>, HttpError> {
     let form = form(&what, &mut parameters)?;
     parameters.end()?;
+    if let Some(problem) = wrong_form(body.as_bytes()) {
+        return Err(HttpError::bad_request("body.malformed", problem));
+    }
     asker.service.records.log(&asker.client.id);
     let result = asker.service.records.record(form, body).await;
     result.map(Json).map_err(|error| HttpError::from(&*error))

@@ -132,18 +132,23 @@ impl CommandReport for ShownReceipt {
             ),
             ("given", text::time(self.granted_at)),
             (
-                "status",
+                "status of the grant",
                 format!("{}, {} UTC", self.status.name(), text::time(self.as_of)),
             ),
             ("signed by", self.signed_by.clone()),
         ];
         if let Some(it) = &self.record {
             let anchored = format!("by {}, {} UTC", it.anchored_by, text::time(it.anchored_at));
+            let verdict = match it.data["judgement"]["reason"].as_str() {
+                Some("granted") => "allowed".to_owned(),
+                reason => format!("NOT allowed: {}", escaped(reason.unwrap_or("not judged"))),
+            };
             lines.extend([
                 (
                     "record",
                     format!("{}, {} UTC", it.number, text::time(it.recorded_at)),
                 ),
+                ("recorded as", verdict),
                 ("unchanged since signed", anchored),
                 ("says", escaped(&it.data.to_string())),
             ]);
@@ -220,7 +225,19 @@ fn record(
     let missing = |code: &str, message: &str, hint: &str| {
         CliError::new(ExitReason::Refused, code, message).hint(hint)
     };
-    let anchors = records::verify(dir, state)?.anchors.into_iter();
+    let verified = records::verify(dir, state)?;
+    if number <= verified.deleted {
+        let message = format!(
+            "expected a record from number {} on, found {number}",
+            verified.deleted + 1
+        );
+        return Err(missing(
+            "records.pruned",
+            &message,
+            "of records that were pruned there are no receipts",
+        ));
+    }
+    let anchors = verified.anchors.into_iter();
     let anchor = anchors
         .filter(|it| it.size >= number)
         .min_by_key(|it| it.size);

@@ -4,10 +4,11 @@ mod input;
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::BufReader;
+use std::io::{self, BufRead as _, BufReader, Read as _};
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use indexmap::IndexMap;
 use serde::Serialize;
 
 use super::check::context_of;
@@ -16,7 +17,7 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file::read_text;
-use crate::style::{fields, plural};
+use crate::style::{escaped, fields, plural};
 use althing::Ledger;
 use althing::ledger::LedgerOptions;
 use althing::records::{
@@ -32,8 +33,8 @@ pub enum RecordCommand {
         "  althing record prediction --subject did:example:triage --context environment=prod < predictions.jsonl
   tail -F predictions.jsonl | althing record prediction --subjects models.json --person patient
 
-Each line is recorded as it stands, whatever it is, and can't be erased. These fields are taken out of it, unless you
-name others; a dot leads into an object, as in --person patient.id:
+Each line is recorded as it stands, whatever it is, and can't be erased: try --dry-run first. Of each row below the first
+field that a line has is taken out, unless you name another. A dot leads into an object, as in --person patient.id:
 
   --time           timestamp, @timestamp, time, ts, at, when
   --model          model, model_name, agent
@@ -71,7 +72,7 @@ pub struct OlderLogArgs {
 /// Arguments of `record`.
 #[derive(Debug, Args)]
 pub struct RecordedLogArgs {
-    /// The model or agent, as the group calls it.
+    /// The model or agent, as the group calls it: that of every line, whatever the line calls it.
     #[arg(long)]
     subject: Option<Subject>,
     /// A JSON object that maps names in the log to subjects.
@@ -107,6 +108,9 @@ pub struct RecordedLogArgs {
     /// The field with the request that a follow-up is about.
     #[arg(long, value_name = "FIELD")]
     about: Option<String>,
+    /// Record nothing: show what is taken out of the first five lines, and what stays in clear as the output.
+    #[arg(long)]
+    dry_run: bool,
 }
 
 impl CommandReport for RecordedLog {
@@ -146,6 +150,9 @@ pub fn run(
         RecordCommand::OlderLog(log) => return anchor_older(log, session, output),
     };
     let form = log.form(kind)?;
+    if log.dry_run {
+        return preview(&form, output);
+    }
     // Once against what was seen of the ledger; from then on it is followed.
     let options = LedgerOptions {
         checked: Some(session.view()?.head),
@@ -156,6 +163,33 @@ pub fn run(
     let records = Records::open(&Ledger::open_with(session.dir()?, options)?)?;
     output.report(&input::record(records, form)?);
     Ok(ExitReason::Ok)
+}
+
+/// Shows how the first lines would be read.
+fn preview(form: &LogForm, output: &CliOutput) -> Result<ExitReason, CliError> {
+    let lines = io::stdin()
+        .lock()
+        .take(input::MAX_LINE_BYTES as u64)
+        .split(b'\n');
+    for line in lines.take(5) {
+        let line = line.map_err(|error| CliError::file("-".as_ref(), &error))?;
+        output.show(&LinePreview(form.preview(&line).into_iter().collect()))?;
+    }
+    Ok(ExitReason::Ok)
+}
+
+#[derive(Serialize)]
+#[serde(transparent)]
+struct LinePreview(IndexMap<&'static str, Option<String>>);
+
+impl CommandReport for LinePreview {
+    const SCHEMA: &'static str = "althing.line-preview/1";
+
+    fn text(&self) -> String {
+        let shown = |value: &Option<String>| escaped(value.as_deref().unwrap_or("(not found)"));
+        let lines = self.0.iter().map(|(name, value)| (*name, shown(value)));
+        fields(&lines.collect::<Vec<_>>()) + "\n"
+    }
 }
 
 /// Records a log that was kept before.

@@ -141,6 +141,8 @@ impl CommandReport for VerifyReport {
 #[derive(Serialize)]
 struct ForgetReport {
     unlinked: u64,
+    /// The number of records in whose output the name stands.
+    in_clear: u64,
 }
 
 impl CommandReport for ForgetReport {
@@ -148,10 +150,15 @@ impl CommandReport for ForgetReport {
 
     fn text(&self) -> String {
         let records = plural(self.unlinked as usize, "record");
-        format!(
-            "forgotten: {records} can no longer be linked to this person\nRequest ids in your own logs still link them, and so do \
-             backups of the keys, and exports and receipts that you gave away.\n"
-        )
+        let mut text =
+            format!("forgotten: the key that linked {records} to this person is destroyed\n");
+        if self.in_clear > 0 {
+            let records = plural(self.in_clear as usize, "record");
+            text += &format!(
+                "But the name stays in clear in the output of {records}: `althing records find --text NAME` shows where.\n"
+            );
+        }
+        text + "Other ids in outputs, request ids in your own logs, backups of the keys, exports and receipts may still link them.\n"
     }
 }
 
@@ -189,15 +196,25 @@ fn unlink(person: &str, session: &CliSession, output: &CliOutput) -> Result<(), 
             message,
         ));
     }
-    let mut unlinked = 0;
-    query.search::<RecordsError>(dir, |_| {
-        unlinked += 1;
-        Ok(())
-    })?;
+    let count = |query: RecordQuery| {
+        let mut count = 0;
+        let counted = query.search::<RecordsError>(dir, |_| {
+            count += 1;
+            Ok(())
+        });
+        counted.map(|()| count)
+    };
+    let unlinked = count(query)?;
     let records = plural(unlinked as usize, "record");
     session.confirm_loss(&format!("Unlink {records} from this person for ever?"))?;
     forget(dir, person, session.wait())?;
-    output.report(&ForgetReport { unlinked });
+    let in_clear = count(RecordQuery {
+        text: Some(person.to_owned()),
+        ..RecordQuery::default()
+    });
+    let in_clear = in_clear
+        .map_err(|it| CliError::from(it).hint("the person's key is destroyed all the same"))?;
+    output.report(&ForgetReport { unlinked, in_clear });
     Ok(())
 }
 
@@ -270,6 +287,13 @@ fn delete(prune: &PruneArgs, session: &CliSession, output: &CliOutput) -> Result
     // Deleting must not hide that they were changed.
     verified(&prune.owner, session)?;
     let (dir, now) = (session.dir()?, session.now());
+    if prune.before > now {
+        let message = format!(
+            "expected a time in the past, found {} UTC",
+            text::time(prune.before)
+        );
+        return Err(CliError::usage("records.before", message));
+    }
     let found = RecordDeletion::find(dir, prune.before, now, session.wait())?;
     let report = PruneReport {
         deleted: found.records,

@@ -12,6 +12,7 @@
 
 #[cfg(target_os = "linux")]
 mod consortium;
+mod gate;
 mod harness;
 mod hostile;
 mod mistakes;

@@ -193,10 +193,21 @@ fn a_person_has_a_pseudonym_until_it_is_forgotten() {
 
 #[test]
 fn a_log_that_goes_on_is_written_at_once_and_up_to_its_last_whole_line() {
-    for (more, is_terminated, exit, expected) in [
-        ("{\"tool\":\"cancel\"}", false, 0, &["create", "cancel"][..]),
-        ("{\"tool\":\"cancel\"}\n", true, 0, &["create", "cancel"]),
-        ("{\"patient\":\"Anna Lind\",", true, 1, &["create"]),
+    for (more, end, exit, expected) in [
+        (
+            "{\"tool\":\"cancel\"}",
+            "close",
+            0,
+            &["create", "cancel"][..],
+        ),
+        (
+            "{\"tool\":\"cancel\"}\n",
+            "signal",
+            0,
+            &["create", "cancel"],
+        ),
+        ("{\"patient\":\"Anna Lind\",", "signal", 1, &["create"]),
+        ("{\"patient\":\"Anna Lind\",", "both", 1, &["create"]),
     ] {
         let place = Place::founded();
         let line = format!(
@@ -213,9 +224,10 @@ fn a_log_that_goes_on_is_written_at_once_and_up_to_its_last_whole_line() {
             assert!(waited < 1_000, "nothing is written");
         }
         log.write_all(more.as_bytes()).unwrap();
-        if is_terminated {
+        if end != "close" {
             kill_process(Pid::from_child(&child), Signal::TERM).unwrap();
-        } else {
+        }
+        if end != "signal" {
             drop(log);
         }
         ran(&line, child.wait_with_output().unwrap()).exits(exit);
@@ -255,12 +267,14 @@ fn after_a_failed_write_the_error_says_where_to_go_on() {
 }
 
 #[test]
-fn a_log_in_utf_16_is_refused_before_its_names_are_recorded_in_clear() {
+fn a_log_in_another_form_is_refused_before_its_names_are_recorded_in_clear() {
     let place = Place::founded();
     let log = "\u{feff}{\"patient\":\"Anna Lind\"}\n".encode_utf16();
     let log: Vec<u8> = log.flat_map(u16::to_le_bytes).collect();
     let told = place.run_with("record prediction --subject did:example:x", &log);
     assert!(told.exits(1).stderr.contains("iconv"));
+    let told = place.run_with("record follow-up", b"{\n  \"patient\": \"Anna Lind\"\n}\n");
+    assert!(told.exits(1).stderr.contains("jq -c"));
     assert_eq!(found(&place, "").len(), 0);
 }
 
@@ -313,10 +327,17 @@ fn numbers(place: &Place) -> Vec<u64> {
 fn old_months_are_deleted_and_everything_else_still_verifies() {
     let (place, _) = three_months();
     let before = place.json("records verify");
+    place.run("records prune --before 2062-01-01").exits(2);
     let early = "records prune --before 2020-05-04T00:00:00Z";
     assert_eq!(place.json(early)["deleted"], 0);
     let first = "records prune --before 2020-06-01T00:00:00Z";
     assert_eq!(place.json(first)["deleted"], 5);
+    assert!(
+        place
+            .ok("records export")
+            .stderr
+            .contains("up to number 5 were pruned")
+    );
     // The last one says what was deleted.
     assert_eq!(numbers(&place), (6..=16).collect::<Vec<_>>());
     let after = place.json("records verify");
@@ -389,14 +410,14 @@ fn one_record_is_shown_with_its_grant_to_whoever_has_nothing_else() {
     for record in [5, 11, 99] {
         place
             .run(&format!("receipt create --record {record} {signers}"))
-            .exits(if record == 5 { 10 } else { 3 });
+            .exits(3);
     }
 }
 
 #[test]
 fn records_become_a_table() {
     let place = Place::founded();
-    let log = "{\"label\":\"a, b\",\"scores\":{\"x\":1.50}}\n{\"risk\":NaN}\n";
+    let log = "{\"label\":\"a, b\",\"scores\":{\"x\":1.50}}\n{\"risk\":NaN,\"risk\":7}\n";
     place
         .run_with("record prediction --subject did:example:x", log.as_bytes())
         .exits(0);
@@ -407,31 +428,8 @@ fn records_become_a_table() {
         "{table}"
     );
     assert!(lines[1].contains(",\"a, b\",1.50,"), "{table}");
-    assert!(lines[2].contains("NaN"), "{table}");
+    assert!(lines[2].ends_with("NaN,7"), "{table}");
     assert_eq!(lines.len(), 3);
-}
-
-/// The digest that `model-signing` 1.1 gives for the same files.
-#[test]
-fn only_the_approved_files_of_a_model_are_allowed() {
-    let place = Place::founded();
-    fs::create_dir_all(place.path("model/sub")).unwrap();
-    place.file("model/b.bin", "weights");
-    place.file("model/sub/a.json", "{}");
-    place.file("model/.gitignore", "ignored");
-    place.pass("authorize-model did:example:triage --artifact model");
-    let check = "check did:example:triage --kind model --artifact";
-    place.ok(&format!("{check} model"));
-    place.file("model/.gitignore", "changed");
-    place.ok(&format!("{check} model"));
-    let digest = "785c42476c67e6f05a4bd7ffce1bbc4fd8ff782c44cfe43aa1775619681fa70a";
-    place.ok(&format!("{check} {digest}"));
-    assert_eq!(place.json("artifact model")["sha256"], digest);
-    place.file("model/sub/a.json", "{ }");
-    place.run(&format!("{check} model")).exits(3);
-    place.run(&format!("{check} nothing-here")).exits(2);
-    std::os::unix::fs::symlink("b.bin", place.path("model/link")).unwrap();
-    place.run(&format!("{check} model")).exits(2);
 }
 
 #[test]
@@ -564,38 +562,41 @@ fn the_log_of_a_server_names_each_client_that_records_and_each_refusal() {
 }
 
 #[test]
-fn a_ledger_and_a_receipt_take_the_same_question() {
+fn a_name_that_stays_in_clear_shows_in_a_dry_run_and_when_it_is_forgotten() {
     let place = Place::founded();
-    let grant = place.pass("authorize-model did:example:triage --scope environment=prod");
-    place.ok(&format!(
-        "receipt create {grant} --as ada --as bea --as dan --out r.json"
-    ));
-    for (question, exit) in [
-        (
-            "did:example:triage --kind model --context environment=prod",
-            0,
-        ),
-        (
-            "did:example:triage --kind model --context environment=test",
-            3,
-        ),
-        (
-            "did:example:triage --kind agent --context environment=prod",
-            3,
-        ),
-        (
-            "did:example:other --kind model --context environment=prod",
-            3,
-        ),
-    ] {
-        place.run(&format!("check {question}")).exits(exit);
-        place
-            .run(&format!("receipt verify {question} --receipt r.json"))
-            .exits(exit);
-        for instead in ["", "--why", "--at 5"] {
-            place
-                .run(&format!("receipt verify {question} {instead}"))
-                .exits(2);
-        }
+    let line = br#"{"patient":{"mrn":"M-1"},"note":"see M-1"}"#;
+    let record = "record prediction --subject did:example:x --person patient.mrn";
+    let shown = place
+        .run_with(&format!("{record} --dry-run --json"), line)
+        .json();
+    assert_eq!(shown["person"], "M-1");
+    assert_eq!(found(&place, "").len(), 0);
+    place.run_with(record, line).exits(0);
+    place
+        .run_with(record, br#"{"patient":{"mrn":"M-1"}}"#)
+        .exits(0);
+    assert_eq!(found(&place, "--text M-1")[0]["output"], shown["output"]);
+    let forgotten = place.json("records forget M-1");
+    assert_eq!([&forgotten["unlinked"], &forgotten["in_clear"]], [2, 1]);
+}
+
+#[test]
+fn a_follow_up_about_a_request_of_two_persons_is_shown_to_neither() {
+    let place = Place::founded();
+    let log = br#"{"patient":"Anna","request":1}
+{"patient":"Anna","request":12}
+{"patient":"Bo","request":1}"#;
+    place
+        .run_with("record prediction --subject did:example:x", log)
+        .exits(0);
+    place
+        .run_with("record follow-up", b"{\"about\":1}\n{\"about\":12}")
+        .exits(0);
+    for (person, expected) in [("Anna", &[1, 2, 5][..]), ("Bo", &[3])] {
+        let records = found(&place, &format!("--person {person}"));
+        assert!(
+            records.iter().map(|it| &it["record"]).eq(expected),
+            "{records:?}"
+        );
     }
 }

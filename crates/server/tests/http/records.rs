@@ -21,6 +21,13 @@ fn what_a_service_did_is_recorded_and_signed_into_the_ledger() {
     };
     assert_eq!(record("triage", "{\"risk\":NaN}\n\n{\"risk\":1}\n"), (2, 0));
     assert_eq!(record("other", "no JSON"), (1, 1));
+    let (path, json) = (
+        "/v1/records/follow-up",
+        [("content-type", "application/json")],
+    );
+    server
+        .ask("POST", path, &json, "{\n  \"patient\": \"Anna\"\n}")
+        .is(400);
     drop(server);
     let _server = Server::start(&group, "signs");
     let anchor = || {

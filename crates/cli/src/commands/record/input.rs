@@ -15,7 +15,8 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use althing::records::{LogForm, RecordResult, RecordedLog, Records, RecordsError};
+use althing::records::{LogForm, RecordResult, RecordedLog, Records, RecordsError, wrong_form};
+use althing::storage::AppendError;
 
 /// Bytes that are read at a time, and the most lines of one submission: their records always fit into one write.
 const READ_BYTES: usize = 256 << 10;
@@ -25,7 +26,7 @@ const MOST_LINES: usize = 1_024;
 const WAITING_BYTES: usize = 4 << 20;
 
 /// The longest line, in bytes.
-const MAX_LINE_BYTES: usize = 64 << 20;
+pub const MAX_LINE_BYTES: usize = 64 << 20;
 
 /// The silence after which a signal or a failed write is noticed: 100 ms.
 const SILENCE: Timespec = Timespec {
@@ -52,6 +53,10 @@ pub fn record(records: Records, form: LogForm) -> Result<RecordedLog, CliError> 
     log.collect_answers(0);
     // The writer ends, and with it every other owner of its error.
     drop((log.records, log.waiting));
+    let is_unsure = matches!(
+        log.failure.as_deref(),
+        Some(RecordsError::Append(AppendError::DurabilityUnknown(_)))
+    );
     let mut error = match (log.failure, read) {
         (Some(error), _) => Arc::into_inner(error)
             .unwrap_or(RecordsError::Closed)
@@ -63,12 +68,17 @@ pub fn record(records: Records, form: LogForm) -> Result<RecordedLog, CliError> 
         (None, Ok(())) => return Ok(log.report),
     };
     error.message += &match log.recorded_lines {
-        0 => "; no line was recorded".to_owned(),
+        0 => "; no line is known to be recorded".to_owned(),
         last => format!(
             "; it is recorded up to line {last}, and `tail -n +{}` gives the rest",
             last + 1
         ),
     };
+    if is_unsure {
+        error = error.hint(
+            "more may be there: look at the last line of `althing records find` before you go on",
+        );
+    }
     Err(error)
 }
 
@@ -100,6 +110,10 @@ impl PendingLog {
         while self.failure.is_none() {
             let unfinished = buffer.len();
             match read_more(&mut buffer)? {
+                // Ctrl-C ends the program before the pipe, too. In half a line a name would stay in clear.
+                Some(0) if unfinished > 0 && is_stopped.load(Ordering::Relaxed) => {
+                    return Err(io::Error::other("told to stop in the middle of a line"));
+                }
                 Some(0) => {
                     self.submit(&buffer, usize::from(unfinished > 0));
                     break;
@@ -108,7 +122,6 @@ impl PendingLog {
                 None if stopped_at.is_some() && buffer.is_empty() => break,
                 None => self.collect_answers(WAITING_BYTES),
             }
-            // Half a line is never recorded: a name in it would stay in clear.
             if is_stopped.load(Ordering::Relaxed)
                 && stopped_at.get_or_insert_with(Instant::now).elapsed() > GRACE
             {
@@ -120,12 +133,11 @@ impl PendingLog {
 
     /// Submits all whole lines, and leaves the rest. No line ends in the first `unfinished` bytes.
     fn submit_whole_lines(&mut self, buffer: &mut Vec<u8>, unfinished: usize) -> io::Result<()> {
-        if matches!(buffer[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
-            return Err(io::Error::other(
-                "expected UTF-8, found UTF-16: `iconv -f UTF-16 -t UTF-8` converts it",
-            ));
-        }
         let ends: Vec<_> = memchr_iter(b'\n', &buffer[unfinished..]).collect();
+        let is_start = !ends.is_empty() && self.recorded_lines == 0 && self.waiting.is_empty();
+        if is_start && let Some(problem) = wrong_form(buffer) {
+            return Err(io::Error::other(problem));
+        }
         let mut start = 0;
         for ends in ends.chunks(MOST_LINES) {
             let end = ends.last().map_or(start, |at| unfinished + at + 1);

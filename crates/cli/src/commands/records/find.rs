@@ -35,6 +35,9 @@ pub struct FindArgs {
     /// Only those that a grant allowed: its id, or the start of it.
     #[arg(long)]
     grant: Option<String>,
+    /// Only those with this text in their output.
+    #[arg(long)]
+    text: Option<String>,
     /// Only what happened at this time or later.
     #[arg(long, value_name = "TIME", value_parser = Timestamp::parse_rfc3339)]
     since: Option<Timestamp>,
@@ -74,8 +77,13 @@ pub fn export(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<(), CliError> {
-    let last = verified(&export.owner, session)?.head.seq;
-    let selection = Selection::new(&export.find, last, session)?;
+    let verified = verified(&export.owner, session)?;
+    if let deleted @ 1.. = verified.deleted {
+        session.warn(&format!(
+            "records up to number {deleted} were pruned, and are in no export"
+        ));
+    }
+    let selection = Selection::new(&export.find, verified.head.seq, session)?;
     match export.format {
         RecordsFormat::Jsonl => selection.print(output, |it| it.to_json() + "\n"),
         RecordsFormat::Csv => selection.print_table(output),
@@ -107,9 +115,15 @@ impl<'a> Selection<'a> {
             subject: find.subject.clone(),
             model: find.model.clone(),
             grant,
+            text: find.text.clone(),
             since: find.since,
             until: find.until,
         });
+        if query.is_none() {
+            session.warn(
+                "no person is known by exactly this name: it is spelt otherwise, new, or forgotten",
+            );
+        }
         Ok(Self {
             session,
             query,
@@ -171,9 +185,20 @@ impl<'a> Selection<'a> {
     }
 }
 
-/// The cells of a record by their columns: its own members, then those of its output.
+/// The cells of a record by their columns: its own members, then those of its output. A second cell of one name is in `NAME#2`.
 fn cells(record: &StoredRecord<'_>) -> impl Iterator<Item = (String, String)> {
     let own = flat("", &record.to_json()).into_iter();
     let own = own.filter(|(name, _)| name != "output");
-    own.chain(flat("output", &record.output()))
+    let mut counts = BTreeMap::new();
+    let cells = own.chain(flat("output", &record.output()));
+    cells.map(move |(name, value)| {
+        match counts
+            .entry(name.clone())
+            .and_modify(|it| *it += 1)
+            .or_insert(1)
+        {
+            1 => (name, value),
+            count => (format!("{name}#{count}"), value),
+        }
+    })
 }
