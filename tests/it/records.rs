@@ -148,13 +148,16 @@ fn a_running_writer_forgets_those_who_were_forgotten_and_nobody_else() {
         assert!(!has_key());
         assert_eq!(pseudonym(machine.path(), &person).unwrap(), None);
     }
-    machine.record(log).unwrap();
+    // Backwards, so that the others are looked for behind the slots of the forgotten.
+    machine
+        .record(log.split_inclusive('\n').rev().collect::<String>())
+        .unwrap();
     let persons = machine.column("person");
-    let changed = (0..6_000).filter(|it| persons[*it] != persons[it + 6_000]);
+    let changed = (0..6_000).filter(|it| persons[*it] != persons[11_999 - it]);
     assert_eq!(changed.collect::<Vec<_>>(), forgotten);
     assert_eq!(
         json!(pseudonym(machine.path(), "1").unwrap()),
-        persons[6_001]
+        persons[11_998]
     );
 }
 
