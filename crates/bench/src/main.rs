@@ -38,7 +38,7 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --profile dist -p althing-bench [-- PART]
 
-PART is ledgers, votes, clients, pages or records; all of them by default, which takes six minutes and 2 GB of disk.
+PART is ledgers, votes, clients, pages or records; all of them by default, which takes eight minutes and 2 GB of disk.
 Needs openssl and Python 3.";
 
 /// Number of members, each of whom votes once on each proposal.
