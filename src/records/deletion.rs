@@ -14,7 +14,7 @@ use crate::chain::lines::{LineReader, ReadLineError};
 use crate::chain::verify::{ChainVerifier, DatedHead};
 use crate::storage::{LedgerFiles, LedgerReader, LockTimeout};
 use crate::values::digest::Digest;
-use crate::values::merkle::MerkleAccumulator;
+use crate::values::merkle::{MerkleAccumulator, peak_sizes};
 use crate::values::time::Timestamp;
 
 /// The end of a file that is deleted: with it, all that came later still verifies.
@@ -31,9 +31,8 @@ struct FileEnd {
 impl FileEnd {
     /// Returns whether its subtrees are those that so many records have.
     fn is_well_formed(&self) -> bool {
-        let sizes = (0..u64::BITS).rev().map(|digit| self.last & 1 << digit);
         let leaves = self.tree.iter().map(|(_, leaves)| *leaves);
-        leaves.eq(sizes.filter(|size| *size > 0))
+        leaves.eq(peak_sizes(self.last))
     }
 }
 

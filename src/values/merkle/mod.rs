@@ -105,9 +105,7 @@ impl MerkleAccumulator {
 
     /// The roots of the perfect subtrees that make up the tree, each with its number of leaves, the largest first.
     pub fn peaks(&self) -> impl Iterator<Item = (Digest, u64)> {
-        let sizes = (0..u64::BITS).rev().map(|digit| 1 << digit);
-        let sizes = sizes.filter(|size| self.size & size > 0);
-        self.peaks.iter().copied().zip(sizes)
+        self.peaks.iter().copied().zip(peak_sizes(self.size))
     }
 
     /// The tree that these make up.
@@ -141,6 +139,12 @@ impl MerkleAccumulator {
     pub const fn size(&self) -> u64 {
         self.size
     }
+}
+
+/// The numbers of leaves of the perfect subtrees that make up a tree, the largest first.
+pub(crate) fn peak_sizes(leaves: u64) -> impl Iterator<Item = u64> {
+    let sizes = (0..u64::BITS).rev().map(|digit| 1 << digit);
+    sizes.filter(move |size| leaves & size > 0)
 }
 
 /// The hash of an inner node: `SHA-256(0x01 ‖ left ‖ right)`.
