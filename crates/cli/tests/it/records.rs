@@ -271,8 +271,10 @@ fn a_log_in_another_form_is_refused_before_its_names_are_recorded_in_clear() {
     let place = Place::founded();
     let log = "\u{feff}{\"patient\":\"Anna Lind\"}\n".encode_utf16();
     let log: Vec<u8> = log.flat_map(u16::to_le_bytes).collect();
-    let told = place.run_with("record prediction --subject did:example:x", &log);
-    assert!(told.exits(1).stderr.contains("iconv"));
+    for log in [&log[..], log.strip_suffix(b"\n\0").unwrap()] {
+        let told = place.run_with("record prediction --subject did:example:x", log);
+        assert!(told.exits(1).stderr.contains("iconv"));
+    }
     let told = place.run_with("record follow-up", b"{\n  \"patient\": \"Anna Lind\"\n}\n");
     assert!(told.exits(1).stderr.contains("jq -c"));
     assert_eq!(found(&place, "").len(), 0);

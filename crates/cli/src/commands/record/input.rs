@@ -8,7 +8,6 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
 use memchr::memchr_iter;
-use rustix::buffer::spare_capacity;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use signal_hook::consts::{SIGINT, SIGTERM};
@@ -107,17 +106,16 @@ impl PendingLog {
             signal_hook::flag::register(signal, Arc::clone(&is_stopped))?;
         }
         let (mut buffer, mut stopped_at) = (Vec::new(), None);
+        let mut chunk = vec![0; READ_BYTES];
         while self.failure.is_none() {
             let unfinished = buffer.len();
-            match read_more(&mut buffer)? {
+            match read_more(&mut buffer, &mut chunk)? {
                 // Ctrl-C ends the program before the pipe, too. In half a line a name would stay in clear.
                 Some(0) if unfinished > 0 && is_stopped.load(Ordering::Relaxed) => {
                     return Err(io::Error::other("told to stop in the middle of a line"));
                 }
-                Some(0) => {
-                    self.submit(&buffer, usize::from(unfinished > 0));
-                    break;
-                }
+                Some(0) if unfinished > 0 => return self.submit(&buffer, 1),
+                Some(0) => break,
                 Some(_) => self.submit_whole_lines(&mut buffer, unfinished)?,
                 None if stopped_at.is_some() && buffer.is_empty() => break,
                 None => self.collect_answers(WAITING_BYTES),
@@ -134,14 +132,10 @@ impl PendingLog {
     /// Submits all whole lines, and leaves the rest. No line ends in the first `unfinished` bytes.
     fn submit_whole_lines(&mut self, buffer: &mut Vec<u8>, unfinished: usize) -> io::Result<()> {
         let ends: Vec<_> = memchr_iter(b'\n', &buffer[unfinished..]).collect();
-        let is_start = !ends.is_empty() && self.recorded_lines == 0 && self.waiting.is_empty();
-        if is_start && let Some(problem) = wrong_form(buffer) {
-            return Err(io::Error::other(problem));
-        }
         let mut start = 0;
         for ends in ends.chunks(MOST_LINES) {
             let end = ends.last().map_or(start, |at| unfinished + at + 1);
-            self.submit(&buffer[start..end], ends.len());
+            self.submit(&buffer[start..end], ends.len())?;
             start = end;
         }
         buffer.drain(..start);
@@ -151,9 +145,10 @@ impl PendingLog {
         Ok(())
     }
 
-    fn submit(&mut self, lines: &[u8], count: usize) {
-        if count == 0 {
-            return;
+    fn submit(&mut self, lines: &[u8], count: usize) -> io::Result<()> {
+        let is_start = self.recorded_lines == 0 && self.waiting.is_empty();
+        if is_start && let Some(problem) = wrong_form(lines) {
+            return Err(io::Error::other(problem));
         }
         let ((sender, answer), close) = (channel(), self.records.closer());
         self.records
@@ -171,6 +166,7 @@ impl PendingLog {
         });
         self.waiting_bytes += bytes;
         self.collect_answers(WAITING_BYTES);
+        Ok(())
     }
 
     /// Takes the answers that have come, and waits for more until at most `most` bytes are unanswered or one is a failure.
@@ -198,15 +194,14 @@ impl PendingLog {
     }
 }
 
-/// Adds what standard input has to a buffer. Returns how many bytes, 0 at its end; `None` after silence or a signal.
-fn read_more(buffer: &mut Vec<u8>) -> io::Result<Option<usize>> {
+/// Adds up to a chunk of standard input to a buffer. Returns how many bytes, 0 at its end; `None` after silence or a signal.
+fn read_more(buffer: &mut Vec<u8>, chunk: &mut [u8]) -> io::Result<Option<usize>> {
     let input = io::stdin();
     match poll(&mut [PollFd::new(&input, PollFlags::IN)], Some(&SILENCE)) {
         Ok(0) | Err(Errno::INTR) => return Ok(None),
         ready => ready?,
     };
-    // After a long line there would be room for far more.
-    buffer.shrink_to(buffer.len() + 2 * READ_BYTES);
-    buffer.reserve_exact(READ_BYTES);
-    Ok(Some(rustix::io::read(&input, spare_capacity(buffer))?))
+    let read = rustix::io::read(&input, &mut *chunk)?;
+    buffer.extend_from_slice(&chunk[..read]);
+    Ok(Some(read))
 }
