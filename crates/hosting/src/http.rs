@@ -3,8 +3,6 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -64,9 +62,9 @@ impl std::fmt::Debug for HttpHost {
 }
 
 /// An answer that was no error of the connection.
-struct Answer {
-    status: u16,
-    body: Vec<u8>,
+pub(crate) struct Answer {
+    pub(crate) status: u16,
+    pub(crate) body: Vec<u8>,
 }
 
 impl HttpHost {
@@ -127,7 +125,12 @@ impl HttpHost {
         }
     }
 
-    fn send(&self, path: &str, body: Option<&str>, wait: Duration) -> Result<Answer, HostError> {
+    pub(crate) fn send(
+        &self,
+        path: &str,
+        body: Option<&str>,
+        wait: Duration,
+    ) -> Result<Answer, HostError> {
         let token = self
             .token
             .lock()
@@ -194,7 +197,7 @@ impl HttpHost {
         Ok(None)
     }
 
-    fn malformed(&self, problem: &dyn ToString) -> HostError {
+    pub(crate) fn malformed(&self, problem: &dyn ToString) -> HostError {
         HostError::Malformed {
             url: self.url.clone(),
             problem: problem.to_string(),
@@ -210,7 +213,7 @@ impl HttpHost {
         serde_json::from_slice(body).map_err(|error| self.malformed(&error))
     }
 
-    fn note(&self, body: &[u8]) -> Result<Checkpoint, HostError> {
+    pub(crate) fn note(&self, body: &[u8]) -> Result<Checkpoint, HostError> {
         Checkpoint::parse(body).map_err(|error| self.malformed(&error))
     }
 }
@@ -222,42 +225,6 @@ impl HttpHost {
     /// [`HostError`].
     pub fn published(&self) -> Result<Checkpoint, HostError> {
         self.note(&self.ask("/.well-known/althing", None, Duration::ZERO)?)
-    }
-
-    /// Has the witness at this address sign a checkpoint, too (C2SP tlog-witness). `proof` gives the consistency proof from a
-    /// size that the witness has signed before. Whoever knows the witness's key can check what it adds.
-    ///
-    /// # Errors
-    /// [`HostError`].
-    pub fn witness(
-        &self,
-        checkpoint: &Checkpoint,
-        proof: impl Fn(u64) -> Option<ConsistencyProof>,
-    ) -> Result<Checkpoint, HostError> {
-        let (mut old, mut lines) = (0, String::new());
-        for _ in 0..3 {
-            let body = format!("old {old}\n{lines}\n{checkpoint}");
-            let answer = self.send("/add-checkpoint", Some(&body), Duration::ZERO)?;
-            let text = String::from_utf8_lossy(&answer.body).into_owned();
-            match answer.status {
-                200 => return self.note(format!("{checkpoint}{text}").as_bytes()),
-                // It says up to where it has signed.
-                409 => {
-                    old = text
-                        .trim()
-                        .parse()
-                        .map_err(|error| self.malformed(&error))?;
-                    let missing = "it has signed a longer history, or another one";
-                    let proof = proof(old).ok_or_else(|| self.malformed(&missing))?;
-                    let hashes = proof.path().iter();
-                    lines = hashes
-                        .map(|it| BASE64.encode(it.as_bytes()) + "\n")
-                        .collect();
-                }
-                status => return Err(self.malformed(&format!("status {status}: {}", text.trim()))),
-            }
-        }
-        Err(self.malformed(&"it signs other checkpoints of this ledger all the time"))
     }
 }
 

@@ -22,6 +22,7 @@ mod machine_key;
 mod outbox;
 mod place;
 mod published;
+mod witness;
 
 pub use candidacy::Candidacy;
 pub use connection::{HostConnection, HostError};
