@@ -300,7 +300,7 @@ impl Grants {
         of_grants.flatten().chain(of_freezes)
     }
 
-    fn verdict(&self, id: GrantId, context: &Context, at: Timestamp) -> Verdict {
+    pub(crate) fn verdict(&self, id: GrantId, context: &Context, at: Timestamp) -> Verdict {
         let scopes = || self.lineage(id).map(|grant| &grant.terms.scope);
         let outside: BTreeSet<ScopeKey> = scopes()
             .flat_map(|scope| scope.keys_outside(context).cloned())
