@@ -18,6 +18,7 @@ use crate::values::weight::Weight;
 
 /// An action that follows if a proposal passes (ACT-1).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Action {
     /// Lets a model run.
@@ -128,6 +129,7 @@ pub enum Matter {
 
 /// The terms of a grant.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct GrantTerms {
     /// Its length from the decision on.
@@ -170,6 +172,7 @@ impl GrantTerms {
 
 /// The grants that a revocation ends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RevocationTerms {
     /// The one grant to end; all of the subject, where absent.
@@ -181,6 +184,7 @@ pub struct RevocationTerms {
 
 /// A member to admit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewMember {
     /// The domain at which it publishes what it has seen.
@@ -199,6 +203,7 @@ pub struct NewMember {
 
 /// Changes of a member; whatever is absent stays.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct MemberChange {
     /// The new domain.

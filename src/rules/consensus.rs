@@ -26,6 +26,7 @@ pub const DOMAIN: &str = "althing/consensus/v1";
 
 /// The steps of a round; a node speaks once in each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum ConsensusStep {
     /// Here is a value.
@@ -125,6 +126,7 @@ fn push_optional<const N: usize>(bytes: &mut Vec<u8>, value: Option<&[u8; N]>) {
 /// What both share is written once, so that nothing has to be compared. Unverified until the rules
 /// have checked both signatures.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ConsensusEquivocation {
     /// One message: of the two the one whose value comes first, none before any.
@@ -145,6 +147,7 @@ pub struct ConsensusEquivocation {
 
 /// A node's choice and its signature under it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SignedChoice {
     /// The round in which more than two thirds were for the value already; proposals only.

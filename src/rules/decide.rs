@@ -26,6 +26,7 @@ use crate::values::weight::TotalWeight;
 
 /// Something that somebody wants to be recorded. Its JSON is the form in which it travels.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Command {
     /// Open a vote.

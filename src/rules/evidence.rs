@@ -14,6 +14,7 @@ use crate::values::time::Timestamp;
 
 /// Something that a member signed and that time can't explain (CON-11).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Evidence {
     /// Two ballots for one instant.
@@ -117,6 +118,7 @@ pub enum EvidencePlace {
 
 /// Two different ballots of one member on one proposal at one instant (EVID-1).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ContradictingBallots {
     /// One ballot: the one whose text comes first.
@@ -152,6 +154,7 @@ impl ContradictingBallots {
 ///
 /// Unverified until the rules have checked both signatures.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ContradictingHeads {
     /// The proof that the larger tree does not continue the smaller one; none for equal sizes.
@@ -169,6 +172,7 @@ pub struct ContradictingHeads {
 
 /// The beginning of the larger of two trees.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct TreeDivergence {
     /// The consistency proof from the smaller size to the larger one.
@@ -179,6 +183,7 @@ pub struct TreeDivergence {
 
 /// A tree head and a node's signature under it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SignedHead {
     /// When it was signed, in seconds since 1970.

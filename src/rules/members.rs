@@ -74,6 +74,18 @@ impl Member {
         self.left_at.is_none()
     }
 
+    /// How many more statements the member's daily limit allows on the UTC day of `at`.
+    #[must_use]
+    pub fn statements_left(&self, at: Timestamp) -> u32 {
+        DailyBudget::STATEMENTS.saturating_sub(self.budget.on(at).used)
+    }
+
+    /// When the member's approval last carried a freeze that had no majority (CON-23).
+    #[must_use]
+    pub const fn last_minority_freeze(&self) -> Option<Timestamp> {
+        self.braked_at
+    }
+
     /// The key that votes for it now.
     #[must_use]
     pub fn voting_key(&self) -> Option<&PublicKey> {

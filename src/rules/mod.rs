@@ -31,6 +31,8 @@ pub mod policy;
 pub mod preview;
 pub mod record;
 mod refusal;
+#[cfg(feature = "schemars")]
+mod schemas;
 pub mod state;
 pub mod statement;
 pub mod statements;

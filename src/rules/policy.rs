@@ -95,6 +95,7 @@ impl Constitution {
 
 /// Further requirements for grants. They have no order and no exceptions: all that apply must hold.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct Policy {
     /// The requirements, each with another name.
@@ -103,6 +104,7 @@ pub struct Policy {
 
 /// A further requirement for some grants.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Requirement {
     /// The least number of members that approve.

@@ -19,6 +19,7 @@ use crate::values::time::Seconds;
 
 /// A preview that everybody sees before signing (CON-25).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct Preview {
     /// The action in a sentence.
     pub sentence: String,
@@ -30,6 +31,7 @@ pub struct Preview {
 
 /// A row of a preview. A dash stands for nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct PreviewedChange {
     /// The thing that changes.
     pub what: String,

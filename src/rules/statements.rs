@@ -76,6 +76,7 @@ pub struct Genesis {
 
 /// The member whose machine writes the ledger, and where it takes statements.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Host {
     /// The member.
@@ -87,6 +88,7 @@ pub struct Host {
 
 /// A proposal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Proposal {
     /// The action that follows if it passes.
@@ -123,6 +125,7 @@ pub fn id_of(hash: &Digest) -> ProposalId {
 
 /// One member's vote (SIGN-5).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Ballot {
     /// When it was signed. Of a member's ballots on a proposal the latest counts.
@@ -142,6 +145,7 @@ pub struct Ballot {
 
 /// A proposer's withdrawal of its own proposal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Withdrawal {
     /// The ledger that it is for.
@@ -156,6 +160,7 @@ pub struct Withdrawal {
 
 /// A member's keys, with the proof that it holds them (SIGN-6).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct MemberKeys {
     /// The key that signs for the member's machines and never votes.
@@ -200,6 +205,7 @@ impl MemberKeys {
 
 /// A member's change of its own keys, signed by the voting key that it has so far.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct KeyRotation {
     /// The new keys.
@@ -212,6 +218,7 @@ pub struct KeyRotation {
 
 /// The head of one of a member's logs of what its systems did (SIGN-7).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RecordsAnchor {
     /// When it was signed.
@@ -230,6 +237,7 @@ pub struct RecordsAnchor {
 
 /// "From the last entry on, this member writes the ledger": signed by members with more than half of the weight (SIGN-8).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HostChange {
     /// The new host.
@@ -246,6 +254,7 @@ pub struct HostChange {
 
 /// A change of host with the signatures that it has.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HostElection {
     /// The signatures of members, each with the key that signs heads for it.

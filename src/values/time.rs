@@ -87,7 +87,9 @@ pub struct ParseTimestampError;
 
 /// The text is not a length of time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("expected a number and a unit, such as 90 days, 12 h or 30 m, at most 36500 days")]
+#[error(
+    "expected a number and a unit, such as 90 days, 2 weeks, 3 months or 12 h, at most 36500 days"
+)]
 pub struct ParseSecondsError;
 
 impl fmt::Display for Timestamp {
@@ -233,13 +235,19 @@ impl FromStr for Seconds {
     type Err = ParseSecondsError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let text = text.trim();
         let end = text.find(|c: char| !c.is_ascii_digit());
         let (count, unit) = text.split_at(end.ok_or(ParseSecondsError)?);
-        let unit = match unit.trim_start() {
+        let unit = match unit.trim_start().to_ascii_lowercase().as_str() {
+            // A capital M means months in some tools and minutes in others.
+            "m" if unit.ends_with('M') => return Err(ParseSecondsError),
             "s" | "second" | "seconds" => 1,
-            "m" | "minute" | "minutes" => 60,
+            "m" | "min" | "minute" | "minutes" => 60,
             "h" | "hour" | "hours" => 3_600,
             "d" | "day" | "days" => 86_400,
+            "w" | "week" | "weeks" => 7 * 86_400,
+            "month" | "months" => 30 * 86_400,
+            "y" | "year" | "years" => 365 * 86_400,
             _ => return Err(ParseSecondsError),
         };
         let count: u64 = count.parse().map_err(|_| ParseSecondsError)?;

@@ -13,6 +13,7 @@ pub mod evidence;
 pub mod feeds;
 pub mod filter;
 pub mod forms;
+pub mod input;
 pub mod nodes;
 pub mod overview;
 pub mod pages;
