@@ -56,7 +56,9 @@ pub enum CounterfactualError {
     #[error(transparent)]
     Replay(#[from] ReplayError),
     /// There is no such entry, or it followed from others.
-    #[error("entry {0} is no proposal, ballot or other statement, which alone can be left out")]
+    #[error(
+        "entry {0} is a derived event; only signed statements such as proposals and ballots can be left out"
+    )]
     NotACause(u64),
 }
 

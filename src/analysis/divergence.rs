@@ -198,7 +198,7 @@ impl<R: Read> Pursuit<R> {
         let raw = match self.lines.next_line() {
             Ok(Some(raw)) if raw.ending == LineEnding::LineFeed => raw,
             Ok(Some(_)) => {
-                let message = "the last line is cut short".to_owned();
+                let message = "the last line is truncated".to_owned();
                 self.side.damage = Some(damage("replay.incomplete-batch", message));
                 return None;
             }

@@ -40,7 +40,7 @@ pub enum CheckpointError {
     #[error("no checkpoint: {0}")]
     Note(#[from] NoteError),
     /// A note that says something else.
-    #[error("no checkpoint: line {line}: expected {expected}")]
+    #[error("invalid checkpoint: line {line}: expected {expected}")]
     Line {
         /// The line's number, from 1.
         line: usize,

@@ -57,13 +57,13 @@ pub enum NoteError {
         found: usize,
     },
     /// No UTF-8.
-    #[error("expected UTF-8; byte {offset} is none")]
+    #[error("invalid UTF-8 at byte {offset}")]
     NotUtf8 {
         /// The first byte that is none.
         offset: usize,
     },
     /// A carriage return, a tab, a NUL.
-    #[error("expected no control character but line feeds, found one at byte {offset}")]
+    #[error("unexpected control character at byte {offset}; only line feeds are allowed")]
     ControlCharacter {
         /// Its place.
         offset: usize,
@@ -80,7 +80,7 @@ pub enum NoteError {
         expected: &'static str,
     },
     /// Two signatures of one key.
-    #[error("signature line {line}: the key {name} has signed above already")]
+    #[error("signature line {line}: duplicate signature by the key {name}")]
     Duplicate {
         /// Its number below the blank line, from 1.
         line: usize,

@@ -184,7 +184,7 @@ impl ChainVerifier {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ChainError {
     /// The line's bytes don't have the hash that it states.
-    #[error("its bytes hash to {computed}, it states {stated}")]
+    #[error("its bytes hash to {computed}, but it states {stated}")]
     Hash {
         /// The number that the line should have.
         seq: u64,
@@ -202,7 +202,7 @@ pub enum ChainError {
         found: u64,
     },
     /// The line follows another line than the one before it.
-    #[error("it must follow the entry {expected}, but says that it follows {found}")]
+    #[error("expected the previous hash {expected}, found {found}")]
     Link {
         /// The line's number.
         seq: u64,
@@ -212,7 +212,7 @@ pub enum ChainError {
         found: Digest,
     },
     /// The line's place in its batch is wrong.
-    #[error("its place in the batch is {found}, expected {}", place(*.expected))]
+    #[error("its position in the batch is {found}, expected {}", place(*.expected))]
     Batch {
         /// The line's number.
         seq: u64,
@@ -222,7 +222,7 @@ pub enum ChainError {
         found: BatchPosition,
     },
     /// The line is earlier than the one before it.
-    #[error("its time {found} lies before {previous}, the time of the line before")]
+    #[error("its time {found} is earlier than the previous line's, {previous}")]
     Time {
         /// The line's number.
         seq: u64,

@@ -101,7 +101,7 @@ impl Receipt {
         let form = |problem: String| MalformedReceipt::Form { problem };
         let text: Text = serde_json::from_slice(bytes).map_err(|error| form(error.to_string()))?;
         if text.format != FORMAT {
-            return Err(form("the format is another one".to_owned()));
+            return Err(form("unknown format".to_owned()));
         }
         let receipt = Self {
             grant: text.grant,
@@ -112,7 +112,7 @@ impl Receipt {
             record: text.record,
         };
         if receipt.to_bytes()? != bytes {
-            return Err(form("a value is written in another way".to_owned()));
+            return Err(form("a value is not in canonical form".to_owned()));
         }
         Ok(receipt)
     }
@@ -147,7 +147,7 @@ impl Receipt {
         let entries = lines().map(|it| &it.path);
         let mut paths = entries.chain(self.held.iter().map(|it| &it.path));
         if paths.any(|path| path.len() > MAX_PATH) {
-            return too_large("at most 53 hashes a path");
+            return too_large("at most 53 hashes per path");
         }
         Ok(())
     }

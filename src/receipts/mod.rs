@@ -83,16 +83,16 @@ pub struct ReceiptQuestion<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NoAnswer {
     /// Nobody is believed: whoever wrote the receipt may have made up everything in it.
-    #[error("nothing says whose signatures to believe")]
+    #[error("no trusted ledger id or member list was given")]
     NoTrust,
     /// The record lies too far ahead of the reader's clock.
-    #[error("the receipt is of {as_of}, which is yet to come")]
+    #[error("the receipt is dated {as_of}, which is in the future")]
     FromTheFuture {
         /// The time of the record.
         as_of: Timestamp,
     },
     /// The record is too old for the question.
-    #[error("the receipt is of {as_of}; what was decided since is not in it")]
+    #[error("the receipt is too old: it is dated {as_of} and cannot show later decisions")]
     TooOld {
         /// The time of the record.
         as_of: Timestamp,
@@ -162,7 +162,7 @@ impl VerifiedReceipt {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReceiptError {
     /// A line's bytes don't have the hash that it states.
-    #[error("line {number} hashes to {computed}, it states {stated}")]
+    #[error("line {number} hashes to {computed}, but it states {stated}")]
     Hash {
         /// The line's place in the receipt, from 1.
         number: usize,
@@ -180,7 +180,7 @@ pub enum ReceiptError {
         error: LineError,
     },
     /// An entry that does not stand in the checkpoint's tree.
-    #[error("entry {seq} is not shown to stand in the checkpoint's tree")]
+    #[error("the inclusion proof of entry {seq} does not match the checkpoint")]
     Inclusion {
         /// The entry.
         seq: u64,
@@ -200,13 +200,13 @@ pub enum ReceiptError {
     #[error("expected the entry that gave the grant {0}")]
     Grant(GrantId),
     /// A record that stands under no head that a member signed into the ledger.
-    #[error("the record is not shown to stand under an anchor in the ledger")]
+    #[error("the record's inclusion proof does not match any anchor in the ledger")]
     Record,
     /// It does not end with a record of the state, the last entry under the checkpoint.
-    #[error("expected a record of the state as the last entry under the checkpoint")]
+    #[error("expected state_recorded as the checkpoint's last entry")]
     NoRecord,
     /// The members, freezes or grants are not those that the ledger recorded.
-    #[error("the {part} are not those that the ledger recorded")]
+    #[error("the {part} differ from what the ledger recorded")]
     OtherState {
         /// The part.
         part: &'static str,

@@ -26,10 +26,10 @@ pub enum SelectError {
     #[error("there is no grant {0} under the checkpoint")]
     UnknownGrant(GrantId),
     /// The checkpoint is of another history.
-    #[error("the checkpoint is not one of this ledger")]
+    #[error("the checkpoint does not match this ledger")]
     OtherHistory,
     /// The checkpoint's last entry is no record of the state.
-    #[error("the last entry under the checkpoint is no record of the state")]
+    #[error("the checkpoint's last entry is not state_recorded")]
     NoRecord,
 }
 

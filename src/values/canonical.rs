@@ -37,13 +37,13 @@ pub enum CanonicalProblem {
     #[error("more bytes follow the value")]
     Trailing,
     /// Object keys that repeat or do not ascend by UTF-16 code units.
-    #[error("object keys must ascend and must not repeat")]
+    #[error("object keys must be sorted and unique")]
     KeyOrder,
     /// A string written otherwise than RFC 8785 writes it.
-    #[error("a character is escaped otherwise than RFC 8785 prescribes")]
+    #[error("a character is not escaped as RFC 8785 requires")]
     Escape,
     /// A number that is no integer, has a leading zero, is −0, or exceeds 2^53 − 1.
-    #[error("numbers must be integers within ±(2^53 - 1), and -0 is none")]
+    #[error("numbers must be integers within ±(2^53 - 1), excluding -0")]
     Number,
     /// Nested deeper than [`MAX_DEPTH`].
     #[error("nested deeper than 32 levels")]

@@ -10,7 +10,7 @@ use super::text::serde_as_text;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ParseTextError {
     /// Nothing, or nothing but spaces.
-    #[error("expected some text, found none")]
+    #[error("the text must not be empty")]
     Empty,
     /// Longer than allowed.
     #[error("expected at most {max} bytes, found {found}")]

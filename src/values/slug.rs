@@ -20,7 +20,7 @@ impl Slug {
 
 /// The text is no such name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("expected 1 to 64 of a-z, 0-9, '.' and '-'")]
+#[error("expected 1 to 64 characters from a-z, 0-9, '.' and '-'")]
 pub struct ParseSlugError;
 
 impl FromStr for Slug {
@@ -48,4 +48,4 @@ impl fmt::Debug for Slug {
     }
 }
 
-super::text::serde_as_text!(Slug, "1 to 64 of a-z, 0-9, '.' and '-'");
+super::text::serde_as_text!(Slug, "1 to 64 characters from a-z, 0-9, '.' and '-'");

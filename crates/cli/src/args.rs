@@ -17,7 +17,8 @@ use althing::values::time::Timestamp;
 #[command(
     name = "althing",
     version,
-    max_term_width = 100,
+    // Wrapping to a narrower terminal would break the examples, which people paste.
+    term_width = 100,
     after_long_help = help!(
         "  althing demo
   althing key new clinic
@@ -54,7 +55,7 @@ pub struct GlobalArgs {
     /// The directory of your keys. [default: althing/keys in the user's data directory]
     #[arg(long, global = true, env = "ALTHING_KEYS", value_name = "DIR")]
     pub keys: Option<PathBuf>,
-    /// The directory of what is remembered between runs: how far each ledger had grown, and more.
+    /// The directory for pinned heads and other state kept between runs.
     /// [default: althing in the user's state directory]
     #[arg(long, global = true, env = "ALTHING_STATE", value_name = "DIR")]
     pub state: Option<PathBuf>,
@@ -67,17 +68,16 @@ pub struct GlobalArgs {
     /// Print no text, only failures.
     #[arg(long, short, global = true)]
     pub quiet: bool,
-    /// Never ask for anything.
+    /// Never prompt.
     #[arg(long, global = true)]
     pub no_input: bool,
     /// Read the passphrase of a key from the first line of this file.
     #[arg(long, global = true, value_name = "FILE")]
     pub passphrase_file: Option<PathBuf>,
-    /// The time of new entries instead of the clock's: for rehearsals, and where nobody can be asked
-    /// whether the clock is right.
+    /// Use this time instead of the clock: for rehearsals, or to confirm the time without a prompt.
     #[arg(long, global = true, value_name = "RFC3339", value_parser = Timestamp::parse_rfc3339)]
     pub now: Option<Timestamp>,
-    /// Time to wait while another process writes, in seconds.
+    /// The timeout for the write lock, in seconds.
     #[arg(long, global = true, value_name = "SECONDS")]
     pub wait: Option<u64>,
 }
@@ -96,21 +96,21 @@ pub enum ColorMode {
 /// The commands, in the order of a group's life.
 #[derive(Debug, Subcommand)]
 pub enum CliCommand {
-    /// Tell the whole story on a fresh ledger.
+    /// Run a narrated demo on a temporary ledger.
     Demo(commands::demo::DemoArgs),
-    /// Show what waits for you: votes, grants that end, what was decided since you looked.
+    /// Show pending votes, expiring grants, recent decisions and warnings.
     Status(commands::status::StatusArgs),
-    /// Make and show keys.
+    /// Create and manage keys.
     #[command(subcommand, after_long_help = help!("  althing key new clinic\n  althing key show clinic > clinic.pub.json"))]
     Key(commands::key::KeyCommand),
     /// Found a group.
     Init(commands::init::InitArgs),
-    /// Follow a ledger that another member writes.
+    /// Replicate a ledger from its host.
     Join(commands::join::JoinArgs),
-    /// Let another member write the ledger.
+    /// Fail over to another host.
     #[command(subcommand, after_long_help = help!("  althing host stand --url https://ledger.borealis.example\n  althing host sign https://ledger.borealis.example"))]
     Host(commands::host::HostCommand),
-    /// Look at a founding, and sign it.
+    /// Review and sign a founding.
     #[command(subcommand, after_long_help = help!("  althing founding show founding.json\n  althing founding sign founding.json --as clinic"))]
     Founding(commands::founding::FoundingCommand),
     /// Propose something to the group.
@@ -118,29 +118,29 @@ pub enum CliCommand {
     Propose(Box<commands::propose::ProposeCommand>),
     /// Vote on a proposal, or change your vote.
     Vote(commands::vote::VoteArgs),
-    /// Take your own proposal back, while nobody else has voted.
+    /// Withdraw your proposal before anyone else has voted.
     Withdraw(commands::withdraw::WithdrawArgs),
-    /// Change your own key.
+    /// Rotate your own key.
     RotateKey(commands::rotate_key::RotateKeyArgs),
     /// Record statements that were signed elsewhere.
     Submit(commands::submit::SubmitArgs),
-    /// Look at proposals.
+    /// List and show proposals.
     #[command(subcommand, after_long_help = help!("  althing proposal list --status open\n  althing proposal show 3f2a91c0"))]
     Proposal(commands::proposal::ProposalCommand),
-    /// Look at the members.
+    /// List and show members.
     #[command(subcommand, after_long_help = help!("  althing node list\n  althing node show clinic"))]
     Node(commands::node::NodeCommand),
-    /// Ask whether a model may run or an agent act. Exit code 0 means yes, 3 means no.
+    /// Check a model or agent: exit code 0 means allowed, 3 denied.
     Check(commands::check::CheckArgs),
-    /// Print the digest of a model's files, by which a grant names them.
+    /// Print the digest of a model's files, for use in a grant.
     Artifact(artifact::ArtifactArgs),
-    /// Look at the grants.
+    /// List grants.
     #[command(subcommand, after_long_help = help!("  althing authorization list"))]
     Authorization(commands::authorization::AuthorizationCommand),
     /// Show the requirements for grants, and what they mean for the group.
     #[command(subcommand, after_long_help = help!("  althing policy show\n  althing policy lint policy.json"))]
     Policy(commands::policy::PolicyCommand),
-    /// Look at evidence that members contradicted themselves, which people judge.
+    /// Show and record evidence of equivocation.
     #[command(subcommand, after_long_help = help!("  althing evidence list\n  althing evidence show clinic"))]
     Evidence(commands::evidence::EvidenceCommand),
     /// Read the history.
@@ -149,36 +149,36 @@ pub enum CliCommand {
     Verify(commands::verify::VerifyArgs),
     /// Rebuild the state from the history.
     Replay(commands::replay::ReplayArgs),
-    /// Sign how far the ledger has grown, and hold it to that.
+    /// Create, sign and verify checkpoints.
     #[command(subcommand, after_long_help = help!("  althing checkpoint create --as clinic --out checkpoint.txt\n  althing checkpoint verify checkpoint.txt"))]
     Checkpoint(commands::checkpoint::CheckpointCommand),
-    /// Show to others, who have no ledger, who may act.
+    /// Prove a grant offline with a signed receipt.
     #[command(subcommand, after_long_help = help!("  althing receipt create 3f2a --as clinic --as university --out receipt.json"))]
     Receipt(commands::receipt::ReceiptCommand),
-    /// Write the history in another form.
+    /// Export the history as JSON, HTML or segment files.
     Export(commands::export::ExportLedgerArgs),
-    /// Take a ledger over from its files.
+    /// Import a ledger from a directory.
     Import(commands::import::ImportArgs),
-    /// Show where two ledgers part.
+    /// Compare two ledgers and locate a fork.
     Diff(commands::diff::DiffArgs),
-    /// Save what is intact of a damaged ledger, in another place.
+    /// Copy the intact part of a damaged ledger.
     Repair(commands::repair::RepairArgs),
-    /// Record what models and agents did, from a log on standard input.
+    /// Record what models and agents did, from their logs.
     #[command(subcommand, after_long_help = help!("  althing record prediction --subject did:example:triage < predictions.jsonl"))]
     Record(commands::record::RecordCommand),
-    /// Find, verify, sign and forget what was recorded.
+    /// Find, verify, anchor, export and erase records.
     #[command(subcommand, after_long_help = help!("  althing records find --request b1f6\n  althing records verify"))]
     Records(commands::records::RecordsCommand),
-    /// Serve the ledger over HTTP: pages for people, answers for programs.
+    /// Serve the web pages and the HTTP API.
     Serve(commands::serve::ServeArgs),
-    /// Let programs and people use the server.
+    /// Manage access tokens for the server.
     #[command(subcommand, after_long_help = help!("  althing token create triage-service --scope check\n  althing token list"))]
     Token(commands::token::TokenCommand),
-    /// Play groups with dishonest members, and compare rules.
+    /// Simulate groups with dishonest members, and compare rules.
     #[command(subcommand, after_long_help = help!("  althing simulate run examples/scenarios/one-liar.toml\n  althing simulate search --runs 10000\n  althing simulate sweep --svg rules.svg"))]
     Simulate(commands::simulate::SimulateCommand),
-    /// Run a ledger on machines that do not trust each other.
-    #[command(after_long_help = help!("  althing cluster init --nodes 4 demo\n  althing cluster run demo/node1\n\nThe program has a help of its own: althing-cluster --help"))]
+    /// Run a Byzantine fault-tolerant cluster.
+    #[command(after_long_help = help!("  althing cluster init --nodes 4 demo\n  althing cluster run demo/node1\n\nFor more: althing-cluster --help"))]
     Cluster(commands::cluster::ClusterArgs),
     /// Print a completion script for a shell.
     Completions(commands::completions::CompletionsArgs),

@@ -48,7 +48,7 @@ const EXIT_CODES: &[(u8, &str)] = &[
         13,
         "an illegal event, replay divergence, or an operation of a newer version",
     ),
-    (20, "a simulation broke a promise"),
+    (20, "a simulation violated an invariant"),
 ];
 
 impl ExitReason {
@@ -90,7 +90,7 @@ macro_rules! exit_codes {
  11  a signature does not verify
  12  a checkpoint or proof does not match (truncation, rollback, split view)
  13  an illegal event, replay divergence, or an operation of a newer version
- 20  a simulation broke a promise"
+ 20  a simulation violated an invariant"
     };
 }
 

@@ -17,6 +17,7 @@ mod documented;
 mod error;
 mod exit;
 mod output;
+mod overview;
 mod problem;
 mod remembered;
 mod resolve;
@@ -29,7 +30,7 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
-use clap::{CommandFactory as _, Parser as _};
+use clap::{CommandFactory as _, FromArgMatches as _};
 
 use args::{CliArgs, CliCommand};
 use error::CliError;
@@ -40,7 +41,8 @@ use session::CliSession;
 /// Runs the command that the process was started with.
 #[must_use]
 pub fn main() -> ExitCode {
-    let arguments = match CliArgs::try_parse() {
+    let matches = overview::command().try_get_matches();
+    let arguments = match matches.and_then(|matches| CliArgs::from_arg_matches(&matches)) {
         Ok(arguments) => arguments,
         Err(usage) => return usage_error(&usage),
     };
@@ -65,7 +67,7 @@ fn usage_error(usage: &clap::Error) -> ExitCode {
         let _ = write!(
             anstream::stderr(),
             "{}",
-            CliArgs::command().render_help().ansi()
+            overview::command().render_help().ansi()
         );
         return ExitReason::Usage.into();
     }

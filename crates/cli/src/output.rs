@@ -102,7 +102,7 @@ impl CliOutput {
             && let Err(unwritten) = self.text(text)
         {
             self.is_cut_off.store(true, Ordering::Relaxed);
-            let unwritten = unwritten.hint("the exit code still says what was found or done");
+            let unwritten = unwritten.hint("the exit code still reports the result");
             self.complain(&failure_text(&unwritten));
         }
     }

@@ -43,9 +43,27 @@ impl fmt::Display for VerifyFinding {
             code, seq, offset, ..
         } = self;
         let message = escaped(&self.message);
-        if *seq > 0 {
+        // Errors from replay and storage state their own position.
+        if *seq > 0 && !self.message.contains(&format!(" byte {offset}: ")) {
             write!(f, "entry {seq}, byte {offset}: ")?;
         }
         write!(f, "{message} [{code}]")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_position_is_printed_once() {
+        for message in [
+            "bad",
+            "entry 4 at byte 90: bad",
+            "damaged at line 4, byte 90: bad",
+        ] {
+            let text = VerifyFinding::new("chain.hash", 4, 90, message.to_owned()).to_string();
+            assert_eq!(text.matches("byte 90").count(), 1, "{text}");
+        }
     }
 }

@@ -53,12 +53,11 @@ fn unique<T>(
         Some(only) if found == 1 && !text.is_empty() => return Ok(only),
         Some(last) => {
             let last = describe(&last);
-            let message = format!("{found} {what}s start with \"{text}\", the last of them {last}");
+            let message = format!("{found} {what}s start with \"{text}\", including {last}");
             ("ambiguous", message)
         }
         None => {
-            let message =
-                format!("no {what} has the id or name \"{text}\", or an id that starts with it");
+            let message = format!("no {what} has the name, id or id prefix \"{text}\"");
             ("unknown", message)
         }
     };

@@ -37,7 +37,7 @@ pub fn start(cluster: &ClusterArgs) -> CliError {
     let message = format!("{PROGRAM} can't be started: {error}");
     let failure = CliError::new(ExitReason::Failure, "cluster.program", message);
     if error.kind() == ErrorKind::NotFound {
-        return failure.hint("it is a program of its own: `cargo install --path crates/cluster`");
+        return failure.hint("install it separately: `cargo install --path crates/cluster`");
     }
     failure
 }

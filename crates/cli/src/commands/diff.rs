@@ -30,15 +30,15 @@ use althing::values::id::LedgerId;
     "  althing diff ./althing-ledger /backup/althing-ledger
   althing diff A B --json | jq '.entry.fields[0]'
 
-Compared are the entries, which stay apart once they differ, and what that means for the two states.
-A ledger that is damaged is compared up to the damage. It ends with 0 only if both ledgers are the
-same; with 13 where they differ, also where one merely goes on; with 10 where one is damaged."
+Compares the entries and the resulting states. A damaged ledger is compared up to the damage.
+Exits with 0 if the ledgers are identical, 13 if they differ (even if one only extends the other),
+and 10 if one is damaged."
 ))]
 pub struct DiffArgs {
     /// The directory of a ledger.
     #[arg(value_name = "LEDGER_A")]
     a: PathBuf,
-    /// The directory of another, or of a copy.
+    /// The directory of the ledger or replica to compare it with.
     #[arg(value_name = "LEDGER_B")]
     b: PathBuf,
 }
@@ -215,11 +215,11 @@ impl DiffReport {
     fn verdict(&self) -> String {
         match self.relation {
             HistoryRelation::Equal => good("the ledgers are the same"),
-            HistoryRelation::AIsLonger => "A goes on where B ends".to_owned(),
-            HistoryRelation::BIsLonger => "B goes on where A ends".to_owned(),
-            HistoryRelation::Diverged => bad("the ledgers have parted"),
-            HistoryRelation::DifferentFounding => bad("these are two ledgers, founded apart"),
-            HistoryRelation::Damaged => bad("damage keeps the ledgers from being compared"),
+            HistoryRelation::AIsLonger => "A extends B".to_owned(),
+            HistoryRelation::BIsLonger => "B extends A".to_owned(),
+            HistoryRelation::Diverged => bad("the ledgers have forked"),
+            HistoryRelation::DifferentFounding => bad("these ledgers belong to different groups"),
+            HistoryRelation::Damaged => bad("the ledgers cannot be compared because of damage"),
         }
     }
 

@@ -35,7 +35,7 @@ pub enum EvidenceCommand {
         "  althing evidence show clinic\n  althing evidence show clinic --out evidence.json"
     ))]
     Show(ShowEvidenceArgs),
-    /// Record that the host signed two histories, shown by two checkpoints.
+    /// Record a fork by the host, proven by two conflicting checkpoints.
     #[command(after_long_help = help!(
         "  althing evidence checkpoints mine.txt theirs.txt
   althing evidence checkpoints mine.txt theirs.txt --other-ledger ./their-copy"
@@ -50,7 +50,7 @@ pub struct ShowEvidenceArgs {
     evidence: String,
     #[command(flatten)]
     past: PastArgs,
-    /// Write both statements to a file, which `althing submit` takes on any copy of the ledger; standard output for '-'.
+    /// Write both statements to a file for `althing submit` on any replica; '-' for standard output.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
@@ -60,9 +60,9 @@ pub struct ShowEvidenceArgs {
 pub struct CheckpointsArgs {
     /// A checkpoint that the host signed.
     one: PathBuf,
-    /// Another one of the same ledger.
+    /// A conflicting checkpoint of the same ledger.
     other: PathBuf,
-    /// A copy with the history of the larger one, where it is not this ledger's. It need not be trusted.
+    /// A replica with the larger checkpoint's history, if this ledger lacks it. It need not be trusted.
     #[arg(long, value_name = "DIR")]
     other_ledger: Option<PathBuf>,
 }
@@ -96,7 +96,7 @@ impl CommandReport for EvidenceView {
                 escaped(&value.other),
             ]);
         }
-        let both = dim("Both signatures are the member's. What follows, the group decides.");
+        let both = dim("The member signed both statements. The group decides on any sanction.");
         let sentence = bold(&escaped(&self.summary.sentence));
         format!("{sentence}\n\n{}{both}\n", grid.text())
     }
@@ -232,9 +232,9 @@ fn divergence(
         }
     }
     let message = format!(
-        "nothing here shows what the {} entries began with",
+        "the history of the checkpoint with {} entries is not available here",
         larger.size
     );
     let failure = CliError::new(ExitReason::Mismatch, "evidence.no-proof", message);
-    Err(failure.hint("name a copy with the larger checkpoint's history with --other-ledger DIR"))
+    Err(failure.hint("pass a replica with the larger checkpoint's history as --other-ledger DIR"))
 }

@@ -136,7 +136,7 @@ fn follow(
     ending: LineEnding,
 ) -> Result<Digest, (&'static str, String)> {
     if ending != LineEnding::LineFeed {
-        return Err(("tail.damaged", "the last line is cut short".to_owned()));
+        return Err(("tail.damaged", "the last line is truncated".to_owned()));
     }
     let refused = |error: VerifyError| (error.code(), error.to_string());
     chain.read(raw).map(|line| line.entry_hash).map_err(refused)
@@ -168,7 +168,7 @@ fn explain(reader: &LedgerReader, scan: Scan, seq: u64) -> Result<ExplainReport,
     steps.extend(link_steps(&place, &scan.previous, &decoded));
     if let Some(next) = scan.next {
         steps.push(Step::new(
-            "the line behind it names this hash as its prev_hash",
+            "the next line has this hash as its prev_hash",
             format!(
                 "sed -n {}p {} | jq -r .prev_hash",
                 place.line + 1,
@@ -244,7 +244,7 @@ fn link_steps(place: &Place, previous: &Option<Digest>, line: &Option<Line<'_>>)
     let found = line.map(|line| line.prev_hash.to_string());
     let expected = previous.map(|hash| hash.to_string());
     let what = if expected == Some(Digest::ZERO.to_string()) {
-        "prev_hash is 64 zeros: no line stands before the first"
+        "prev_hash is 64 zeros because this is the first line"
     } else {
         "prev_hash is the entry_hash of the line before"
     };

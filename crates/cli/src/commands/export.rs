@@ -26,8 +26,8 @@ use althing_views::audit::AuditLog;
   althing export --format html --checkpoint checkpoint.txt ./evidence
   althing export --format segments ./copy
 
-The page is one file that works without a network, a server or JavaScript; with JavaScript the browser
-of whoever reads it computes every hash again."
+The HTML page is one file that needs no network, server or JavaScript. With JavaScript, the
+reader's browser recomputes every hash."
 ))]
 pub struct ExportLedgerArgs {
     /// audit-json: an array of {timestamp, operation, proposal_id, subject_id, kind, actor_did,
@@ -35,11 +35,11 @@ pub struct ExportLedgerArgs {
     /// segments: a ledger's files, byte for byte.
     #[arg(long, default_value = "audit-json")]
     format: Format,
-    /// For html: a checkpoint that the ledger is held against, and that the page can be compared with.
+    /// For html: a checkpoint to verify the ledger against and include in the page.
     #[arg(long, value_name = "FILE")]
     checkpoint: Option<PathBuf>,
-    /// For html: where to write the page, in a directory as audit.html. [default: standard output] For
-    /// segments: the directory, which is completed where it holds the beginning already.
+    /// For html: the output file, or a directory for audit.html. [default: standard output] For segments: the
+    /// output directory; a partial export is resumed.
     #[arg(value_name = "FILE|DIR")]
     out: Option<PathBuf>,
 }
@@ -67,8 +67,8 @@ pub fn run(
     if export.out.is_some() || export.checkpoint.is_some() {
         return Err(CliError::usage(
             "export.option",
-            "FILE|DIR is for --format html and segments, --checkpoint for html: the other forms go to standard \
-             output",
+            "FILE|DIR applies to --format html and segments, and --checkpoint to html; other formats go to \
+             standard output",
         ));
     }
     check(session, output)?;

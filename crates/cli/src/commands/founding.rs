@@ -104,7 +104,7 @@ impl FoundingFile {
             .iter()
             .find(|it| it.voting_key == *key.public_key());
         let founder = founder.ok_or_else(|| {
-            let message = format!("the key {name} is none of the founders'");
+            let message = format!("the key {name} does not belong to a founder");
             CliError::new(ExitReason::NoAuthority, "founding.not-a-founder", message)
         })?;
         let signature = key.sign_message(&self.statement.message())?;
@@ -126,8 +126,8 @@ impl FoundingFile {
             let message = format!("the signatures of {} are missing", missing.join(", "));
             let failure = CliError::new(ExitReason::NoAuthority, "founding.unsigned", message);
             return Err(failure.hint(
-                "write it with --out FILE, let each of them run `althing founding sign FILE`, and name the files that you get back: \
-                 `althing init --from FILE…`",
+                "write it with --out FILE, have each founder run `althing founding sign FILE`, then pass the \
+                 signed files to `althing init --from FILE…`",
             ));
         }
         let founders = self.statement.content().founders.iter();
@@ -182,7 +182,7 @@ impl FoundingReport {
     /// Everything that founders sign.
     pub fn terms(&self) -> String {
         let requirements = match self.requirements {
-            0 => "none besides those that every group has".to_owned(),
+            0 => "only the built-in rules".to_owned(),
             count => plural(count, "further requirement"),
         };
         let mut text = fields(&[
@@ -208,8 +208,8 @@ impl CommandReport for FoundingReport {
                 "all founders have signed: `althing init --from FILE` founds the group".to_owned()
             }
             missing => format!(
-                "Still to sign: {}. Pass the file on to them, and compare the ledger id by another way. Each runs \
-                 `althing founding sign FILE`.",
+                "Still to sign: {}. Send them the file, and compare the ledger id over a separate channel. \
+                 Each runs `althing founding sign FILE`.",
                 missing.join(", ")
             ),
         };

@@ -26,8 +26,8 @@ use althing::values::digest::Digest;
     "  althing import ./althing-ledger --ledger postgres://althing@db/governance
   althing import ./althing-ledger --ledger ./second
 
-The ledger is the same afterwards, byte for byte: nothing is signed or decided anew. One that holds the
-beginning of it already, because an import was interrupted, is completed."
+The import is byte for byte: nothing is signed or decided again. Repeat the command to resume an
+interrupted import."
 ))]
 pub struct ImportArgs {
     /// The directory of the ledger to import.
@@ -70,7 +70,7 @@ pub fn run(
     session
         .hold_other(&import.from, &reading)
         .map_err(|failure| {
-            failure.hint("name a copy that holds what was seen, or an empty place with --ledger")
+            failure.hint("import a ledger that contains the pinned head, or choose an empty location with --ledger")
         })?;
     let mut ledger = session.open_or_create_ledger()?;
     let begun = *ledger.head();
@@ -120,7 +120,7 @@ fn other_history(head: &Head) -> CliError {
     CliError::new(
         ExitReason::Refused,
         "import.other-history",
-        format!("there is a ledger already whose entry {head} is not one of the imported"),
+        format!("a ledger already exists here, and its entry {head} is not in the imported one"),
     )
-    .hint("name an empty place with --ledger")
+    .hint("choose an empty location with --ledger")
 }

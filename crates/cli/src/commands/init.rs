@@ -37,10 +37,11 @@ use althing::values::weight::Weight;
   althing init --from founding.json"
 ))]
 pub struct InitArgs {
-    /// The group's name for itself.
+    /// The group's name.
     #[arg(long, required_unless_present = "from")]
     name: Option<Name>,
-    /// A founder: the name of a key of yours, or a file of `althing key show`; then its weight. Repeatable.
+    /// A founder: the name of one of your keys, or a file from `althing key show`, with an optional weight.
+    /// Repeatable.
     #[arg(
         long = "founder",
         value_name = "NAME|FILE[:WEIGHT]",
@@ -56,16 +57,16 @@ pub struct InitArgs {
     /// The address at which the host will serve the ledger to the others.
     #[arg(long)]
     url: Option<Label>,
-    /// Requirements for grants beyond those that every group has: a file as `althing policy show` prints it.
+    /// Additional requirements for grants, in the format of `althing policy show`.
     #[arg(long, value_name = "FILE")]
     policy: Option<PathBuf>,
-    /// Write the founding with the signatures that can be made here, for the others to sign.
+    /// Sign the founding with the local keys and write it to a file for the other founders.
     #[arg(long, value_name = "FILE", conflicts_with = "from")]
     out: Option<PathBuf>,
     /// Found the group from files that its founders have signed.
     #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["name", "founders"])]
     from: Vec<PathBuf>,
-    /// Forget the ledger that was seen in this place before and was removed on purpose.
+    /// Forget the pinned head of a ledger that you deliberately removed from this location.
     #[arg(long, conflicts_with = "out")]
     forget: bool,
 }
@@ -151,7 +152,8 @@ fn draw_up(init: &InitArgs, session: &CliSession) -> Result<Statement<Founding>,
         },
         founders,
         name: init.name.clone().ok_or_else(missing)?,
-        nonce: nonce.map_err(|_| CliError::usage("founding.nonce", "no random text"))?,
+        nonce: nonce
+            .map_err(|_| CliError::usage("founding.nonce", "could not generate a nonce"))?,
         policy: match &init.policy {
             Some(file) => read_policy(file)?,
             None => Policy::default(),
@@ -196,7 +198,7 @@ fn give_role(argument: &str, founders: &mut [Founder]) -> Result<(), CliError> {
     let role = role.parse::<Slug>();
     founder
         .roles
-        .insert(role.map_err(|_| expected("a name as role"))?);
+        .insert(role.map_err(|_| expected("a role name"))?);
     Ok(())
 }
 

@@ -17,7 +17,8 @@ use althing_hosting::{Candidacy, CopyError, HostError, MachineKey, set_followed_
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
     "  althing join https://ledger.aurora.example
-  althing join https://ledger.aurora.example --group 61919f817a71a6e5bfc99bc974df81e43d880c829320359e3b79054e7da02223
+  althing join https://ledger.aurora.example \\
+      --group 61919f817a71a6e5bfc99bc974df81e43d880c829320359e3b79054e7da02223
 
 All commands work on the copy from then on: what you sign goes to the host, and each look takes over what is new, checks it,
 and signs that you have seen it. After a change of host, join the new one: the copy stays."

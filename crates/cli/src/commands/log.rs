@@ -35,10 +35,10 @@ pub struct LogArgs {
     /// Only this operation. Repeatable.
     #[arg(long, value_name = "OPERATION", value_parser = PossibleValuesParser::new(OPERATIONS))]
     operation: Vec<String>,
-    /// Only what concerns this proposal: its id, or the start of it.
+    /// Only entries about this proposal: its id or an id prefix.
     #[arg(long, value_name = "PROPOSAL")]
     proposal: Option<String>,
-    /// Only what this member did or what happened to it: its name, its id, or the start of its id.
+    /// Only entries by or about this member: its name, id or id prefix.
     #[arg(long, value_name = "MEMBER")]
     actor: Option<String>,
     /// Only from this time on.
@@ -47,13 +47,13 @@ pub struct LogArgs {
     /// Only before this time.
     #[arg(long, value_name = "RFC3339", value_parser = Timestamp::parse_rfc3339)]
     until: Option<Timestamp>,
-    /// At most so many entries.
+    /// The maximum number of entries.
     #[arg(long, value_name = "N")]
     limit: Option<usize>,
     /// Newest first.
     #[arg(long)]
     reverse: bool,
-    /// Go on and print entries as they are recorded.
+    /// Keep running and print new entries as they are recorded.
     #[arg(long, conflicts_with_all = ["reverse", "limit"])]
     follow: bool,
 }

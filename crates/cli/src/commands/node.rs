@@ -27,7 +27,7 @@ pub enum NodeCommand {
 /// Arguments of `node show`.
 #[derive(Debug, Args)]
 pub struct ShowNodeArgs {
-    /// The member: its name, its id, or the start of its id.
+    /// The member's name, id or id prefix.
     member: String,
     #[command(flatten)]
     past: PastArgs,

@@ -22,14 +22,15 @@ pub enum PolicyCommand {
     /// Print the requirements in force, as `init --policy` and `propose update-policy` read them.
     #[command(after_long_help = help!("  althing policy show > policy.json"))]
     Show(PastArgs),
-    /// Say what a policy means for this group: who can decide or stop everything alone, which lost key would be final,
-    /// what changes.
+    /// Explain a policy's effect: who can decide or veto alone, which lost key would be unrecoverable, and what
+    /// changes.
     #[command(after_long_help = help!(
         "  althing policy lint
   althing policy lint policy.json
 
 A policy that wants two doctors for production:
-  [{\"kinds\":[\"authorize-model\"],\"name\":\"doctors\",\"roles\":{\"doctor\":2},\"scope\":{\"environment\":[\"prod\"]}}]"
+  [{\"kinds\":[\"authorize-model\"],\"name\":\"doctors\",\"roles\":{\"doctor\":2},
+    \"scope\":{\"environment\":[\"prod\"]}}]"
     ))]
     Lint(LintArgs),
 }
@@ -37,7 +38,7 @@ A policy that wants two doctors for production:
 /// Arguments of `policy lint`.
 #[derive(Debug, Args)]
 pub struct LintArgs {
-    /// Another policy than the one in force.
+    /// A policy file to check instead of the current policy.
     file: Option<PathBuf>,
 }
 
@@ -81,9 +82,9 @@ impl CommandReport for LintReport {
         let rules = Constitution::default();
         let mut text = fields(&[
             ("members", self.members.to_string()),
-            ("weight of all", self.total_weight.to_string()),
+            ("total weight", self.total_weight.to_string()),
             ("to freeze", rules.brake.to_string()),
-            ("to end a grant", rules.recall.to_string()),
+            ("to revoke a grant", rules.recall.to_string()),
             ("to grant", rules.grants.to_string()),
             ("members and policy", rules.order.to_string()),
         ]);

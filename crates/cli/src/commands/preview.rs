@@ -18,7 +18,7 @@ pub fn text(heading: &str, action: &Action, state: &State) -> String {
         text += &format!("\n! {}\n", escaped(warning));
     }
     if ends_nothing(action, state) {
-        text += "\n! It has no such grant today. Is its name right?\n";
+        text += "\n! This subject has no such grant. Check the name.\n";
     }
     text.push('\n');
     text

@@ -22,7 +22,7 @@ pub enum ProposalCommand {
         "  althing proposal list\n  althing proposal list --status open --json"
     ))]
     List(ListProposalsArgs),
-    /// Show one proposal: what it would do, who voted how, what it lacks.
+    /// Show one proposal: its effect, its votes and what it still needs.
     #[command(after_long_help = help!("  althing proposal show 3f2a91c0"))]
     Show(ShowProposalArgs),
 }
@@ -40,7 +40,7 @@ pub struct ListProposalsArgs {
 /// Arguments of `proposal show`.
 #[derive(Debug, Args)]
 pub struct ShowProposalArgs {
-    /// The proposal: its id, or the start of it.
+    /// The proposal's id or id prefix.
     proposal: String,
     #[command(flatten)]
     past: PastArgs,
@@ -128,7 +128,7 @@ fn standing(view: &ProposalView) -> Vec<(&'static str, String)> {
             let lacks = view.shortfalls.iter().map(|it| ("lacks", escaped(it)));
             lines.extend(lacks);
             if !view.can_pass {
-                let lost = "It can't pass any more, whoever approves: propose it again.";
+                let lost = "It can no longer pass, even if everyone approves. Propose it again.";
                 lines.push(("", bold(lost)));
             }
             let silent = view.votes.iter().filter(|vote| vote.is_awaited);

@@ -49,7 +49,8 @@ pub enum ReceiptCommand {
     Verify(CheckArgs),
     /// Check a receipt, and say what it shows.
     #[command(after_long_help = help!(
-        "  althing receipt show receipt.json --group 61919f817a71a6e5bfc99bc974df81e43d880c829320359e3b79054e7da02223"
+        "  althing receipt show receipt.json \\
+      --group 61919f817a71a6e5bfc99bc974df81e43d880c829320359e3b79054e7da02223"
     ))]
     Show(ShowReceiptArgs),
     /// Write the members with their keys, for others to believe.

@@ -30,7 +30,8 @@ use althing::values::id::Subject;
 pub enum RecordCommand {
     /// Answers of a model.
     #[command(after_long_help = help!(
-        "  althing record prediction --subject did:example:triage --context environment=prod < predictions.jsonl
+        "  althing record prediction --subject did:example:triage --context environment=prod \\
+      < predictions.jsonl
   tail -F predictions.jsonl | althing record prediction --subjects models.json --person patient
 
 Each line is recorded as it stands, whatever it is, and can't be erased: try --dry-run first. Of each row below the first

@@ -22,13 +22,14 @@ use althing::values::digest::Digest;
     "  althing repair --out ./repaired
   althing repair --out ./repaired --json | jq .lost
 
-The damaged ledger is never touched. Copied is the longest part from its beginning whose chain is
-intact and in which every decision is what the rules give; whole batches only. What comes behind the
-damage can't be carried over, because its links lead through what is gone: ask others for a copy first. If more
-was seen on this machine than could be kept, `althing verify --forget --ledger NEWDIR` accepts the loss."
+Copies the longest valid prefix of whole batches, and never changes the original. Entries after
+the damage cannot be kept, so ask another member for their replica first. If the result is shorter
+than this machine's pinned head, accept the loss with
+
+`althing verify --forget --ledger NEWDIR`."
 ))]
 pub struct RepairArgs {
-    /// Put the new ledger here. Nothing may be there yet.
+    /// The directory for the repaired ledger. It must not exist yet.
     #[arg(long, value_name = "NEWDIR")]
     out: PathBuf,
 }
@@ -138,11 +139,11 @@ impl From<RepairError> for CliError {
             RepairError::Read(_) => Self::new(ExitReason::Failure, error.code(), error.to_string()),
             RepairError::NewerVersion(_) => {
                 Self::new(ExitReason::Illegal, error.code(), error.to_string())
-                    .hint("a newer version of althing wrote this ledger: repair it with that")
+                    .hint("a newer version of althing wrote this ledger; upgrade first")
             }
             RepairError::Nothing(_) => {
                 Self::new(ExitReason::ChainBroken, error.code(), error.to_string())
-                    .hint("ask another node for a copy of the ledger")
+                    .hint("ask another member for their replica of the ledger")
             }
         }
     }

@@ -30,7 +30,7 @@ use althing_views::overview::StateView;
 pub struct ReplayArgs {
     #[command(flatten)]
     past: PastArgs,
-    /// Show what would have come of the history without an entry, or without anything that a member signed.
+    /// Replay as if one entry, or everything that one member signed, had never been recorded.
     #[arg(long, value_name = "SEQ|MEMBER", conflicts_with_all = ["at", "as_known_at"])]
     without: Option<String>,
 }
@@ -86,7 +86,7 @@ impl CommandReport for WithoutReport {
             states,
         } = &self.differences;
         let mut text = format!(
-            "Without {}: {} left out, {} fallen away\n",
+            "Without {}: {} left out, {} no longer valid\n",
             bold(&escaped(&self.without)),
             left_out.len(),
             fallen_away.len(),
@@ -96,9 +96,7 @@ impl CommandReport for WithoutReport {
             text += &dim(&format!("  entry {seq}, {operation}: {code}\n"));
         }
         match states_table(states, "is", "would be") {
-            same if same.is_empty() => {
-                text + "every decision, grant and member would be as it is\n"
-            }
+            same if same.is_empty() => text + "no decision, grant or member would change\n",
             table => text + &table,
         }
     }

@@ -18,8 +18,8 @@ use althing::rules::action::Action;
     "  althing key new clinic-2
   althing rotate-key clinic-2 --as clinic
 
-You keep your id, your weight and your votes. The old key signs nothing any more, and is never accepted
-again. Whoever has lost the old key asks the others for `althing propose replace-key`."
+You keep your id, weight and votes. The old key is never accepted again. If you have lost it, ask
+another member to run `althing propose replace-key`."
 ))]
 pub struct RotateKeyArgs {
     /// The new key, in the key directory.

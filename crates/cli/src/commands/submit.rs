@@ -20,7 +20,7 @@ use crate::style::plural;
   cat *.json | althing submit -"
 ))]
 pub struct SubmitArgs {
-    /// Signed statements or evidence, one JSON object after the other; standard input for '-'.
+    /// Signed statements or evidence, as a sequence of JSON objects; '-' for standard input.
     file: PathBuf,
 }
 
@@ -64,7 +64,7 @@ fn stopped_behind(mut failure: CliError, before: &[StatementReport]) -> CliError
     let count = before.len();
     if count > 0 {
         let before = plural(count, "statement");
-        let cause = format!("statement {}; {before} before it recorded", count + 1);
+        let cause = format!("statement {}; {before} recorded before it", count + 1);
         failure.causes.push(cause);
     }
     let before = serde_json::to_value(before).unwrap_or_default();

@@ -28,23 +28,24 @@ use althing::values::id::LedgerId;
   althing verify --explain 12
   althing verify --checkpoint checkpoint.txt
 
-Checked are the form and the hash of every line, the links between them, every signature, and that each
-decision, grant and removal is exactly what the rules give. A tail that a crash cut short is reported and is
-no fault.
+Verifies every line's format and hash, the links, every signature, and every decision. A torn
+write left by a crash is reported but is not an error.
 
-What was seen is remembered, by ledger and by path: a ledger that has become shorter, has another history or
-has taken another's place is found out (exit 12), by this command and by all others."
+The head is pinned per ledger and per path. Every command exits with 12 if the ledger was
+truncated, rewritten or replaced since.
+
+Records have their own check: `althing records verify`."
 ))]
 pub struct VerifyArgs {
-    /// Show how one entry is hashed, linked and led to the Merkle root, with the commands that redo it: the one that is
-    /// named, otherwise the first that is damaged, or the last.
+    /// Show how one entry is hashed, linked and included in the Merkle root, with commands to reproduce it.
+    /// [default: the first damaged entry, or the last]
     #[arg(long, value_name = "SEQ", num_args = 0..=1)]
     explain: Option<Option<u64>>,
-    /// Hold the ledger to this checkpoint's size and root, too. Its signatures are not looked at: see `althing checkpoint
+    /// Also verify the ledger against this checkpoint's size and root. For its signatures, use `althing checkpoint
     /// verify`.
     #[arg(long, value_name = "FILE")]
     checkpoint: Option<PathBuf>,
-    /// Forget what was seen of this ledger and at this path before, after a change on purpose.
+    /// Forget the pinned head of this ledger and path, after a deliberate change.
     #[arg(long)]
     forget: bool,
 }
@@ -85,12 +86,13 @@ impl CommandReport for VerifyReport {
                 text += &format!("hint: {hint}\n");
             }
         }
-        text
+        text + &dim("Records have their own check: `althing records verify`.") + "\n"
     }
 }
 
 /// The way out where a ledger is damaged.
-const REPAIR: &str = "ask others for a copy; `althing repair --out NEWDIR` saves what is intact, and nothing was changed";
+const REPAIR: &str = "nothing was changed; ask another member for their replica, or save the intact part with `althing repair \
+ --out NEWDIR`";
 
 /// The most problems that one report lists.
 const MAX_PROBLEMS: usize = 100;
@@ -112,7 +114,7 @@ pub fn run(
             checkpoint::check_head(checkpoint::read(file)?.head(), &view, session)?;
         }
         if let Some(name) = session.compare_with_upstream()? {
-            output.note(&format!("{} holds the same, row by row", escaped(&name)));
+            output.note(&format!("{} matches, row by row", escaped(&name)));
         }
         Ok(view)
     });
@@ -142,7 +144,7 @@ fn sound(view: &LedgerView, session: &CliSession) -> Result<VerifyReport, CliErr
     let mut problems = Vec::new();
     if let Some(tail) = session.reader_to_examine()?.tail() {
         let message = format!(
-            "{} bytes of a write that was never acknowledged; the next writer sets them aside",
+            "{} bytes of an unacknowledged write; the next writer quarantines them",
             tail.bytes
         );
         problems.push(VerifyFinding::new(
@@ -154,7 +156,8 @@ fn sound(view: &LedgerView, session: &CliSession) -> Result<VerifyReport, CliErr
     }
     let (last, now) = (view.state.now, session.now());
     if last > now.saturating_add(MAX_CLOCK_LEAD) {
-        let message = format!("the last entry is of {last}, this machine's clock says {now}");
+        let message =
+            format!("the last entry is dated {last}, but this machine's clock says {now}");
         problems.push(VerifyFinding::new("clock.head-in-future", seq, 0, message));
     }
     Ok(VerifyReport {

@@ -22,14 +22,14 @@ use althing::values::time::Timestamp;
   althing vote 3f2a91c0 reject --rationale 'no evaluation on children' --as clinic
   althing vote 3f2a91c0 approve --as clinic --out ballot.json    (submit it elsewhere)
 
-Vote again to change your vote: the last one counts, until the vote is over."
+Vote again to change your vote. Your latest ballot before the decision counts."
 ))]
 pub struct VoteArgs {
-    /// The proposal: its id, or the start of it.
+    /// The proposal's id or id prefix.
     proposal: String,
     /// approve, reject or abstain.
     decision: Decision,
-    /// Why, for everyone to read.
+    /// Your reason, visible to everyone who can read the ledger.
     #[arg(long, default_value = "", hide_default_value = true)]
     rationale: Prose,
     #[command(flatten)]
@@ -60,7 +60,8 @@ pub fn run(
         let question = format!("You {} this:", vote.decision);
         let mut shown = preview::text(&question, action, state);
         if proposal.status != ProposalStatus::Open {
-            shown += "! It is decided already: your vote is for the record. To undo it, propose the opposite.\n\n";
+            shown += "! This is already decided, so your vote is recorded but has no effect. To undo it, propose the \
+             opposite.\n\n";
         }
         session.confirm(&shown)?;
         let choice = (vote.decision, vote.rationale.clone());

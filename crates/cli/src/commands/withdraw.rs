@@ -15,7 +15,7 @@ use althing::rules::Command;
 #[derive(Debug, Args)]
 #[command(after_long_help = help!("  althing withdraw 3f2a91c0 --as clinic"))]
 pub struct WithdrawArgs {
-    /// The proposal: its id, or the start of it.
+    /// The proposal's id or id prefix.
     proposal: String,
     #[command(flatten)]
     signing: SigningArgs,
@@ -32,7 +32,7 @@ pub fn run(
         let action = &proposal.content.action;
         let command = Command::Withdraw(signer.withdraw(proposal, state, now)?);
         withdraw.signing.judge(&command, state, now)?;
-        session.confirm(&preview::text("You take this back:", action, state))?;
+        session.confirm(&preview::text("You are withdrawing:", action, state))?;
         Ok(command)
     })
 }

@@ -308,7 +308,7 @@ fn whoever_signs_sees_what_it_does() {
         ),
         (
             "revoke-model did:example:x",
-            "It has no such grant today. Is its name right?",
+            "This subject has no such grant. Check the name.",
         ),
         (
             "emergency-freeze * --duration 12h",

@@ -38,7 +38,7 @@ pub(super) fn run(
     let keeps_lines = reader.bytes() <= MAX_EMBEDDED_BYTES;
     if !keeps_lines {
         output.note(&format!(
-            "the ledger has more than {} MiB, so the page holds no lines: it verifies files that are chosen in it",
+            "the ledger exceeds {} MiB, so its lines are not embedded; select its files in the page to verify them",
             MAX_EMBEDDED_BYTES >> 20
         ));
     }
