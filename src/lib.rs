@@ -89,6 +89,9 @@
 //! (feature `testing`). Rules, chain and replay are pure: no clock, no chance, no files, no threads, no floating-point
 //! numbers, no unordered maps.
 
+#[cfg(not(unix))]
+compile_error!("Althing needs Linux or macOS. On Windows, build and run it inside WSL 2.");
+
 pub mod analysis;
 pub mod chain;
 pub mod keys;

@@ -25,7 +25,6 @@ pub fn system_time() -> Timestamp {
 
 /// The time that has passed since some moment before this process began, the machine's sleep included.
 /// Nobody can set this clock.
-#[cfg(unix)]
 #[must_use]
 pub fn running_time() -> Duration {
     use rustix::time::{ClockId, clock_gettime};
@@ -35,14 +34,4 @@ pub fn running_time() -> Duration {
     #[cfg(not(any(target_os = "linux", target_os = "android")))]
     const CLOCK: ClockId = ClockId::Monotonic;
     Duration::try_from(clock_gettime(CLOCK)).unwrap_or_default()
-}
-
-/// The time that has passed since this was first asked.
-#[cfg(not(unix))]
-#[must_use]
-pub fn running_time() -> Duration {
-    use std::sync::OnceLock;
-    use std::time::Instant;
-    static START: OnceLock<Instant> = OnceLock::new();
-    START.get_or_init(Instant::now).elapsed()
 }

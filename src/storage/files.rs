@@ -13,7 +13,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, mkdirat, openat, renameat, unlinkat};
+use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, RawMode, mkdirat, openat, renameat, unlinkat};
 
 /// The most names that a directory may hold to be listed.
 pub const MAX_NAMES: usize = 100_000;
@@ -95,6 +95,11 @@ pub fn parent_of(path: &Path) -> &Path {
     }
 }
 
+/// `mode_t` has 16 bits on macOS and 32 on Linux. Permission bits fit in both.
+fn permissions(mode: u32) -> Mode {
+    Mode::from_raw_mode((mode & 0o7777) as RawMode)
+}
+
 fn open_dir(path: &Path) -> io::Result<OwnedFd> {
     let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     openat(CWD, path, flags, Mode::empty()).map_err(|error| match fs::symlink_metadata(path) {
@@ -164,7 +169,7 @@ fn open_with(path: &Path, access: OFlags, mode: u32) -> io::Result<File> {
     }
     let (dir, name) = place(path)?;
     let flags = access | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
-    let file = File::from(openat(dir, name, flags, Mode::from_raw_mode(mode))?);
+    let file = File::from(openat(dir, name, flags, permissions(mode))?);
     // What was opened, not what the path named before.
     check(path, &file.metadata()?, writes)?;
     Ok(file)
@@ -203,7 +208,7 @@ pub fn len(path: &Path) -> io::Result<u64> {
 pub fn create_new(path: &Path, mode: u32) -> io::Result<File> {
     let (dir, name) = place(path)?;
     let flags = OFlags::RDWR | OFlags::APPEND | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
-    Ok(openat(dir, name, flags, Mode::from_raw_mode(mode))?.into())
+    Ok(openat(dir, name, flags, permissions(mode))?.into())
 }
 
 /// Returns whether anything exists at `path`, be it a link that leads nowhere.
@@ -242,7 +247,7 @@ pub fn list(path: &Path) -> io::Result<Vec<String>> {
 /// If anything exists at `path`, or it can't be made.
 pub fn create_dir(path: &Path, mode: u32) -> io::Result<()> {
     let (dir, name) = place(path)?;
-    Ok(mkdirat(dir, name, Mode::from_raw_mode(mode))?)
+    Ok(mkdirat(dir, name, permissions(mode))?)
 }
 
 /// Puts a file or a directory in another's place.

@@ -78,7 +78,12 @@ fn seals_are_what_sha256sum_checks() {
         })
         .collect();
     assert_eq!(fs::read_to_string(seals(dir.path())).unwrap(), expected);
-    let check = Command::new("sha256sum")
+    let tool = if cfg!(target_os = "macos") {
+        "shasum"
+    } else {
+        "sha256sum"
+    };
+    let check = Command::new(tool)
         .args(["--check", "--strict", "--quiet", "SHA256SUMS"])
         .current_dir(dir.path().join("ledger"))
         .status();

@@ -162,11 +162,12 @@ fn g18_output_that_nobody_takes_changes_no_answer() {
         ("check did:example:x --kind model", 3),
     ] {
         let command = format!("{command} --now {}", place.now());
-        let told = ran(
-            &command,
-            place.command(&command).stdout(full()).output().unwrap(),
-        );
-        assert!(told.exits(code).stderr.contains("[output.io]"));
+        // macOS has no /dev/full.
+        if cfg!(target_os = "linux") {
+            let output = place.command(&command).stdout(full()).output().unwrap();
+            let told = ran(&command, output);
+            assert!(told.exits(code).stderr.contains("[output.io]"));
+        }
         // Whoever stops reading has all that was wanted.
         let mut child = place.command(&command).spawn().unwrap();
         drop(child.stdout.take());

@@ -28,7 +28,7 @@ struct Programs {
 
 impl Programs {
     fn find() -> Self {
-        let is_root = fs::metadata("/proc/self").is_ok_and(|me| me.uid() == 0);
+        let is_root = tempfile::tempfile().unwrap().metadata().unwrap().uid() == 0;
         Self {
             dir: installed().expect("initdb of PostgreSQL, as Debian's package postgresql has it"),
             user: is_root.then(|| ids_of("postgres").expect("a user postgres to run a server as")),
@@ -235,7 +235,8 @@ impl PostgresCluster {
         // A child may have ended by itself.
         drop(Command::new("kill").arg("-9").args(all).output());
         let end = Instant::now() + PATIENCE;
-        while Path::new("/proc").join(pid).exists() && Instant::now() < end {
+        let probe = || Command::new("kill").args(["-0", pid]).output().unwrap();
+        while probe().status.success() && Instant::now() < end {
             thread::sleep(Duration::from_millis(5));
         }
     }
