@@ -3,8 +3,8 @@
 //! `tests/golden/histories/NAME/` is the directory of a ledger, really signed (ML-DSA-44), with `expected.json`: what the
 //! history shows, its head, its Merkle root, the hash of its state, and what became of everybody and everything.
 //!
-//! They are not made anew to make a test pass: a changed golden file is a change of format. Where the format changes, which
-//! it may until it is released:
+//! They are not made anew to make a test pass: a changed golden file is a change of format. They are append-only.
+//! This command writes the histories of new stories:
 //!
 //! ```text
 //! cargo test --test it make_the_golden_histories -- --ignored
@@ -156,7 +156,7 @@ fn the_golden_histories_have_everything_that_can_happen() {
 #[test]
 #[ignore = "writes the golden histories"]
 fn make_the_golden_histories() {
-    for story in STORIES {
+    for story in STORIES.iter().filter(|story| !story.dir().exists()) {
         let writer = crate::write(&story.told(SIGNED), SIGNED, MemoryStore::new());
         let ledger = writer.store().bytes();
         fs::create_dir_all(story.dir().join("ledger")).unwrap();
