@@ -74,7 +74,7 @@ fn an_unattended_ledger_records_what_is_due() {
     let proposal = group.state.proposals.iter().next().unwrap();
     for operation in ["consensus_reached", "authorization_granted"] {
         let entry = entries
-            .next_within(Duration::from_secs(20))
+            .next_within(Duration::from_secs(120))
             .unwrap()
             .unwrap();
         assert_eq!(

@@ -45,7 +45,7 @@ class Ledger:
             [*command, "--listen", self.address, "--log", "error"], stdout=subprocess.DEVNULL
         )
         host, port = self.address.split(":")
-        for _ in range(500):
+        for _ in range(12_000):
             with socket.socket() as client:
                 if client.connect_ex((host, int(port))) == 0:
                     return

@@ -49,7 +49,7 @@ def test_every_answer_that_a_client_got_is_recorded(ledger):
 
     def ask_on(client):
         answered, number = [], 0
-        while time.monotonic() < end:
+        while time.monotonic() < end or (len(answered) < 64 and time.monotonic() < end + 120):
             case, number = f"/{client}/{number}", number + 1
             connection = HTTPConnection(*listener.getsockname(), timeout=10)
             try:
@@ -85,7 +85,7 @@ def test_every_answer_that_a_client_got_is_recorded(ledger):
     print(f"{len(answered)} answers, all recorded, {len(doubled)} of them twice: {doubled}")
 
 
-def test_two_processes_deliver_everything_although_one_is_killed(ledger):
+def test_two_processes_deliver_everything_although_one_is_killed(ledger, tmp_path):
     ledger.kill()
     cases = [f"kept {number}" for number in range(300)]
     for case in cases:
@@ -96,9 +96,14 @@ def test_two_processes_deliver_everything_although_one_is_killed(ledger):
     for _ in range(2):
         if not (process := os.fork()):
             althing.deliver()
+            if not deliverers:
+                signal.pause()  # The first must still be alive for the kill.
             os._exit(0)
         deliverers.append(process)
-    time.sleep(0.3)
+    timeout = time.monotonic() + 120
+    while len(list(tmp_path.glob("spool/*/waiting/[0-9]*"))) == len(cases):
+        assert time.monotonic() < timeout, "nothing is delivered"
+        time.sleep(0.01)
     os.kill(deliverers[0], signal.SIGKILL)
     assert [os.waitpid(process, 0)[1] for process in deliverers] == [signal.SIGKILL, 0]
     recorded = [it["request"] for it in ledger.records() if it.get("request") in cases]

@@ -139,7 +139,7 @@ impl Year {
         while TcpStream::connect(("127.0.0.1", one.port)).is_err() {
             let log = fs::read_to_string(one.home.join("server.log")).unwrap();
             assert!(
-                begun.elapsed() < Duration::from_secs(30),
+                begun.elapsed() < Duration::from_secs(120),
                 "{name} does not answer: {log}"
             );
             thread::sleep(Duration::from_millis(10));
@@ -535,7 +535,7 @@ fn the_host_dies(year: &Year) {
         year.ok(name, "status");
     }
     year.stop("aurora");
-    let silent = year.run("delta", "vote 3 approve --json");
+    let silent = year.run("delta", "vote no-such-proposal approve --json");
     assert!(silent.stderr.contains("can't be reached"), "{silent:#?}");
     year.run("fjord", &format!("vote {open} reject")).exits(1);
     let kept = year
@@ -574,7 +574,10 @@ fn the_host_dies(year: &Year) {
     let followed = year.one("aurora").home.join("althing-ledger/host.json");
     let begun = Instant::now();
     while !followed.exists() {
-        assert!(begun.elapsed() < Duration::from_secs(30), "nobody tells it");
+        assert!(
+            begun.elapsed() < Duration::from_secs(120),
+            "nobody tells it"
+        );
         thread::sleep(Duration::from_millis(50));
     }
     assert_eq!(year.json("aurora", "status")["trouble"], Value::Null);

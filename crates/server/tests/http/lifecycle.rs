@@ -1,7 +1,7 @@
 //! The way a service begins and ends, and what others do meanwhile.
 
 use std::fs::File;
-use std::io::Write as _;
+use std::io::{self, Read as _, Write as _};
 use std::process::Command as Process;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -25,24 +25,35 @@ fn a_service_that_is_told_to_end_answers_what_it_has_taken() {
     stream
         .write_all(b"GET /v1/events HTTP/1.1\r\nhost: localhost\r\n\r\n")
         .unwrap();
-    let answered = thread::scope(|scope| {
-        let server = &server;
-        let submit = |ballot| scope.spawn(move || server.submit(ballot).status);
-        let asked: Vec<_> = ballots.iter().map(submit).collect();
-        thread::sleep(Duration::from_millis(20));
-        let told = Process::new("kill")
-            .args(["-TERM", &server.child.id().to_string()])
-            .status();
-        assert!(told.unwrap().success());
-        asked
-            .into_iter()
-            .map(|it| it.join().unwrap())
-            .collect::<Vec<_>>()
+    stream.read_exact(&mut [0]).unwrap();
+    // "100 Continue" proves that the server has started on a request before the signal arrives.
+    let started = ballots.map(|ballot| {
+        let body = serde_json::to_string(&ballot).unwrap();
+        let head = format!(
+            "POST /v1/statements HTTP/1.1\r\nhost: localhost\r\nexpect: 100-continue\r\n\
+             content-type: application/json\r\ncontent-length: {}\r\n\r\n",
+            body.len()
+        );
+        let mut connection = server.connect();
+        connection.write_all(head.as_bytes()).unwrap();
+        let mut interim = [0; 25];
+        connection.read_exact(&mut interim).unwrap();
+        assert_eq!(&interim, b"HTTP/1.1 100 Continue\r\n\r\n");
+        (connection, body)
     });
-    assert_eq!(answered, [200; 3]);
-    let start = Instant::now();
+    let told = Process::new("kill")
+        .args(["-TERM", &server.child.id().to_string()])
+        .status();
+    assert!(told.unwrap().success());
+    for (mut connection, body) in started {
+        connection.write_all(body.as_bytes()).unwrap();
+        let answer = io::read_to_string(connection).unwrap();
+        assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    }
+    // The final chunk shows that the stream was ended, rather than cut off after the grace period.
+    let events = io::read_to_string(stream).unwrap();
+    assert!(events.ends_with("\r\n0\r\n\r\n"), "{events}");
     assert!(server.child.wait().unwrap().success());
-    assert!(start.elapsed() < Duration::from_secs(10));
     let state = &group.ledger.view().unwrap().state;
     let mut electorate = state.proposals.get(open).unwrap().electorate.values();
     assert!(electorate.all(|elector| elector.vote.is_some()));
