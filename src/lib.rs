@@ -93,6 +93,7 @@
 compile_error!("Althing needs Linux or macOS. On Windows, build and run it inside WSL 2.");
 
 pub mod analysis;
+pub mod authorization;
 pub mod chain;
 pub mod keys;
 pub mod ledger;

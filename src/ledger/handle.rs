@@ -17,6 +17,7 @@ use super::subscription::Subscription;
 use super::thread::{self, Job, SharedResult};
 use super::trouble::WriteTrouble;
 use super::{LedgerError, LedgerView, LedgerWriter, SharedVerifier};
+use crate::authorization::{Answer, Question};
 use crate::chain::entry::Entry;
 use crate::chain::line::Head;
 use crate::keys::MlDsaVerifier;
@@ -72,7 +73,7 @@ pub struct LedgerOptions {
     /// The verifier of signatures.
     pub verifier: SharedVerifier,
     /// The last entry up to which this machine has checked signatures, by the head of an earlier view: they are not
-    /// checked again.
+    /// checked again. It is also a pinned head: a ledger that lacks it allows nothing and takes no submissions.
     pub checked: Option<Head>,
     /// The clock that dates entries.
     pub clock: Arc<dyn Fn() -> Timestamp + Send + Sync>,
@@ -135,9 +136,15 @@ impl Ledger {
     pub fn open_with(dir: impl AsRef<Path>, options: LedgerOptions) -> Result<Self, LedgerError> {
         let verifier = options.verifier.as_ref();
         let view = LedgerView::open_checked(dir.as_ref(), verifier, options.checked)?;
+        Ok(Self::from_view(dir, view, options))
+    }
+
+    /// Continues from a view of the ledger in `dir`, without replaying it again.
+    #[must_use]
+    pub fn from_view(dir: impl AsRef<Path>, view: LedgerView, options: LedgerOptions) -> Self {
         let ledger = Self::new(LedgerFiles::of_dir(dir.as_ref()), options);
         ledger.0.live.publish(view, |_, _| true);
-        Ok(ledger)
+        ledger
     }
 
     /// Reads the ledger in its directory from the first entry, after another history has taken the place of the one before.
@@ -156,8 +163,19 @@ impl Ledger {
     /// # Errors
     /// [`LedgerError`] where there is one already, or the founding breaks a rule.
     pub fn found(dir: impl AsRef<Path>, genesis: &Genesis) -> Result<Self, LedgerError> {
+        Self::found_with(dir, genesis, LedgerOptions::default())
+    }
+
+    /// As [`found`](Self::found), with settings.
+    ///
+    /// # Errors
+    /// As [`found`](Self::found).
+    pub fn found_with(
+        dir: impl AsRef<Path>,
+        genesis: &Genesis,
+        options: LedgerOptions,
+    ) -> Result<Self, LedgerError> {
         let store = FileStore::create(dir.as_ref())?;
-        let options = LedgerOptions::default();
         let verifier = Arc::clone(&options.verifier);
         let writer = LedgerWriter::found(store, genesis, (options.clock)(), verifier)?;
         Self::with_writer(writer, options)
@@ -196,14 +214,13 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         self.0.live.current()
     }
 
-    /// The state as of now. What is due by now has happened in it, recorded or not.
+    /// The state as of now. What is due by now has happened in it, recorded or not; on a replica, only what was due
+    /// by the host's last signature.
     ///
     /// # Errors
     /// As [`view`](Self::view).
     pub fn state(&self) -> Result<Arc<State>, Arc<LedgerError>> {
-        let view = self.view()?;
-        let now = (self.0.live.options.clock)().max(view.state.now);
-        Ok(self.settled(&view, now))
+        Ok(Arc::clone(self.authorizer()?.state()))
     }
 
     /// The state of the present view at `now`, with all that is due by then. That is worked out once, not for each
@@ -213,19 +230,20 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         self.0.live.settled(view, now)
     }
 
-    /// Returns whether a subject may act now.
+    /// Returns whether a subject may act now: the verdict of [`authorize`](Self::authorize). A block appears as a
+    /// freeze.
     ///
     /// # Errors
-    /// As [`view`](Self::view). Nothing is allowed then.
+    /// If the answer is unavailable: [`LedgerError::Behind`], [`LedgerError::OtherHistory`] after a rollback, or as
+    /// [`view`](Self::view). Nothing is allowed then.
     pub fn check(
         &self,
         kind: GrantKind,
         subject: &Subject,
         context: &Context,
     ) -> Result<Verdict, Arc<LedgerError>> {
-        let state = self.state()?;
-        let now = (self.0.live.options.clock)().max(state.now);
-        Ok(state.grants.check(kind, subject, context, now))
+        let answer = self.authorize(Question::new(kind, subject, context));
+        Ok(answer.map(Answer::into_verdict)?)
     }
 
     /// Records what follows from a command, and returns once it is durable. Empty where the command asks for what is
@@ -260,12 +278,19 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     /// its turn.
     ///
     /// # Errors
-    /// [`LedgerError`] where the writer can't be opened, or the ledger is closed.
+    /// [`LedgerError`] where the writer can't be opened, or the ledger is closed, a replica, a copy or rolled back.
     pub fn submit_then(
         &self,
         commands: Vec<Command>,
         answer: impl FnOnce(Vec<SharedResult>) + Send + 'static,
     ) -> Result<(), LedgerError> {
+        // Recording its own election is how a replica becomes the host.
+        if commands
+            .iter()
+            .any(|command| !matches!(command, Command::ChangeHost(_)))
+        {
+            self.0.live.check_writable()?;
+        }
         let answer = Box::new(answer);
         let sent = self.sender()?.send(Job { commands, answer });
         sent.map_err(|_| LedgerError::Abandoned)
@@ -314,6 +339,10 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     #[must_use]
     pub fn is_current(&self) -> bool {
         self.0.live.is_current()
+    }
+
+    pub(super) fn live(&self) -> &LiveView<S> {
+        &self.0.live
     }
 
     pub(crate) fn dir(&self) -> &Path {

@@ -11,16 +11,18 @@
 )]
 
 use std::borrow::Cow;
+use std::os::unix::fs::MetadataExt as _;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::trouble::WriteTrouble;
 use super::{LedgerError, LedgerOptions, LedgerView, LedgerWriter};
+use crate::authorization::Monitor;
 use crate::chain::line::Head;
 use crate::rules::State;
 use crate::storage::backend::Storage;
-use crate::storage::{Bookmark, FileStore, LedgerFiles};
+use crate::storage::{Bookmark, FileStore, LedgerFiles, files};
 use crate::values::time::Timestamp;
 
 /// Greatest age of a copy of a ledger that is kept elsewhere.
@@ -32,6 +34,9 @@ type SharedError = Arc<LedgerError>;
 pub(super) struct LiveView<S: Storage> {
     pub(super) files: LedgerFiles<S>,
     pub(super) options: LedgerOptions,
+    pub(super) monitor: Monitor,
+    /// The inode of the last history that was found to be of no later term.
+    examined: Mutex<Option<u64>>,
     view: Mutex<Option<Arc<LedgerView>>>,
     /// A state beyond the entry that is named, with what was due since.
     settled: Mutex<Option<(Head, Arc<State>)>>,
@@ -55,6 +60,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl<S: Storage> LiveView<S> {
     pub(super) fn new(files: LedgerFiles<S>, options: LedgerOptions) -> Self {
         Self {
+            monitor: Monitor::new(files.dir(), options.checked),
+            examined: Mutex::default(),
             files,
             options,
             view: Mutex::default(),
@@ -136,14 +143,40 @@ impl<S: Storage> LiveView<S> {
             return Ok(());
         }
         let now = Instant::now();
-        if let Some(last) = self.last().filter(|_| !self.is_our_turn.load(SeqCst))
-            && let Some(next) = last.read_on(&self.files, self.options.verifier.as_ref())?
-        {
-            // The writer may have published more meanwhile.
-            self.publish(next, Bookmark::is_behind);
+        if let Some(last) = self.last().filter(|_| !self.is_our_turn.load(SeqCst)) {
+            match last.read_on(&self.files, self.options.verifier.as_ref()) {
+                // The writer may have published more meanwhile.
+                Ok(Some(next)) => self.publish(next, Bookmark::is_behind),
+                Ok(None) => {}
+                Err(error) => self.adopt_later_term(&last).ok_or(error)?,
+            }
         }
         self.is_as_of(now);
         Ok(())
+    }
+
+    /// Publishes the history that another process put in place of `last`, if it comes from a verified failover.
+    fn adopt_later_term(&self, last: &LedgerView) -> Option<()> {
+        let dir = self.files.dir();
+        let mut examined = lock(&self.examined);
+        if self.last()?.state.term > last.state.term {
+            return Some(());
+        }
+        // A damaged ledger must not be replayed again for every question.
+        let inode = files::examine_dir(&dir.join("ledger")).ok()?.ino();
+        if examined.replace(inode) == Some(inode) {
+            return None;
+        }
+        let next = LedgerView::open(dir, self.options.verifier.as_ref()).ok()?;
+        (next.state.ledger == last.state.ledger && next.state.term > last.state.term).then(|| {
+            *examined = None;
+            self.publish(next, |_, _| true);
+        })
+    }
+
+    /// The view's age, if the files are a cache of a database.
+    pub(super) fn cache_age(&self) -> Option<Duration> {
+        self.is_copy.load(SeqCst).then(|| self.age())
     }
 
     /// Returns whether the view is all that was acknowledged, as far as two looks at the files tell.

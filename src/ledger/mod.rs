@@ -1,5 +1,6 @@
 //! A ledger in use: open, found, submit, follow, subscribe.
 
+mod authorize;
 pub mod clock;
 mod dating;
 mod handle;
@@ -65,8 +66,8 @@ pub enum LedgerError {
     /// The ledger is still being opened.
     #[error("the ledger is still being opened")]
     Starting,
-    /// It is not known what others wrote to a ledger that is kept elsewhere.
-    #[error("what other processes recorded could not be read in time")]
+    /// The ledger may lack entries. [`Ledger::authorize`] gives the cause.
+    #[error("this ledger is not known to be up to date")]
     Behind,
     /// The ledger was closed.
     #[error("the ledger is closed and takes nothing more")]

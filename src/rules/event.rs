@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::action::{FreezeTarget, GrantTerms, MemberChange, NewMember};
 use super::evidence::{Evidence, EvidencePlace};
-use super::kind::GrantKind;
+use super::kind::{GrantKind, ProposalKind};
 use super::policy::Policy;
 use super::record::StateRecord;
 use super::statement::Signed;
@@ -16,6 +16,7 @@ use super::statements::{
 };
 use super::tally::Shortfall;
 use crate::values::id::{GrantId, NodeId, ProposalId, Subject};
+use crate::values::slug::Slug;
 use crate::values::time::Timestamp;
 
 /// An event and its time.
@@ -149,7 +150,7 @@ pub enum Event {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EventError {
     /// A newer version wrote it.
-    #[error("this version does not know the operation {0}")]
+    #[error("upgrade required: this version does not know the operation {0}")]
     UnknownOperation(String),
     /// Its data is not that of its operation.
     #[error("expected the data of {operation}: {problem}")]
@@ -197,6 +198,14 @@ pub const OPERATIONS: [&str; 21] = [
     "policy_updated",
 ];
 
+/// The kind of a proposal, if it is a well-formed name that this version doesn't know.
+fn unknown_kind(operation: &str, data: &str) -> Option<Slug> {
+    let data: serde_json::Value = serde_json::from_str(data).ok()?;
+    let kind = data.pointer("/statement/action/kind")?.as_str()?;
+    let is_unknown = operation == "proposal_created" && kind.parse::<ProposalKind>().is_err();
+    kind.parse().ok().filter(|_| is_unknown)
+}
+
 impl Event {
     /// Reads an event from the operation and the data of a line. There is one text for each event.
     ///
@@ -211,7 +220,13 @@ impl Event {
             problem,
         };
         let text = format!("{{\"operation\":\"{operation}\",\"data\":{data}}}");
-        let event: Self = serde_json::from_str(&text).map_err(|error| wrong(error.to_string()))?;
+        let event: Self =
+            serde_json::from_str(&text).map_err(|error| match unknown_kind(operation, data) {
+                Some(kind) => {
+                    EventError::UnknownOperation(format!("{operation} of the kind {kind}"))
+                }
+                None => wrong(error.to_string()),
+            })?;
         let has_one_text =
             event.is_signed_text(data) || event.write().is_ok_and(|(_, again)| again == data);
         has_one_text

@@ -17,12 +17,31 @@ const PARTS: &[(&str, &[&str])] = &[
     (
         "records",
         &[
-            "chain", "keys", "ledger", "receipts", "rules", "storage", "values",
+            "authorization",
+            "chain",
+            "keys",
+            "ledger",
+            "receipts",
+            "rules",
+            "storage",
+            "values",
         ],
     ),
     (
         "ledger",
-        &["chain", "keys", "replay", "rules", "storage", "values"],
+        &[
+            "authorization",
+            "chain",
+            "keys",
+            "replay",
+            "rules",
+            "storage",
+            "values",
+        ],
+    ),
+    (
+        "authorization",
+        &["chain", "keys", "ledger", "rules", "storage", "values"],
     ),
 ];
 

@@ -1,0 +1,192 @@
+//! A question and its three outcomes.
+
+use std::sync::Arc;
+
+use crate::ledger::LedgerError;
+use crate::rules::grants::Verdict;
+use crate::rules::kind::GrantKind;
+use crate::values::id::Subject;
+use crate::values::scope::Context;
+use crate::values::text::named_enum;
+use crate::values::time::{Seconds, Timestamp};
+
+/// May this subject act in this context?
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub struct Question<'a> {
+    /// The kind of grant that it needs.
+    pub kind: GrantKind,
+    /// The model or agent.
+    pub subject: &'a Subject,
+    /// The context, which is trusted as the caller supplies it.
+    pub context: &'a Context,
+}
+
+impl<'a> Question<'a> {
+    /// Creates a question.
+    #[must_use]
+    pub const fn new(kind: GrantKind, subject: &'a Subject, context: &'a Context) -> Self {
+        Self {
+            kind,
+            subject,
+            context,
+        }
+    }
+}
+
+named_enum! {
+    /// Why this installation denies a subject that has a grant in its ledger.
+    #[non_exhaustive]
+    LocalDenial, "blocked, dropped or unconfirmed",
+    {
+        /// The operator blocked the subject, or one that delegated to it.
+        Blocked = "blocked",
+        /// A failover dropped a revocation or freeze that this installation had verified.
+        Dropped = "dropped",
+        /// The grant, or the end of a freeze, depends on a time that is in doubt.
+        Unconfirmed = "unconfirmed",
+    }
+}
+
+/// Allowed or denied, and what that rests on.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[must_use = "an answer may be a denial"]
+pub struct Answer {
+    pub(super) verdict: Verdict,
+    pub(super) local_denial: Option<LocalDenial>,
+    pub(super) entry: u64,
+    pub(super) at: Timestamp,
+    pub(super) host_age: Option<Seconds>,
+    pub(super) is_overridden: bool,
+}
+
+impl Answer {
+    /// Returns whether the subject may act.
+    #[must_use]
+    pub const fn is_allowed(&self) -> bool {
+        self.verdict.is_allowed()
+    }
+
+    /// The grant, its obligations and the reason. A block appears here as a freeze.
+    #[must_use]
+    pub const fn verdict(&self) -> &Verdict {
+        &self.verdict
+    }
+
+    /// Converts the answer into its [`verdict`](Self::verdict).
+    #[must_use]
+    pub fn into_verdict(self) -> Verdict {
+        self.verdict
+    }
+
+    /// The stable name of the verdict's reason, or `blocked`.
+    #[must_use]
+    pub const fn reason(&self) -> &'static str {
+        match self.local_denial {
+            Some(LocalDenial::Blocked) => LocalDenial::Blocked.name(),
+            _ => self.verdict.reason.name(),
+        }
+    }
+
+    /// The local fact that caused a denial, if one did.
+    #[must_use]
+    pub const fn local_denial(&self) -> Option<LocalDenial> {
+        self.local_denial
+    }
+
+    /// The last recorded entry that the answer rests on.
+    #[must_use]
+    pub const fn entry(&self) -> u64 {
+        self.entry
+    }
+
+    /// The time that the answer is for.
+    #[must_use]
+    pub const fn at(&self) -> Timestamp {
+        self.at
+    }
+
+    /// The age of the host's last signature; `None` on the host.
+    #[must_use]
+    pub const fn host_age(&self) -> Option<Seconds> {
+        self.host_age
+    }
+
+    /// Returns whether the answer would be unavailable without the operator's override.
+    #[must_use]
+    pub const fn is_overridden(&self) -> bool {
+        self.is_overridden
+    }
+}
+
+/// This installation can't tell whether the subject may act. Treat it as a denial.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("{message}")]
+pub struct Unavailable {
+    code: &'static str,
+    message: String,
+    hint: &'static str,
+    pub(super) entry: Option<u64>,
+    pub(super) host_age: Option<Seconds>,
+    pub(super) cause: Option<Arc<LedgerError>>,
+}
+
+impl Unavailable {
+    pub(super) const fn new(code: &'static str, message: String, hint: &'static str) -> Self {
+        Self {
+            code,
+            message,
+            hint,
+            entry: None,
+            host_age: None,
+            cause: None,
+        }
+    }
+
+    /// The stable code.
+    #[must_use]
+    pub const fn code(&self) -> &'static str {
+        self.code
+    }
+
+    /// What the operator can do about it.
+    #[must_use]
+    pub const fn hint(&self) -> &'static str {
+        self.hint
+    }
+
+    /// The last recorded entry; `None` if the ledger can't be read.
+    #[must_use]
+    pub const fn entry(&self) -> Option<u64> {
+        self.entry
+    }
+
+    /// The age of the host's last signature, if there is one.
+    #[must_use]
+    pub const fn host_age(&self) -> Option<Seconds> {
+        self.host_age
+    }
+}
+
+impl From<Arc<LedgerError>> for Unavailable {
+    fn from(error: Arc<LedgerError>) -> Self {
+        let (message, hint) = match &*error {
+            LedgerError::Replay(replay) if replay.problem.is_of_a_newer_version() => {
+                (replay.to_string(), super::Fault::UpgradeRequired.hint())
+            }
+            _ => (
+                error.to_string(),
+                "check the ledger's storage; `althing verify` lists any damage",
+            ),
+        };
+        let mut unavailable = Self::new(error.code(), message, hint);
+        unavailable.cause = Some(error);
+        unavailable
+    }
+}
+
+impl From<Unavailable> for Arc<LedgerError> {
+    fn from(unavailable: Unavailable) -> Self {
+        (unavailable.cause).unwrap_or_else(|| LedgerError::Behind.into())
+    }
+}

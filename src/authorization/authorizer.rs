@@ -1,0 +1,440 @@
+//! The function that answers every authorization question.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::installation::digest_of;
+use super::{
+    Answer, Block, CLOCK_TOLERANCE, DroppedDecision, Fault, LocalDenial, Question, Role, Snapshot,
+    Unavailable, before, elapsed,
+};
+use crate::ledger::{LedgerError, LedgerView};
+use crate::rules::State;
+use crate::rules::grants::{CheckReason, Grant, Verdict};
+use crate::values::id::{GrantId, Subject};
+use crate::values::time::{Seconds, Timestamp};
+
+/// A ledger and its installation's health at one instant. It doesn't update: take a new one from
+/// [`Ledger::authorizer`](crate::Ledger::authorizer) for each request.
+#[derive(Debug, Clone)]
+pub struct Authorizer {
+    view: Arc<LedgerView>,
+    state: Arc<State>,
+    pub(super) local: Arc<Snapshot>,
+    clock: Timestamp,
+    /// When the ledger was last known to be complete; `None` if it is written here.
+    confirmed: Option<Timestamp>,
+}
+
+/// The times that a question may be about. They differ only while the time is in doubt, and then a grant has to hold
+/// throughout.
+#[derive(Debug, Clone, Copy)]
+struct Interval {
+    earliest: Timestamp,
+    latest: Timestamp,
+    /// Local denials apply to the present whatever their date, so that a clock can't lift them.
+    is_present: bool,
+}
+
+impl Interval {
+    fn has_reached(self, start: Option<Timestamp>) -> bool {
+        self.is_present || start.is_none_or(|start| start <= self.latest)
+    }
+}
+
+impl Authorizer {
+    /// `cache_age` is the time since the database was read, if the files are a cache of one. `settle` applies the
+    /// deadlines up to a time.
+    pub(crate) fn new(
+        view: Arc<LedgerView>,
+        local: Arc<Snapshot>,
+        clock: Timestamp,
+        cache_age: Option<Duration>,
+        settle: impl FnOnce(&LedgerView, Timestamp) -> Arc<State>,
+    ) -> Self {
+        let last_entry = view.state.now;
+        let is_credible = |time: &Timestamp| *time <= clock.saturating_add(CLOCK_TOLERANCE);
+        let signed = local.confirmed_at.filter(is_credible);
+        let recorded = Some(last_entry).filter(is_credible);
+        let confirmed = match local.role {
+            Role::Host => cache_age
+                .map(|age| before(clock, u64::try_from(age.as_micros()).unwrap_or(u64::MAX))),
+            Role::ClusterNode => signed.max(recorded).or(Some(Timestamp::EARLIEST)),
+            // The host doesn't sign entries one by one, so their time counts only if there is no checkpoint.
+            Role::Replica | Role::Copy => signed.or(recorded).or(Some(Timestamp::EARLIEST)),
+        };
+        let deadlines_until = match local.role {
+            Role::Host | Role::ClusterNode => clock,
+            Role::Replica | Role::Copy => signed.map_or(last_entry, |signed| signed.min(clock)),
+        };
+        Self {
+            state: settle(&view, deadlines_until.max(last_entry)),
+            view,
+            local,
+            clock,
+            confirmed,
+        }
+    }
+
+    /// Decides whether a subject may act now.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if the subject has a grant here, but this installation can't tell whether it still holds. A
+    /// denial is never unavailable.
+    pub fn authorize(&self, question: Question<'_>) -> Result<Answer, Unavailable> {
+        self.authorize_at(question, self.clock)
+    }
+
+    /// Decides whether a subject may act at a given time, by what is known now.
+    ///
+    /// # Errors
+    /// As [`authorize`](Self::authorize).
+    pub fn authorize_at(
+        &self,
+        question: Question<'_>,
+        at: Timestamp,
+    ) -> Result<Answer, Unavailable> {
+        let time = self.interval(at);
+        let (verdict, local_denial) = self.verdict(question, time);
+        let host_age = self.host_age_at(at);
+        let is_overridden = if verdict.is_allowed() {
+            self.check_available(&verdict, at)
+        } else {
+            self.check_renewal(&verdict, local_denial).map(|()| false)
+        };
+        let is_overridden = is_overridden.map_err(|mut unavailable| {
+            unavailable.entry = Some(self.view.head.seq);
+            unavailable.host_age = host_age;
+            unavailable
+        })?;
+        Ok(Answer {
+            verdict,
+            local_denial,
+            entry: self.view.head.seq,
+            at: time.latest,
+            host_age,
+            is_overridden,
+        })
+    }
+
+    /// The ledger as it is recorded.
+    #[must_use]
+    pub const fn view(&self) -> &Arc<LedgerView> {
+        &self.view
+    }
+
+    /// The state with deadlines applied; on a replica only those up to the host's last signature.
+    #[must_use]
+    pub const fn state(&self) -> &Arc<State> {
+        &self.state
+    }
+
+    /// The local clock's time when this authorizer was taken.
+    #[must_use]
+    pub const fn now(&self) -> Timestamp {
+        self.clock
+    }
+
+    /// The operator's blocks.
+    #[must_use]
+    pub fn blocks(&self) -> &[Block] {
+        &self.local.blocks
+    }
+
+    /// The revocations and freezes that a failover dropped and that still deny here.
+    #[must_use]
+    pub fn dropped(&self) -> Vec<DroppedDecision> {
+        self.dropped_in(self.interval(self.clock))
+            .cloned()
+            .collect()
+    }
+
+    /// A period around `at` in which [`authorize_at`](Self::authorize_at) has the same outcome.
+    pub(crate) fn stable_period(&self, question: Question<'_>, at: Timestamp) -> Range<Timestamp> {
+        let (verdict, _) = self.verdict(question, self.interval(at));
+        let local = &self.local;
+        let limits = [verdict.fresh_within, local.max_staleness];
+        let stale = limits.map(|limit| Some(self.confirmed?.saturating_add(limit?).next()));
+        let changes = (self.state.grants.changes(question.kind, question.subject))
+            .chain([self.present_from(), self.clock, self.view.state.now])
+            .chain(stale.into_iter().flatten())
+            .chain(local.blocks.iter().filter_map(|block| block.since))
+            .chain(
+                local
+                    .dropped
+                    .iter()
+                    .flat_map(|dropped| [dropped.since, dropped.until])
+                    .flatten(),
+            )
+            .chain(
+                local
+                    .override_period
+                    .iter()
+                    .flat_map(|period| [period.start, period.end]),
+            );
+        changes.fold(Timestamp::EARLIEST..Timestamp::MAX, |period, change| {
+            if change <= at {
+                period.start.max(change)..period.end
+            } else {
+                period.start..period.end.min(change)
+            }
+        })
+    }
+
+    pub(super) fn has_future_entries(&self) -> bool {
+        self.view.state.now > self.clock.saturating_add(CLOCK_TOLERANCE)
+    }
+
+    /// Earlier times are judged by the dates in the history. While those are in doubt, the last minute counts as the
+    /// present, so that the record of a call agrees with the check before it.
+    fn present_from(&self) -> Timestamp {
+        if self.has_future_entries() || self.local.has(Fault::ClockSkew) {
+            before(self.clock, CLOCK_TOLERANCE.get() * 1_000_000)
+        } else {
+            self.clock
+        }
+    }
+
+    fn interval(&self, at: Timestamp) -> Interval {
+        let last_entry = self.view.state.now;
+        let is_present = at >= self.present_from();
+        let latest = if is_present { at.max(last_entry) } else { at };
+        let earliest = if self.has_future_entries() {
+            at
+        } else if self.local.has(Fault::ClockSkew) {
+            let signed = self.confirmed.filter(|_| self.local.role != Role::Host);
+            latest.min(signed.map_or(last_entry, |signed| signed.max(last_entry)))
+        } else {
+            latest
+        };
+        Interval {
+            earliest,
+            latest,
+            is_present,
+        }
+    }
+
+    /// The group's verdict, less the grants that local facts rule out.
+    fn verdict(&self, question: Question<'_>, time: Interval) -> (Verdict, Option<LocalDenial>) {
+        let Question {
+            kind,
+            subject,
+            context,
+        } = question;
+        let grants = &self.state.grants;
+        let verdict = grants.check(kind, subject, context, time.latest);
+        let allowing = verdict.grant.filter(|_| verdict.is_allowed());
+        let Some((reason, denial)) = allowing.and_then(|id| self.objection(id, time)) else {
+            return (verdict, None);
+        };
+        // Another grant may be unaffected, such as a delegation from a different agent.
+        let is_live = |grant: &Grant| {
+            grant.granted_at <= time.latest && grant.state(time.latest) == CheckReason::Granted
+        };
+        let other = (grants.of(kind, subject).iter().rev())
+            .filter(|id| {
+                grants.get(**id).is_some_and(is_live) && self.objection(**id, time).is_none()
+            })
+            .map(|id| grants.verdict(*id, context, time.latest))
+            .find(Verdict::is_allowed);
+        let denied = Verdict {
+            reason,
+            grant: verdict.grant,
+            outside: BTreeSet::new(),
+            obligations: BTreeMap::new(),
+            fresh_within: None,
+        };
+        other.map_or((denied, Some(denial)), |other| (other, None))
+    }
+
+    /// The local fact that rules out a grant, or one that it was delegated from.
+    fn objection(&self, id: GrantId, time: Interval) -> Option<(CheckReason, LocalDenial)> {
+        let grants = &self.state.grants;
+        let ids = std::iter::successors(Some(id), |id| grants.get(*id)?.parent);
+        let objections = ids.filter_map(|id| {
+            let grant = grants.get(id)?;
+            let subject = &grant.terms.subject;
+            if self.is_blocked(subject, time) {
+                return Some((CheckReason::Frozen, LocalDenial::Blocked));
+            }
+            if let Some(dropped) = self
+                .dropped_in(time)
+                .find(|dropped| dropped.covers(id, subject))
+            {
+                return Some((dropped.reason, LocalDenial::Dropped));
+            }
+            let unsigned = || {
+                self.follows_unsigned_deadline(id)
+                    .then_some(CheckReason::NoGrant)
+            };
+            Some((
+                self.doubt(grant, time).or_else(unsigned)?,
+                LocalDenial::Unconfirmed,
+            ))
+        });
+        objections.min_by_key(|(_, denial)| *denial)
+    }
+
+    fn is_blocked(&self, subject: &Subject, time: Interval) -> bool {
+        let blocks = &self.local.blocks;
+        !blocks.is_empty()
+            && (blocks.binary_search_by_key(&digest_of(subject), |block| block.digest))
+                .is_ok_and(|index| time.has_reached(blocks[index].since))
+    }
+
+    fn dropped_in(&self, time: Interval) -> impl Iterator<Item = &DroppedDecision> {
+        self.local.dropped.iter().filter(move |dropped| {
+            time.has_reached(dropped.since)
+                && dropped.until.is_none_or(|until| time.earliest < until)
+        })
+    }
+
+    /// Why a grant that holds at the end of the interval doesn't hold throughout.
+    fn doubt(&self, grant: &Grant, time: Interval) -> Option<CheckReason> {
+        let Interval {
+            earliest, latest, ..
+        } = time;
+        if earliest == latest {
+            return None;
+        }
+        if grant.granted_at > earliest || grant.state(earliest) != CheckReason::Granted {
+            return Some(CheckReason::NotYetValid);
+        }
+        let (grants, subject) = (&self.state.grants, &grant.terms.subject);
+        let changes = grants.changes(grant.kind, subject);
+        let mut instants = changes
+            .filter(|at| (earliest..latest).contains(at))
+            .chain([earliest]);
+        instants
+            .any(|at| grants.is_frozen(subject, at))
+            .then_some(CheckReason::Frozen)
+    }
+
+    /// Entries that follow from a deadline need no signature, so anyone who withholds the objections can produce them.
+    fn follows_unsigned_deadline(&self, id: GrantId) -> bool {
+        let (size, time) = match (self.local.role, self.local.signed_size, self.confirmed) {
+            (Role::ClusterNode, ..) => (self.view.head.seq, self.view.state.now),
+            (_, Some(size), Some(time)) => (size, time),
+            _ => return false,
+        };
+        self.state.proposals.get(id).is_some_and(|vote| {
+            let end = vote.ended.as_ref();
+            end.is_some_and(|end| end.entry > size && end.at >= vote.deadline && end.at > time)
+        })
+    }
+
+    /// A renewal ends the old grant. In the moment before its deadline is confirmed, a denial would stop a subject
+    /// that nobody voted to stop.
+    fn check_renewal(
+        &self,
+        verdict: &Verdict,
+        denial: Option<LocalDenial>,
+    ) -> Result<(), Unavailable> {
+        let is_unsigned =
+            (verdict.reason, denial) == (CheckReason::NoGrant, Some(LocalDenial::Unconfirmed));
+        let grant = verdict
+            .grant
+            .filter(|_| is_unsigned)
+            .and_then(|id| self.state.grants.get(id));
+        if grant.is_some_and(|grant| !grant.terms.replaces.is_empty()) {
+            let message = "the renewal of this grant has not been confirmed yet".to_owned();
+            return Err(Unavailable::new(
+                "host.silent",
+                message,
+                Fault::Unreachable.hint(),
+            ));
+        }
+        Ok(())
+    }
+
+    /// Checks that a grant can be relied on, and returns whether that takes the override.
+    fn check_available(&self, verdict: &Verdict, at: Timestamp) -> Result<bool, Unavailable> {
+        self.check_rollback()?;
+        let is_overridden = match self.check_following(at) {
+            Ok(()) => false,
+            Err(_) if self.override_until(at).is_some() => true,
+            Err(unavailable) => return Err(unavailable),
+        };
+        // This limit is the group's, so no operator can override it.
+        self.check_age(at, verdict.fresh_within, "the grant")?;
+        Ok(is_overridden)
+    }
+
+    pub(super) fn check_rollback(&self) -> Result<(), Unavailable> {
+        let Some((error, head)) = &self.local.rollback else {
+            return Ok(());
+        };
+        let hint = "fetch the missing entries from another member; after a deliberate rollback, run `althing verify --forget`";
+        let mut unavailable = Unavailable::new(error.code(), error.to_string(), hint);
+        unavailable.cause = head.map(|head| LedgerError::OtherHistory(head).into());
+        Err(unavailable)
+    }
+
+    /// Checks everything that the override can lift.
+    pub(super) fn check_following(&self, at: Timestamp) -> Result<(), Unavailable> {
+        // Missing entries can't change what held before the last known one, but another history can.
+        let is_history = at < self.present_from().min(self.view.state.now);
+        let matters =
+            |fault: Fault| fault.makes_unavailable() && (!is_history || fault == Fault::Fork);
+        match self
+            .local
+            .faults
+            .iter()
+            .find(|reported| matters(reported.fault))
+        {
+            Some(reported) => Err(reported.to_error()),
+            None => self.check_age(at, self.local.max_staleness, "--max-staleness"),
+        }
+    }
+
+    fn check_age(
+        &self,
+        at: Timestamp,
+        limit: Option<Seconds>,
+        source: &str,
+    ) -> Result<(), Unavailable> {
+        let (Some(confirmed), Some(limit)) = (self.confirmed, limit) else {
+            return Ok(());
+        };
+        if at <= confirmed.saturating_add(limit) {
+            return Ok(());
+        }
+        let (found, hint) = if confirmed == Timestamp::EARLIEST {
+            ("is dated in the future".to_owned(), Fault::ClockSkew.hint())
+        } else {
+            let age = elapsed(confirmed, at).get();
+            (
+                format!("was last confirmed {age} s ago"),
+                self.staleness_hint(),
+            )
+        };
+        let message = format!(
+            "{source} requires a ledger at most {} s old, and this one {found}",
+            limit.get()
+        );
+        Err(Unavailable::new("host.silent", message, hint))
+    }
+
+    pub(super) fn staleness_hint(&self) -> &'static str {
+        match self.local.role {
+            Role::Replica => Fault::Unreachable.hint(),
+            Role::Copy => {
+                "this is a copy that follows nobody; `althing join URL` keeps it up to date"
+            }
+            Role::ClusterNode => "check the node's peers with `althing cluster status`",
+            Role::Host => "check the connection to the database",
+        }
+    }
+
+    pub(super) fn override_until(&self, at: Timestamp) -> Option<Timestamp> {
+        let period = self.local.override_period.as_ref()?;
+        period.contains(&at).then_some(period.end)
+    }
+
+    pub(super) fn host_age_at(&self, at: Timestamp) -> Option<Seconds> {
+        let confirmed = self.confirmed.filter(|_| self.local.role != Role::Host)?;
+        Some(elapsed(confirmed, at))
+    }
+}

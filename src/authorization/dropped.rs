@@ -1,0 +1,171 @@
+//! Revocations and freezes that a failover dropped from the history.
+
+use serde::Serialize;
+
+use super::installation::digest_of;
+use super::markers::{Marker, Note};
+use crate::rules::State;
+use crate::rules::action::{Action, FreezeTarget};
+use crate::rules::grants::CheckReason;
+use crate::rules::state::{ProposalState, ProposalStatus};
+use crate::values::digest::Digest;
+use crate::values::id::{GrantId, ProposalId, Subject};
+use crate::values::time::Timestamp;
+
+/// A revocation or freeze that this installation verified and the new host's history lacks. It keeps denying here
+/// until the group decides it again, it ends, or the operator dismisses it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct DroppedDecision {
+    /// The proposal that had passed.
+    pub proposal: ProposalId,
+    /// The subject, or `*`.
+    pub target: FreezeTarget,
+    /// `Revoked` or `Frozen`.
+    pub reason: CheckReason,
+    /// When the freeze ends or the revoked grant expires.
+    pub until: Option<Timestamp>,
+    #[serde(skip)]
+    pub(super) since: Option<Timestamp>,
+    #[serde(skip)]
+    pub(super) marker: Marker,
+}
+
+impl DroppedDecision {
+    /// The decision that a marker keeps; `None` if `state` has decided it again, or holds nothing for it to deny.
+    pub(super) fn pending(marker: Marker, note: &Note, state: &State) -> Option<Self> {
+        let (proposal, target, reason, until) = match marker {
+            Marker::DroppedRevocation { by, grant } => {
+                let (subject, until) = match state.grants.get(grant) {
+                    Some(grant) if grant.ended.is_some() => return None,
+                    Some(grant) => (&grant.terms.subject, grant.expires_at),
+                    // The grant was dropped too, but its vote can pass a second time.
+                    None => {
+                        let vote = state
+                            .proposals
+                            .get(grant)
+                            .filter(|vote| vote.ended.is_none())?;
+                        (&vote.content.action.grants()?.1.subject, None)
+                    }
+                };
+                (
+                    by,
+                    FreezeTarget::Subject(subject.clone()),
+                    CheckReason::Revoked,
+                    until,
+                )
+            }
+            Marker::DroppedFreeze {
+                by,
+                target,
+                from,
+                until,
+            } => {
+                let target = target_with(target, note, state)?;
+                if state
+                    .proposals
+                    .iter()
+                    .any(|vote| decides_freeze(vote, &target, from))
+                {
+                    return None;
+                }
+                (by, target, CheckReason::Frozen, Some(until))
+            }
+            _ => return None,
+        };
+        let is_voted_down = state.proposals.get(proposal).is_some_and(is_voted_down);
+        (!is_voted_down).then_some(Self {
+            proposal,
+            target,
+            reason,
+            until,
+            since: note.at,
+            marker,
+        })
+    }
+
+    pub(super) fn covers(&self, id: GrantId, subject: &Subject) -> bool {
+        match self.marker {
+            Marker::DroppedRevocation { grant, .. } => grant == id,
+            _ => self.target.covers(subject),
+        }
+    }
+}
+
+/// A vote that merely ran out because its ballots were dropped has decided nothing.
+fn is_voted_down(vote: &ProposalState) -> bool {
+    let count = vote.ended.as_ref().and_then(|end| end.decision.as_ref());
+    vote.status == ProposalStatus::Rejected
+        && count.is_some_and(|count| count.reject > count.total / 2)
+}
+
+fn decides_freeze(vote: &ProposalState, frozen: &FreezeTarget, since: Timestamp) -> bool {
+    let (Action::EmergencyFreeze { target, .. } | Action::LiftFreeze { target }) =
+        &vote.content.action
+    else {
+        return false;
+    };
+    let is_later = vote.ended.as_ref().is_some_and(|end| end.at >= since);
+    target == frozen && vote.status == ProposalStatus::Passed && is_later
+}
+
+fn digest_of_target(target: &FreezeTarget) -> Digest {
+    Digest::of(target.to_string().as_bytes())
+}
+
+/// The target with this digest: from the note or, if that was lost, from the subjects that the group has voted on.
+pub(super) fn target_with(digest: Digest, note: &Note, state: &State) -> Option<FreezeTarget> {
+    let mut named = note
+        .target
+        .iter()
+        .cloned()
+        .chain([FreezeTarget::Everything]);
+    named
+        .find(|target| digest_of_target(target) == digest)
+        .or_else(|| {
+            let mut proposed = state
+                .proposals
+                .iter()
+                .filter_map(|vote| vote.content.action.grants());
+            let (_, terms) = proposed.find(|(_, terms)| digest_of(&terms.subject) == digest)?;
+            Some(FreezeTarget::Subject(terms.subject.clone()))
+        })
+}
+
+/// Markers for the revocations and freezes that `old` has and `new` lacks.
+pub(super) fn between(old: &State, new: &State) -> impl Iterator<Item = (Marker, Note)> {
+    let note = |target, at| Note {
+        target: Some(target),
+        at: Some(at),
+        ..Note::default()
+    };
+    let revocations = old.grants.iter().filter_map(move |(id, grant)| {
+        let (by, at) = grant.ended?;
+        // A renewal also ends a grant, but nobody voted to stop the subject.
+        old.proposals.get(by)?.content.action.revokes()?;
+        let is_dropped = new.grants.get(id).is_none_or(|kept| kept.ended.is_none());
+        let target = FreezeTarget::Subject(grant.terms.subject.clone());
+        is_dropped.then(|| {
+            (
+                Marker::DroppedRevocation { by, grant: id },
+                note(target, at),
+            )
+        })
+    });
+    // The old host's clock may have run ahead, so freezes count that are in force by either history's time.
+    let freezes = old
+        .grants
+        .freezes(old.now)
+        .chain(old.grants.freezes(new.now));
+    let freezes = freezes.filter_map(move |(target, freeze)| {
+        let kept = new.proposals.get(freeze.by);
+        let marker = Marker::DroppedFreeze {
+            by: freeze.by,
+            target: digest_of_target(target),
+            from: freeze.from,
+            until: freeze.until,
+        };
+        let is_dropped = kept.is_none_or(|vote| vote.status != ProposalStatus::Passed);
+        is_dropped.then(|| (marker, note(target.clone(), freeze.from)))
+    });
+    revocations.chain(freezes)
+}

@@ -1,0 +1,117 @@
+//! The local facts of a ledger directory, reread only when the directory changes.
+
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "the cache depends on the time that has passed"
+)]
+
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::Role;
+use super::markers::{self, Marker, Note};
+use crate::storage::files;
+
+const MAX_CHECKPOINT_BYTES: u64 = 16 << 20;
+
+/// The cache expires even if the directory looks unchanged, for file systems that don't maintain its times.
+const MAX_AGE: Duration = Duration::from_millis(250);
+
+/// What a ledger directory says about its installation. Nothing here is verified yet.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Facts {
+    pub(super) role: Role,
+    pub(super) markers: Vec<(Marker, Note)>,
+    /// The name of a marker that this version can't read.
+    pub(super) unknown: Option<String>,
+    /// The host's last checkpoint, on a replica.
+    pub(super) checkpoint: Option<String>,
+}
+
+impl Facts {
+    fn read(dir: &Path) -> io::Result<Self> {
+        let names = markers::names(dir)?;
+        let role = Role::of(&names);
+        let found = names.iter().filter_map(|name| Marker::parse(name));
+        // An unreadable checkpoint proves no freshness, like a missing one.
+        let checkpoint =
+            || files::read_if_there(&dir.join("checkpoint.txt"), MAX_CHECKPOINT_BYTES).ok()?;
+        Ok(Self {
+            role,
+            markers: found.map(|marker| (marker, marker.note(dir))).collect(),
+            checkpoint: (role == Role::Replica).then(checkpoint).flatten(),
+            unknown: names
+                .into_iter()
+                .find(|name| markers::is_newer_format(name)),
+        })
+    }
+}
+
+/// Changes whenever a file in the directory is created, renamed or removed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Stamp {
+    /// The inode, and the seconds and nanoseconds of its last change.
+    directory: Option<(u64, i64, i64)>,
+    unsaved: u64,
+}
+
+impl Stamp {
+    pub(super) fn of(dir: &Path) -> Self {
+        let found = std::fs::metadata(dir).ok();
+        Self {
+            directory: found.map(|found| (found.ino(), found.ctime(), found.ctime_nsec())),
+            unsaved: markers::unsaved_changes(),
+        }
+    }
+
+    /// How long a second change can get the same stamp: a kernel tick, or up to two seconds on a file system that
+    /// stores no fractions.
+    const fn resolution(self) -> Duration {
+        match self.directory {
+            Some((_, _, 0)) => Duration::from_secs(2),
+            _ => Duration::from_millis(12),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct FactsCache(Option<Cached>);
+
+#[derive(Debug)]
+struct Cached {
+    facts: Arc<Facts>,
+    stamp: Stamp,
+    stamp_seen: Instant,
+    read: Instant,
+}
+
+impl FactsCache {
+    /// The facts as of `stamp` or later. While they are unchanged, so is the pointer.
+    pub(super) fn get(&mut self, dir: &Path, stamp: Stamp) -> io::Result<Arc<Facts>> {
+        let now = Instant::now();
+        let same = self.0.as_ref().filter(|cached| cached.stamp == stamp);
+        if let Some(cached) = same
+            && cached.read - cached.stamp_seen > stamp.resolution()
+            && now - cached.read < MAX_AGE
+        {
+            return Ok(Arc::clone(&cached.facts));
+        }
+        let stamp_seen = same.map_or(now, |cached| cached.stamp_seen);
+        let facts = Facts::read(dir)?;
+        let facts = match self.0.take() {
+            Some(cached) if *cached.facts == facts => cached.facts,
+            _ => Arc::new(facts),
+        };
+        self.0 = Some(Cached {
+            facts: Arc::clone(&facts),
+            stamp,
+            stamp_seen,
+            read: now,
+        });
+        Ok(facts)
+    }
+}

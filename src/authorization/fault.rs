@@ -1,0 +1,139 @@
+//! What can keep an installation from following the group.
+
+use super::Unavailable;
+use crate::rules::State;
+use crate::values::text::named_enum;
+
+named_enum! {
+    /// A fault that replication [reports](super::Installation::report), the most serious first.
+    ///
+    /// The last three leave grants usable. The others make them unavailable, so report those only on a verified
+    /// signature or a local fact: otherwise anyone could halt the group.
+    #[non_exhaustive]
+    Fault, "the name of a fault",
+    {
+        /// The current host signed two conflicting histories in the current term.
+        Fork = "fork",
+        /// This member was removed from the group.
+        Removed = "removed",
+        /// This host was shown its own signature on a longer history.
+        HostBehind = "host-behind",
+        /// The host signed an entry that the rules refuse.
+        IllegalEntry = "illegal-entry",
+        /// The host signed entries that this version doesn't understand.
+        UpgradeRequired = "upgrade-required",
+        /// The host signed entries that can't be stored here.
+        CannotStore = "cannot-store",
+        /// The host refuses this replica's login. The replica is not ready.
+        LoginRefused = "login-refused",
+        /// This clock differs from the host's by more than a minute or, on the host, is not confirmed yet.
+        ClockSkew = "clock-skew",
+        /// The last attempt to replicate failed for any other reason.
+        Unreachable = "unreachable",
+    }
+}
+
+impl Fault {
+    pub(super) const fn makes_unavailable(self) -> bool {
+        !matches!(
+            self,
+            Self::LoginRefused | Self::ClockSkew | Self::Unreachable
+        )
+    }
+
+    /// Returns whether the fault consists of missing entries, so that having them ends it.
+    pub(super) const fn is_lag(self) -> bool {
+        matches!(
+            self,
+            Self::HostBehind | Self::IllegalEntry | Self::UpgradeRequired | Self::CannotStore
+        )
+    }
+
+    const fn code_and_summary(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Fork => (
+                "host.two-histories",
+                "the host signed two conflicting histories",
+            ),
+            Self::Removed => ("replica.removed", "this member was removed from the group"),
+            Self::HostBehind => (
+                "host.behind",
+                "this host lacks entries that it signed earlier",
+            ),
+            Self::IllegalEntry => (
+                "host.illegal",
+                "the host signed an entry that breaks the rules",
+            ),
+            Self::UpgradeRequired => (
+                "replica.upgrade-required",
+                "upgrade required: a newer version of Althing wrote data that this one can't read",
+            ),
+            Self::CannotStore => (
+                "replica.cannot-store",
+                "this replica can't store the host's new entries",
+            ),
+            Self::LoginRefused => (
+                "replica.login-refused",
+                "the host refuses this replica's login",
+            ),
+            Self::ClockSkew => ("host.clock", "the time is in doubt"),
+            Self::Unreachable => (
+                "host.unreachable",
+                "this replica is not receiving updates from the host",
+            ),
+        }
+    }
+
+    pub(super) const fn hint(self) -> &'static str {
+        match self {
+            Self::Fork | Self::IllegalEntry => {
+                "elect another host with `althing host stand`; `althing override` keeps existing grants usable meanwhile"
+            }
+            Self::Removed => {
+                "ask the group for readmission or a read token, then run `althing join` again"
+            }
+            Self::HostBehind => {
+                "keep `althing serve` running: a replica that has the entries will supply them"
+            }
+            Self::UpgradeRequired => {
+                "install a newer version of Althing; the ledger needs no repair"
+            }
+            Self::CannotStore => "free disk space, or make the ledger directory writable",
+            Self::LoginRefused => "check this replica's machine key or read token",
+            Self::ClockSkew => "synchronize the clocks of the host and its replicas",
+            Self::Unreachable => {
+                "check the connection to the host; if it stays down, start a failover with `althing host stand`"
+            }
+        }
+    }
+}
+
+/// A fault, and the head at which it was reported.
+#[derive(Debug, Clone)]
+pub(super) struct ReportedFault {
+    pub(super) fault: Fault,
+    pub(super) term: u64,
+    pub(super) size: u64,
+    pub(super) detail: String,
+}
+
+impl ReportedFault {
+    /// Returns whether the cause may still exist. The ledger itself shows when it doesn't, so a crash between
+    /// catching up and clearing the fault does no harm.
+    pub(super) fn applies_to(&self, state: &State) -> bool {
+        match self.fault {
+            Fault::Fork => state.term <= self.term,
+            fault if fault.is_lag() => (state.term, state.entries) < (self.term, self.size),
+            _ => true,
+        }
+    }
+
+    pub(super) fn to_error(&self) -> Unavailable {
+        let (code, summary) = self.fault.code_and_summary();
+        let message = match self.detail.as_str() {
+            "" => summary.to_owned(),
+            detail => format!("{summary} ({detail})"),
+        };
+        Unavailable::new(code, message, self.fault.hint())
+    }
+}

@@ -1,0 +1,155 @@
+//! An installation's health, for readiness probes, metrics, banners and mail.
+
+use serde::Serialize;
+
+use super::{Authorizer, Fault, Role, Unavailable};
+use crate::values::time::{Seconds, Timestamp};
+
+/// A healthy host signs at least once a minute. This leaves room for a long poll and for clock skew.
+const SILENCE: Seconds = Seconds::FIVE_MINUTES;
+
+/// How well an installation is following the group.
+#[derive(Debug, Clone, Serialize)]
+pub struct Health {
+    role: Role,
+    state: &'static str,
+    ready: bool,
+    host_age_seconds: Option<Seconds>,
+    lag_entries: u64,
+    override_until: Option<Timestamp>,
+    warning: Option<String>,
+    #[serde(skip)]
+    problem: Option<Unavailable>,
+}
+
+impl Health {
+    /// Every value of [`state`](Self::state) in this version.
+    pub fn states() -> impl Iterator<Item = &'static str> {
+        let faults = Fault::ALL.iter().map(|fault| fault.name());
+        ["ok", "silent", "stale", "rolled-back"]
+            .into_iter()
+            .chain(faults)
+    }
+
+    /// The installation's role.
+    #[must_use]
+    pub const fn role(&self) -> Role {
+        self.role
+    }
+
+    /// `ok`, `silent` (unconfirmed for five minutes), `stale` (past the staleness limit), `rolled-back`, or the name
+    /// of the most serious [`Fault`].
+    #[must_use]
+    pub const fn state(&self) -> &'static str {
+        self.state
+    }
+
+    /// Returns whether the installation should receive traffic.
+    #[must_use]
+    pub const fn is_ready(&self) -> bool {
+        self.ready
+    }
+
+    /// What is wrong, with a code and a hint; `None` in the state `ok`.
+    #[must_use]
+    pub const fn problem(&self) -> Option<&Unavailable> {
+        self.problem.as_ref()
+    }
+
+    /// What people should be told, in full sentences; `None` if all is well.
+    #[must_use]
+    pub fn warning(&self) -> Option<String> {
+        self.warning.clone()
+    }
+
+    /// The age of the host's last signature; `None` on the host.
+    #[must_use]
+    pub const fn host_age(&self) -> Option<Seconds> {
+        self.host_age_seconds
+    }
+
+    /// How many entries that the host signed are known to be missing here.
+    #[must_use]
+    pub const fn lag(&self) -> u64 {
+        self.lag_entries
+    }
+
+    /// When the operator's override ends, if one is in force.
+    #[must_use]
+    pub const fn override_until(&self) -> Option<Timestamp> {
+        self.override_until
+    }
+}
+
+impl Authorizer {
+    /// The installation's health.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        let now = self.now();
+        let override_until = self.override_until(now);
+        let is_overridden = override_until.is_some();
+        let is_available =
+            self.check_rollback().is_ok() && (is_overridden || self.check_following(now).is_ok());
+        let (state, problem) = self.worst_problem().unzip();
+        let effect = if is_available {
+            "Recent decisions may be missing here"
+        } else {
+            "No model or agent is allowed here"
+        };
+        let sentences = [
+            problem
+                .as_ref()
+                .map(|problem| format!("{effect}: {problem}.")),
+            override_until.map(|until| {
+                format!("An operator's override keeps existing grants usable until {until}.")
+            }),
+        ];
+        let signed = self.local.faults.iter().map(|reported| reported.size).max();
+        Health {
+            role: self.local.role,
+            state: state.unwrap_or("ok"),
+            ready: is_available && (is_overridden || !self.local.has(Fault::LoginRefused)),
+            host_age_seconds: self.host_age_at(now),
+            lag_entries: signed.unwrap_or(0).saturating_sub(self.view().head.seq),
+            override_until,
+            warning: sentences
+                .into_iter()
+                .flatten()
+                .reduce(|first, second| format!("{first} {second}")),
+            problem,
+        }
+    }
+
+    fn worst_problem(&self) -> Option<(&'static str, Unavailable)> {
+        if let Err(problem) = self.check_rollback() {
+            return Some(("rolled-back", problem));
+        }
+        let worst = self.local.faults.first();
+        if worst.is_none_or(|reported| !reported.fault.makes_unavailable())
+            && let Err(problem) = self.check_following(self.now())
+        {
+            return Some(("stale", problem));
+        }
+        if let Some(reported) = worst {
+            return Some((reported.fault.name(), reported.to_error()));
+        }
+        if self.has_future_entries() {
+            let message = format!(
+                "the last entry is dated {}, in this machine's future",
+                self.view().state.now
+            );
+            let problem =
+                Unavailable::new("clock.head-in-future", message, Fault::ClockSkew.hint());
+            return Some((Fault::ClockSkew.name(), problem));
+        }
+        let age = self.host_age_at(self.now()).filter(|age| *age > SILENCE)?;
+        let message = format!(
+            "this ledger was last confirmed {} minutes ago",
+            age.get() / 60
+        );
+        Some((
+            "silent",
+            Unavailable::new("host.silent", message, self.staleness_hint()),
+        ))
+    }
+}

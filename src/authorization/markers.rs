@@ -1,0 +1,221 @@
+//! Marker files: one file in the ledger directory for each local fact.
+//!
+//! The name, `local.v1.KIND.ARGUMENTS`, holds everything that affects an answer, because an empty file can still be
+//! created on a full disk. The content only explains it. One file per fact also means that writers need no lock.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use serde::{Deserialize, Serialize};
+
+use super::Fault;
+use crate::rules::action::FreezeTarget;
+use crate::storage::files;
+use crate::values::digest::Digest;
+use crate::values::id::{GrantId, ProposalId};
+use crate::values::time::Timestamp;
+
+const PREFIX: &str = "local.v1.";
+const MODE: u32 = 0o644;
+const MAX_NOTE_BYTES: u64 = 32 << 10;
+
+/// Markers that could not be created (`Some`) or removed (`None`), by directory. They count in this process.
+type Unsaved = BTreeMap<PathBuf, BTreeMap<String, Option<Note>>>;
+static UNSAVED: Mutex<Unsaved> = Mutex::new(BTreeMap::new());
+static UNSAVED_CHANGES: AtomicU64 = AtomicU64::new(0);
+
+/// A local fact. Subjects appear as digests, since they may not fit in a file name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Marker {
+    Block(Digest),
+    Fault {
+        fault: Fault,
+        term: u64,
+        size: u64,
+    },
+    Override {
+        from: Timestamp,
+        until: Timestamp,
+    },
+    DroppedRevocation {
+        by: ProposalId,
+        grant: GrantId,
+    },
+    DroppedFreeze {
+        by: ProposalId,
+        target: Digest,
+        from: Timestamp,
+        until: Timestamp,
+    },
+    /// Copied on a machine without the host's key.
+    Copy,
+    /// Exported with this many entries: a copy until someone appends to it.
+    Export(u64),
+    /// The last time at which a cluster node had its quorum.
+    Quorum(Timestamp),
+}
+
+/// The content of a marker.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Note {
+    pub(super) target: Option<FreezeTarget>,
+    pub(super) at: Option<Timestamp>,
+    pub(super) by: String,
+    pub(super) text: String,
+}
+
+impl Marker {
+    fn name(self) -> String {
+        let micros = Timestamp::as_micros;
+        let rest = match self {
+            Self::Block(subject) => format!("block.{subject}"),
+            Self::Fault { fault, term, size } => format!("fault.{fault}.{term}.{size}"),
+            Self::Override { from, until } => {
+                format!("override.{}.{}", micros(from), micros(until))
+            }
+            Self::DroppedRevocation { by, grant } => format!("revocation.{by}.{grant}"),
+            Self::DroppedFreeze {
+                by,
+                target,
+                from,
+                until,
+            } => {
+                format!("freeze.{by}.{target}.{}.{}", micros(from), micros(until))
+            }
+            Self::Copy => "copy".to_owned(),
+            Self::Export(entries) => format!("export.{entries}"),
+            Self::Quorum(at) => format!("quorum.{}", micros(at)),
+        };
+        format!("{PREFIX}{rest}")
+    }
+
+    pub(super) fn parse(name: &str) -> Option<Self> {
+        let time = |text: &str| Timestamp::from_micros(text.parse().ok()?);
+        let parts: Vec<&str> = name.strip_prefix(PREFIX)?.split('.').collect();
+        let marker = match parts[..] {
+            ["block", subject] => Self::Block(subject.parse().ok()?),
+            ["fault", fault, term, size] => Self::Fault {
+                fault: fault.parse().ok()?,
+                term: term.parse().ok()?,
+                size: size.parse().ok()?,
+            },
+            ["override", from, until] => Self::Override {
+                from: time(from)?,
+                until: time(until)?,
+            },
+            ["revocation", by, grant] => Self::DroppedRevocation {
+                by: by.parse().ok()?,
+                grant: grant.parse().ok()?,
+            },
+            ["freeze", by, target, from, until] => Self::DroppedFreeze {
+                by: by.parse().ok()?,
+                target: target.parse().ok()?,
+                from: time(from)?,
+                until: time(until)?,
+            },
+            ["copy"] => Self::Copy,
+            ["export", entries] => Self::Export(entries.parse().ok()?),
+            ["quorum", at] => Self::Quorum(time(at)?),
+            _ => return None,
+        };
+        // Any other spelling could never be removed.
+        (marker.name() == name).then_some(marker)
+    }
+
+    /// The marker's content; empty if it is missing or damaged.
+    pub(super) fn note(self, dir: &Path) -> Note {
+        let name = self.name();
+        let kept = unsaved()
+            .get(dir)
+            .and_then(|names| names.get(&name)?.clone());
+        let stored = || {
+            let text = files::read_if_there(&dir.join(&name), MAX_NOTE_BYTES).ok()??;
+            serde_json::from_str(&text).ok()
+        };
+        kept.or_else(stored).unwrap_or_default()
+    }
+
+    /// Creates the marker durably, with its note if there is room.
+    pub(super) fn create(self, dir: &Path, note: &Note) -> io::Result<()> {
+        let name = self.name();
+        let path = dir.join(&name);
+        match files::create_new(&path, MODE) {
+            Ok(_) => files::sync_dir(dir)?,
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            Err(error) => return Err(error),
+        }
+        forget_unsaved(dir, &name);
+        if self.note(dir) != *note
+            && files::replace(&path, MODE, &serde_json::to_vec(note)?).is_err()
+        {
+            let _ = files::remove(&dir.join(name + ".tmp"));
+        }
+        Ok(())
+    }
+
+    pub(super) fn remove(self, dir: &Path) -> io::Result<()> {
+        let name = self.name();
+        let path = dir.join(&name);
+        // A read-only file system refuses to remove even a file that doesn't exist.
+        if files::exists(&path)? {
+            files::remove_if_there(&path)?;
+            files::sync_dir(dir)?;
+        }
+        forget_unsaved(dir, &name);
+        Ok(())
+    }
+
+    /// Makes the marker present (`Some`) or absent for this process, whatever the directory holds.
+    pub(super) fn set_in_memory(self, dir: &Path, note: Option<Note>) {
+        unsaved()
+            .entry(dir.to_owned())
+            .or_default()
+            .insert(self.name(), note);
+        UNSAVED_CHANGES.fetch_add(1, SeqCst);
+    }
+}
+
+/// Returns whether `name` is a marker in a later format, which might deny something.
+pub(super) fn is_newer_format(name: &str) -> bool {
+    let version = name
+        .strip_prefix("local.v")
+        .and_then(|rest| rest.split_once('.'));
+    version.is_some_and(|(version, _)| version.parse::<u32>().is_ok_and(|version| version > 1))
+}
+
+/// The names in a ledger directory, including unsaved changes.
+pub(super) fn names(dir: &Path) -> io::Result<Vec<String>> {
+    let mut names = match files::list(dir) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        names => names?,
+    };
+    if let Some(changes) = unsaved().get(dir) {
+        names.retain(|name| !changes.contains_key(name));
+        let added = changes.iter().filter(|(_, note)| note.is_some());
+        names.extend(added.map(|(name, _)| name.clone()));
+    }
+    Ok(names)
+}
+
+/// A counter that grows with every change that the directory doesn't show.
+pub(super) fn unsaved_changes() -> u64 {
+    UNSAVED_CHANGES.load(SeqCst)
+}
+
+fn unsaved() -> MutexGuard<'static, Unsaved> {
+    UNSAVED.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn forget_unsaved(dir: &Path, name: &str) {
+    if unsaved()
+        .get_mut(dir)
+        .and_then(|names| names.remove(name))
+        .is_some()
+    {
+        UNSAVED_CHANGES.fetch_add(1, SeqCst);
+    }
+}

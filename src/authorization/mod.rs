@@ -1,0 +1,58 @@
+//! The one authorization path: allowed, denied or unavailable.
+//!
+//! [`Authorizer::authorize`] decides from the group's state and from what this [`Installation`] knows about itself:
+//! its role, the host's last signature, the pinned head, reported faults and the operator's blocks. Every interface
+//! only formats that result.
+//!
+//! ```no_run
+//! use althing::authorization::Question;
+//! use althing::{Context, GrantKind, Ledger, Subject};
+//!
+//! # fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let ledger = Ledger::open("governance")?;
+//! let model: Subject = "urn:model:triage".parse()?;
+//! match ledger.authorize(Question::new(GrantKind::Model, &model, &Context::default())) {
+//!     Ok(answer) if answer.is_allowed() => println!("allowed as of entry {}", answer.entry()),
+//!     Ok(answer) => println!("denied: {}", answer.reason()),
+//!     Err(unavailable) => println!("{unavailable}; {}", unavailable.hint()),
+//! }
+//! # Ok(())
+//! # }
+//! ```
+
+mod answer;
+mod authorizer;
+mod checkpoints;
+mod dropped;
+mod facts;
+mod fault;
+mod health;
+mod installation;
+mod markers;
+mod monitor;
+mod pinned;
+
+use crate::values::time::{Seconds, Timestamp};
+
+pub use answer::{Answer, LocalDenial, Question, Unavailable};
+pub use authorizer::Authorizer;
+pub use checkpoints::{HeadError, host_signature, verify_tree_head};
+pub use dropped::DroppedDecision;
+pub use fault::Fault;
+pub use health::Health;
+pub use installation::{Block, Installation, Role};
+pub(crate) use monitor::{Monitor, Snapshot};
+pub use pinned::{PinnedHead, PinnedHeads};
+
+/// How far two clocks may differ before the time is in doubt.
+const CLOCK_TOLERANCE: Seconds = Seconds::MINUTE;
+
+/// Whole seconds from `earlier` to `later`; zero if they are in the other order.
+fn elapsed(earlier: Timestamp, later: Timestamp) -> Seconds {
+    let micros = later.as_micros().saturating_sub(earlier.as_micros());
+    Seconds::new(micros / 1_000_000).unwrap_or(Seconds::ZERO)
+}
+
+fn before(time: Timestamp, micros: u64) -> Timestamp {
+    Timestamp::from_micros(time.as_micros().saturating_sub(micros)).unwrap_or(time)
+}

@@ -1,0 +1,305 @@
+//! Combines a ledger's view with its local facts. The work is done once per change, not once per question.
+
+use std::io;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use super::checkpoints::host_signature_with;
+use super::dropped::target_with;
+use super::facts::{Facts, FactsCache, Stamp};
+use super::fault::ReportedFault;
+use super::markers::{Marker, Note};
+use super::pinned::{is_entry, verify_entry};
+use super::{
+    Block, DroppedDecision, Fault, HeadError, Installation, PinnedHead, Role, verify_tree_head,
+};
+use crate::chain::checkpoint::Checkpoint;
+use crate::chain::line::Head;
+use crate::chain::lines::LineReader;
+use crate::ledger::{LedgerError, LedgerView};
+use crate::rules::State;
+use crate::rules::action::FreezeTarget;
+use crate::storage::backend::Storage;
+use crate::storage::{LedgerFiles, files};
+use crate::values::key::SignatureVerifier;
+use crate::values::time::{Seconds, Timestamp};
+
+/// The verified local facts that apply to one head. They don't depend on the clock.
+#[derive(Debug)]
+pub(crate) struct Snapshot {
+    pub(super) role: Role,
+    /// When the host last signed, or the cluster node last had its quorum.
+    pub(super) confirmed_at: Option<Timestamp>,
+    /// How many entries the host had signed then.
+    pub(super) signed_size: Option<u64>,
+    /// The most serious first.
+    pub(super) faults: Vec<ReportedFault>,
+    /// Why the ledger is not what it was, and the missing entry if that is known.
+    pub(super) rollback: Option<(HeadError, Option<Head>)>,
+    /// Ordered by digest.
+    pub(super) blocks: Vec<Block>,
+    pub(super) dropped: Vec<DroppedDecision>,
+    pub(super) override_period: Option<std::ops::Range<Timestamp>>,
+    pub(super) max_staleness: Option<Seconds>,
+    head: Head,
+    facts: Arc<Facts>,
+}
+
+impl Snapshot {
+    fn add(&mut self, marker: Marker, note: &Note, state: &State) {
+        match marker {
+            Marker::Block(digest) => self.blocks.push(Block {
+                subject: match target_with(digest, note, state) {
+                    Some(FreezeTarget::Subject(subject)) => Some(subject),
+                    _ => None,
+                },
+                digest,
+                since: note.at,
+                by: note.by.clone(),
+                reason: note.text.clone(),
+            }),
+            Marker::Fault { fault, term, size } => {
+                let detail = note.text.clone();
+                let reported = ReportedFault {
+                    fault,
+                    term,
+                    size,
+                    detail,
+                };
+                // A replica that became the host has no connection left to be faulty.
+                let is_relevant = self.role == Role::Replica
+                    || !matches!(fault, Fault::Unreachable | Fault::LoginRefused);
+                if is_relevant && reported.applies_to(state) {
+                    self.faults.push(reported);
+                }
+            }
+            Marker::Override { from, until } => {
+                self.override_period =
+                    Some(from..until.min(from.saturating_add(Installation::MAX_OVERRIDE)));
+            }
+            Marker::DroppedRevocation { .. } | Marker::DroppedFreeze { .. } => {
+                self.dropped
+                    .extend(DroppedDecision::pending(marker, note, state));
+            }
+            Marker::Export(entries) if self.role == Role::Host && state.entries <= entries => {
+                self.role = Role::Copy;
+            }
+            Marker::Quorum(at) if self.role == Role::ClusterNode => {
+                self.confirmed_at = self.confirmed_at.max(Some(at));
+            }
+            Marker::Copy | Marker::Export(_) | Marker::Quorum(_) => {}
+        }
+    }
+
+    fn add_checkpoint<S: Storage>(
+        &mut self,
+        checkpoint: &Checkpoint,
+        view: &LedgerView,
+        files: &LedgerFiles<S>,
+        verifier: &dyn SignatureVerifier,
+    ) {
+        let head = checkpoint.head();
+        let signature = host_signature_with(checkpoint, &view.state, verifier);
+        let Some(signature) = signature.filter(|_| head.origin.term == view.state.term) else {
+            return;
+        };
+        // Replication compared a shorter head when it stored it. Doing so again would read the whole ledger.
+        if head.tree.size >= view.head.seq
+            && let Err(error) = verify_tree_head(head, view, files)
+        {
+            self.rollback.get_or_insert((error, None));
+            return;
+        }
+        self.confirmed_at =
+            Timestamp::from_micros(signature.posix_seconds.saturating_mul(1_000_000));
+        self.signed_size = Some(head.tree.size);
+    }
+
+    pub(super) fn has(&self, fault: Fault) -> bool {
+        self.faults.iter().any(|reported| reported.fault == fault)
+    }
+
+    /// Refuses a write that would fork the group's history.
+    pub(crate) fn check_writable(&self) -> Result<(), LedgerError> {
+        // The role on disk, because appending to the host's own export is how a restore goes live.
+        let role = self.facts.role;
+        if role != Role::Host {
+            let source = io::Error::new(
+                io::ErrorKind::PermissionDenied,
+                format!(
+                    "it is a {role}, and only the host may append to it: send the statement to the host"
+                ),
+            );
+            let path = "this ledger".into();
+            return Err(crate::storage::OpenError::Io { path, source }.into());
+        }
+        match self.rollback {
+            Some((_, Some(head))) => Err(LedgerError::OtherHistory(head)),
+            _ if self.has(Fault::HostBehind) => Err(LedgerError::Behind),
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn rollback(&self) -> Option<&HeadError> {
+        self.rollback.as_ref().map(|(error, _)| error)
+    }
+}
+
+/// Keeps the [`Snapshot`] of one open ledger.
+#[derive(Debug)]
+pub(crate) struct Monitor {
+    installation: Installation,
+    known: Mutex<Known>,
+}
+
+#[derive(Debug, Default)]
+struct Known {
+    facts: FactsCache,
+    snapshot: Option<Arc<Snapshot>>,
+    /// Heads that the ledger has yet to be seen to contain. After that, an open ledger only moves forward.
+    checked: Option<Head>,
+    pinned: Vec<PinnedHead>,
+    max_staleness: Option<Seconds>,
+}
+
+impl Monitor {
+    pub(crate) fn new(dir: &Path, checked: Option<Head>) -> Self {
+        Self {
+            installation: Installation::at(dir),
+            known: Mutex::new(Known {
+                checked,
+                ..Known::default()
+            }),
+        }
+    }
+
+    pub(crate) fn max_staleness(&self) -> Option<Seconds> {
+        self.known().max_staleness
+    }
+
+    pub(crate) fn set_max_staleness(&self, limit: Option<Seconds>) {
+        let mut known = self.known();
+        known.max_staleness = limit;
+        known.snapshot = None;
+    }
+
+    /// Replaces the heads that the ledger has to contain.
+    pub(crate) fn require(&self, pinned: Vec<PinnedHead>) {
+        let mut known = self.known();
+        known
+            .checked
+            .take_if(|checked| pinned.iter().any(|pinned| pinned.head() == *checked));
+        known.pinned = pinned;
+        known.snapshot = None;
+    }
+
+    /// The current facts. Call this before taking the view: a checkpoint is stored after its entries, so in the
+    /// other order the ledger could seem too short for it.
+    pub(crate) fn facts(&self) -> io::Result<Arc<Facts>> {
+        let dir = &self.installation.dir;
+        let stamp = Stamp::of(dir);
+        self.known().facts.get(dir, stamp)
+    }
+
+    pub(crate) fn snapshot<S: Storage>(
+        &self,
+        facts: &Arc<Facts>,
+        view: &LedgerView,
+        files: &LedgerFiles<S>,
+        verifier: &dyn SignatureVerifier,
+    ) -> Arc<Snapshot> {
+        let mut known = self.known();
+        if let Some(last) = &known.snapshot
+            && last.head == view.head
+            && Arc::ptr_eq(&last.facts, facts)
+        {
+            return Arc::clone(last);
+        }
+        let mut snapshot = Snapshot {
+            role: facts.role,
+            confirmed_at: None,
+            signed_size: None,
+            faults: Vec::new(),
+            rollback: known.verify_heads(view, files).err(),
+            blocks: Vec::new(),
+            dropped: Vec::new(),
+            override_period: None,
+            max_staleness: known.max_staleness,
+            head: view.head,
+            facts: Arc::clone(facts),
+        };
+        for (marker, note) in &facts.markers {
+            snapshot.add(*marker, note, &view.state);
+        }
+        snapshot
+            .faults
+            .extend(facts.unknown.iter().map(|name| ReportedFault {
+                fault: Fault::UpgradeRequired,
+                term: view.state.term,
+                size: 0,
+                detail: format!("the file {name}"),
+            }));
+        snapshot.faults.sort_by_key(|reported| reported.fault);
+        snapshot.blocks.sort_by_key(|block| block.digest);
+        if let Some(text) = &facts.checkpoint
+            && let Ok(checkpoint) = Checkpoint::parse(text.as_bytes())
+        {
+            snapshot.add_checkpoint(&checkpoint, view, files, verifier);
+        }
+        Arc::clone(known.snapshot.insert(Arc::new(snapshot)))
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Known {
+    fn verify_heads<S: Storage>(
+        &mut self,
+        view: &LedgerView,
+        files: &LedgerFiles<S>,
+    ) -> Result<(), (HeadError, Option<Head>)> {
+        let state = &view.state;
+        for pinned in &self.pinned {
+            let found = PinnedHead::new(state.ledger, view.head, state.term, state.now);
+            pinned
+                .verify(&found, files)
+                .map_err(|error| (error, Some(pinned.head())))?;
+        }
+        self.pinned.clear();
+        if let Some(checked) = self.checked
+            && let Err(error) = verify_entry(checked, view.head, files)
+            && !was_dropped(checked, files.dir(), state.term)
+        {
+            return Err((error, Some(checked)));
+        }
+        self.checked = None;
+        Ok(())
+    }
+}
+
+/// Returns whether a failover before `term` set this entry aside. A bare head doesn't say which term it is from, so
+/// only the old history can tell a failover from a rollback.
+fn was_dropped(entry: Head, dir: &Path, term: u64) -> bool {
+    let children = |dir: &Path| files::list(dir).unwrap_or_default();
+    let is_earlier = |name: &String| {
+        let number = name.strip_prefix("ledger-of-term-");
+        number.is_some_and(|number| number.parse::<u64>().is_ok_and(|number| number < term))
+    };
+    let holds_entry = |segment: std::fs::File| {
+        let mut lines = LineReader::new(segment);
+        while let Ok(Some(line)) = lines.next_line() {
+            if is_entry(line.bytes, entry) {
+                return true;
+            }
+        }
+        false
+    };
+    children(dir).into_iter().filter(is_earlier).any(|history| {
+        let history = dir.join(history);
+        children(&history)
+            .iter()
+            .any(|name| files::open(&history.join(name)).is_ok_and(holds_entry))
+    })
+}

@@ -1,0 +1,250 @@
+//! Rollback protection: the last entry that this user saw of each ledger (CKPT-5, CKPT-8).
+//!
+//! A ledger can't show that it was truncated or restored from a backup, so the heads are kept outside it:
+//!
+//! ```text
+//! ledgers/<ledger id>.json
+//! paths/<SHA-256 of the ledger directory's path>.json
+//! ```
+
+use std::fs::DirBuilder;
+use std::io::{self, Write as _};
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use super::HeadError;
+use crate::chain::line::{Head, Line};
+use crate::storage::backend::Storage;
+use crate::storage::{LedgerFiles, files};
+use crate::values::digest::Digest;
+use crate::values::id::LedgerId;
+use crate::values::time::Timestamp;
+
+const MAX_BYTES: u64 = 4096;
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// The last entry that was seen of a ledger.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PinnedHead {
+    /// The ledger.
+    pub ledger: LedgerId,
+    /// The entry's number.
+    pub seq: u64,
+    /// The entry's hash.
+    pub hash: Digest,
+    /// The term in which it was written.
+    #[serde(default)]
+    pub term: u64,
+    /// When it was seen.
+    pub at: Timestamp,
+    /// The version that verified all signatures up to it.
+    #[serde(default)]
+    checked_by: String,
+}
+
+impl PinnedHead {
+    /// The head of a ledger that was verified at `at`.
+    #[must_use]
+    pub fn new(ledger: LedgerId, head: Head, term: u64, at: Timestamp) -> Self {
+        let Head { seq, hash } = head;
+        Self {
+            ledger,
+            seq,
+            hash,
+            term,
+            at,
+            checked_by: VERSION.to_owned(),
+        }
+    }
+
+    /// The head for [`LedgerOptions::checked`](crate::ledger::LedgerOptions), if this version verified it.
+    #[must_use]
+    pub fn checked(&self) -> Option<Head> {
+        (self.checked_by == VERSION).then(|| self.head())
+    }
+
+    pub(super) const fn head(&self) -> Head {
+        Head {
+            seq: self.seq,
+            hash: self.hash,
+        }
+    }
+
+    /// Verifies that the ledger in `files`, which ends at `found`, continues this head.
+    pub(super) fn verify<S: Storage>(
+        &self,
+        found: &Self,
+        files: &LedgerFiles<S>,
+    ) -> Result<(), HeadError> {
+        let verified = if self.ledger != found.ledger {
+            Err(HeadError::other_ledger(self.ledger, found.ledger))
+        } else if found.term > self.term {
+            // Replay has verified that a majority chose where the new host continues.
+            Ok(())
+        } else {
+            verify_entry(self.head(), found.head(), files)
+        };
+        verified.map_err(|error| HeadError {
+            message: format!("{error} (pinned {})", self.at),
+            ..error
+        })
+    }
+}
+
+/// Verifies that the ledger in `files`, which ends at `head`, contains the entry `expected`.
+pub(super) fn verify_entry<S: Storage>(
+    expected: Head,
+    head: Head,
+    files: &LedgerFiles<S>,
+) -> Result<(), HeadError> {
+    if expected == head || expected.seq == 0 {
+        return Ok(());
+    }
+    if head.seq < expected.seq {
+        return Err(HeadError::truncated(expected.seq, head.seq));
+    }
+    let found = files
+        .find(expected.seq)
+        .map_err(|error| HeadError::unreadable(&error))?;
+    if found.is_some_and(|(_, raw)| is_entry(&raw, expected)) {
+        return Ok(());
+    }
+    let Head { seq, hash } = expected;
+    Err(HeadError::inconsistent(&format!(
+        "entry {seq} with the hash {hash}"
+    )))
+}
+
+pub(super) fn is_entry(raw: &[u8], entry: Head) -> bool {
+    Line::decode(raw).is_ok_and(|line| line.entry_hash == entry.hash && line.hash_matches())
+}
+
+/// A directory of pinned heads. Keep it out of the ledger's backups. See [`Ledger::pin`](crate::Ledger::pin).
+#[derive(Debug, Clone)]
+pub struct PinnedHeads {
+    dir: PathBuf,
+}
+
+impl PinnedHeads {
+    /// The heads in `dir`, which is created when the first one is pinned.
+    #[must_use]
+    pub fn new(dir: impl Into<PathBuf>) -> Self {
+        Self { dir: dir.into() }
+    }
+
+    /// The head that was last seen in the ledger directory `path`.
+    ///
+    /// # Errors
+    /// `state.malformed` or `state.unreadable`: a head that can't be read might contradict the ledger.
+    pub fn of_path(&self, path: &Path) -> Result<Option<PinnedHead>, HeadError> {
+        load(&self.path_file(path))
+    }
+
+    /// The head that was last seen of a ledger, in any directory.
+    ///
+    /// # Errors
+    /// As [`of_path`](Self::of_path).
+    pub fn of_ledger(&self, ledger: LedgerId) -> Result<Option<PinnedHead>, HeadError> {
+        load(&self.ledger_file(ledger))
+    }
+
+    /// Verifies that the ledger in `files`, which ends at `found`, continues the heads pinned for it and for `path`.
+    ///
+    /// # Errors
+    /// A [mismatch](HeadError::is_mismatch), or as [`of_path`](Self::of_path).
+    pub fn verify<S: Storage>(
+        &self,
+        path: &Path,
+        found: &PinnedHead,
+        files: &LedgerFiles<S>,
+    ) -> Result<(), HeadError> {
+        let pinned = self.applicable(path, found.ledger)?;
+        pinned
+            .iter()
+            .try_for_each(|pinned| pinned.verify(found, files))
+    }
+
+    pub(crate) fn applicable(
+        &self,
+        path: &Path,
+        ledger: LedgerId,
+    ) -> Result<Vec<PinnedHead>, HeadError> {
+        Ok(self
+            .of_path(path)?
+            .into_iter()
+            .chain(self.of_ledger(ledger)?)
+            .collect())
+    }
+
+    /// Pins a verified head, unless a later one is pinned already.
+    ///
+    /// # Errors
+    /// `state.unwritable`, or as [`of_path`](Self::of_path).
+    pub fn advance(&self, path: &Path, head: &PinnedHead) -> Result<(), HeadError> {
+        for file in [self.path_file(path), self.ledger_file(head.ledger)] {
+            if load(&file)?.is_none_or(|known| (known.term, known.seq) < (head.term, head.seq)) {
+                store(&file, head).map_err(|error| failure("state.unwritable", &file, error))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the heads of a path and of a ledger, after a deliberate rollback.
+    ///
+    /// # Errors
+    /// If a file can't be removed.
+    pub fn forget(&self, path: &Path, ledger: Option<LedgerId>) -> io::Result<()> {
+        files::remove_if_there(&self.path_file(path))?;
+        ledger.map_or(Ok(()), |ledger| {
+            files::remove_if_there(&self.ledger_file(ledger))
+        })
+    }
+
+    fn ledger_file(&self, ledger: LedgerId) -> PathBuf {
+        self.dir.join("ledgers").join(format!("{ledger}.json"))
+    }
+
+    /// Links are not followed, so that a ledger is also missed when the link to it dangles.
+    fn path_file(&self, path: &Path) -> PathBuf {
+        let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+        let name = Digest::of(path.as_os_str().as_bytes());
+        self.dir.join("paths").join(format!("{name}.json"))
+    }
+}
+
+fn failure(code: &'static str, file: &Path, error: impl std::fmt::Display) -> HeadError {
+    let message = format!("{}: {error}", file.display());
+    HeadError { code, message }
+}
+
+fn load(file: &Path) -> Result<Option<PinnedHead>, HeadError> {
+    let text = files::read_if_there(file, MAX_BYTES).map_err(|error| match error.kind() {
+        io::ErrorKind::InvalidData => failure("state.malformed", file, error),
+        _ => failure("state.unreadable", file, error),
+    })?;
+    let head = text.map(|text| serde_json::from_str(&text)).transpose();
+    head.map_err(|error| failure("state.malformed", file, error))
+}
+
+#[allow(
+    clippy::disallowed_methods,
+    reason = "concurrent writers need distinct temporary names"
+)]
+fn store(file: &Path, head: &PinnedHead) -> io::Result<()> {
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(files::parent_of(file))?;
+    let text = serde_json::to_string(head)? + "\n";
+    let temporary = file.with_extension(format!("{}.tmp", uuid::Uuid::new_v4()));
+    let written = files::create_new(&temporary, 0o600)?.write_all(text.as_bytes());
+    written
+        .and_then(|()| files::rename(&temporary, file))
+        .inspect_err(|_| {
+            let _ = files::remove(&temporary);
+        })
+}

@@ -1,0 +1,139 @@
+//! Authorization questions to an open ledger.
+
+use std::sync::Arc;
+
+use super::live::LiveView;
+use super::{Ledger, LedgerError, LedgerView};
+use crate::authorization::{
+    Answer, Authorizer, HeadError, LocalDenial, PinnedHead, PinnedHeads, Question, Snapshot,
+    Unavailable,
+};
+use crate::storage::backend::Storage;
+use crate::values::time::{Seconds, Timestamp};
+
+type Shared<T> = Result<T, Arc<LedgerError>>;
+
+impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
+    /// Decides whether a subject may act now.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if this installation can't tell. Treat that as a denial.
+    pub fn authorize(&self, question: Question<'_>) -> Result<Answer, Unavailable> {
+        let unreadable = match self.authorizer() {
+            Ok(authorizer) => return authorizer.authorize(question),
+            Err(unreadable) => unreadable,
+        };
+        // Callers may ride out an outage, but a block has to stop the subject at once.
+        let last = self
+            .last_authorizer()
+            .and_then(|last| last.authorize(question).ok());
+        let blocked = last.filter(|answer| answer.local_denial() == Some(LocalDenial::Blocked));
+        blocked.ok_or(unreadable)
+    }
+
+    /// The ledger and the installation's health as of now, for several consistent answers.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if the ledger can't be read.
+    pub fn authorizer(&self) -> Result<Authorizer, Unavailable> {
+        Ok(self.live().authorizer(LiveView::current)?)
+    }
+
+    /// As [`authorizer`](Self::authorizer), if that needs no entries to be read. For callers that must not block.
+    #[must_use]
+    pub fn try_authorizer(&self) -> Option<Authorizer> {
+        let current = |live: &LiveView<S>| {
+            let view = live.is_current().then(|| live.last()).flatten();
+            view.ok_or_else(|| Arc::new(LedgerError::Behind))
+        };
+        self.live().authorizer(current).ok()
+    }
+
+    fn last_authorizer(&self) -> Option<Authorizer> {
+        let last = self.last_view()?;
+        self.live().authorizer(|_| Ok(last)).ok()
+    }
+
+    /// Makes every grant unavailable once the host's last signature is older than `limit`. By default only a grant's
+    /// own `fresh_within` does. The limit applies to all clones of this ledger.
+    pub fn set_max_staleness(&self, limit: Option<Seconds>) {
+        self.live().monitor.set_max_staleness(limit);
+    }
+
+    /// The limit from [`set_max_staleness`](Self::set_max_staleness).
+    #[must_use]
+    pub fn max_staleness(&self) -> Option<Seconds> {
+        self.live().monitor.max_staleness()
+    }
+
+    /// The time by this ledger's clock.
+    #[must_use]
+    pub fn now(&self) -> Timestamp {
+        (self.options().clock)()
+    }
+
+    /// Verifies the ledger against its pinned head, and then pins the current one. Call it after opening the ledger,
+    /// and whenever it has grown.
+    ///
+    /// # Errors
+    /// [`HeadError`]. After a [mismatch](HeadError::is_mismatch), grants are unavailable and submissions are refused
+    /// until the ledger has caught up or failed over.
+    pub fn pin(&self, heads: &PinnedHeads) -> Result<(), HeadError> {
+        let live = self.live();
+        let unreadable = |error| HeadError::unreadable(&std::io::Error::other(error));
+        let ledger = live.current().map_err(unreadable)?.state.ledger;
+        live.monitor.require(heads.applicable(self.dir(), ledger)?);
+        let (view, local) = live.snapshot(LiveView::current).map_err(unreadable)?;
+        if let Some(mismatch) = local.rollback() {
+            return Err(mismatch.clone());
+        }
+        let now = (live.options.clock)();
+        heads.advance(
+            self.dir(),
+            &PinnedHead::new(ledger, view.head, view.state.term, now),
+        )
+    }
+}
+
+impl<S: Storage> LiveView<S> {
+    fn snapshot(
+        &self,
+        view: impl FnOnce(&Self) -> Shared<Arc<LedgerView>>,
+    ) -> Shared<(Arc<LedgerView>, Arc<Snapshot>)> {
+        let facts = self.monitor.facts().map_err(LedgerError::from)?;
+        let view = view(self)?;
+        let local =
+            self.monitor
+                .snapshot(&facts, &view, &self.files, self.options.verifier.as_ref());
+        Ok((view, local))
+    }
+
+    fn authorizer(
+        &self,
+        view: impl FnOnce(&Self) -> Shared<Arc<LedgerView>>,
+    ) -> Shared<Authorizer> {
+        let (view, local) = self.snapshot(view)?;
+        let now = (self.options.clock)();
+        Ok(Authorizer::new(
+            view,
+            local,
+            now,
+            self.cache_age(),
+            |view, until| self.settled(view, until),
+        ))
+    }
+
+    /// Refuses a write that would fork the group's history: on a replica or a copy, or after a rollback.
+    pub(super) fn check_writable(&self) -> Result<(), LedgerError> {
+        let facts = self.monitor.facts()?;
+        let check = || {
+            let view = self.last().ok_or(LedgerError::Starting)?;
+            let verifier = self.options.verifier.as_ref();
+            self.monitor
+                .snapshot(&facts, &view, &self.files, verifier)
+                .check_writable()
+        };
+        // Another process may have supplied the missing entries.
+        check().or_else(|_| self.read_on().and_then(|()| check()))
+    }
+}
