@@ -1,5 +1,7 @@
 //! Scopes, and who may ask for what.
 
+mod bindings;
+
 use std::convert::Infallible;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -227,7 +229,7 @@ fn client(service: &Service, scope: TokenScope, request: &Request) -> Result<Cli
         return Ok(Client {
             id: token.id.as_str().into(),
             has_login: end < Timestamp::MAX,
-            may_sign: token.opens(TokenScope::Sign),
+            may_sign: bindings::may_sign(service, &token),
             is_own: true,
             token: Some((token.id, end)),
         });

@@ -141,6 +141,8 @@ async fn sign(
     let view = asker.service.view().await?;
     let now = Moment::now(&asker.service, &view);
     let state = now.settled();
+    let member = key.member(&state)?;
+    block_in_place(|| asker.require_member(member, &state))?;
     // The journal waits for the disk.
     match block_in_place(|| make(&mut key, &state))? {
         SignResult::Known(id) => Ok(Json(SubmitView::of(&state, &[], &[id]).to_json())),

@@ -7,11 +7,15 @@
 //!
 //! The file is its owner's alone. What it holds opens nothing: it is the SHA-256 of 256 random bits.
 
+mod bindings;
+
+use std::fs::File;
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::access::TokenScope;
@@ -19,6 +23,8 @@ use althing::ledger::clock::system_time;
 use althing::storage::files;
 use althing::values::label::Label;
 use althing::{Digest, Timestamp};
+
+pub use bindings::TokenBinding;
 
 /// The file in the ledger's directory.
 const FILE: &str = "tokens.json";
@@ -71,7 +77,7 @@ pub enum TokenError {
         source: io::Error,
     },
     /// Others may read the file or write to it.
-    #[error("{0}: others have access; expected mode 0600")]
+    #[error("{0}: other users have access; expected mode 0600")]
     Permissions(PathBuf),
     /// The file is not what this program writes.
     #[error("{path}: {problem}")]
@@ -85,7 +91,7 @@ pub enum TokenError {
     #[error("there is no token {0}")]
     Unknown(String),
     /// The machine gives no random bytes.
-    #[error("no random bytes can be had")]
+    #[error("the system random number generator failed")]
     Randomness,
 }
 
@@ -125,22 +131,7 @@ impl TokenFile {
     /// # Errors
     /// [`TokenError`] where the file can't be used.
     pub fn list(&self) -> Result<Vec<ApiToken>, TokenError> {
-        let file = match files::open(&self.0) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-            file => file.map_err(|error| self.io(error))?,
-        };
-        let metadata = file.metadata().map_err(|error| self.io(error))?;
-        if metadata.mode() & 0o077 != 0 {
-            return Err(TokenError::Permissions(self.0.clone()));
-        }
-        let text = io::read_to_string(io::Read::take(file, MAX_BYTES));
-        let text = text.map_err(|error| self.io(error))?;
-        let content = serde_json::from_str::<Content>(&text);
-        let content = content.map_err(|error| TokenError::Malformed {
-            path: self.0.clone(),
-            problem: error.to_string(),
-        });
-        Ok(content?.tokens)
+        Ok(read_private::<Content>(&self.0)?.unwrap_or_default().tokens)
     }
 
     /// The token that is wanted, if it opens anything now.
@@ -164,6 +155,20 @@ impl TokenFile {
         scopes: Vec<TokenScope>,
         expires_at: Option<Timestamp>,
     ) -> Result<NewToken, TokenError> {
+        self.create_bound(name, scopes, expires_at, TokenBinding::default())
+    }
+
+    /// Creates a token that is bound to a member, has the operator permission, or both.
+    ///
+    /// # Errors
+    /// As [`create`](Self::create).
+    pub fn create_bound(
+        &self,
+        name: Label,
+        scopes: Vec<TokenScope>,
+        expires_at: Option<Timestamp>,
+        binding: TokenBinding,
+    ) -> Result<NewToken, TokenError> {
         let id = random::<4>()?;
         let secret = format!("{PREFIX}{id}_{}", random::<32>()?);
         let token = ApiToken {
@@ -175,6 +180,10 @@ impl TokenFile {
             expires_at,
         };
         self.change(|tokens| {
+            // The binding is written first, so that a crash never leaves the token unbound.
+            if binding != TokenBinding::default() {
+                self.store_binding(&token, binding)?;
+            }
             tokens.push(token.clone());
             Ok(())
         })?;
@@ -198,24 +207,49 @@ impl TokenFile {
         &self,
         change: impl FnOnce(&mut Vec<ApiToken>) -> Result<T, TokenError>,
     ) -> Result<T, TokenError> {
-        let lock = files::open_lock(&self.0.with_extension("lock"), MODE);
-        let lock = lock.and_then(|lock| lock.lock().map(|()| lock));
-        let _lock = lock.map_err(|error| self.io(error))?;
+        let _lock = self.lock()?;
         let mut tokens = self.list()?;
         let changed = change(&mut tokens)?;
-        let written = self.write(&Content { tokens });
-        written.map_err(|error| self.io(error))?;
+        write_private(&self.0, &Content { tokens })?;
         Ok(changed)
     }
 
-    fn write(&self, content: &Content) -> io::Result<()> {
-        let text = serde_json::to_string_pretty(content)? + "\n";
-        files::replace(&self.0, MODE, text.as_bytes())
+    /// Takes the lock that covers the tokens and their bindings.
+    fn lock(&self) -> Result<File, TokenError> {
+        let lock = files::open_lock(&self.0.with_extension("lock"), MODE);
+        let lock = lock.and_then(|lock| lock.lock().map(|()| lock));
+        lock.map_err(io_error(&self.0))
     }
+}
 
-    fn io(&self, source: io::Error) -> TokenError {
-        let path = self.0.clone();
-        TokenError::Io { path, source }
+/// Reads a JSON file that only its owner may access; `None` if it does not exist.
+fn read_private<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, TokenError> {
+    let file = match files::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        file => file.map_err(io_error(path))?,
+    };
+    if file.metadata().map_err(io_error(path))?.mode() & 0o077 != 0 {
+        return Err(TokenError::Permissions(path.to_owned()));
+    }
+    let text = io::read_to_string(io::Read::take(file, MAX_BYTES)).map_err(io_error(path))?;
+    serde_json::from_str(&text)
+        .map(Some)
+        .map_err(|error| TokenError::Malformed {
+            path: path.to_owned(),
+            problem: error.to_string(),
+        })
+}
+
+fn write_private(path: &Path, content: &impl Serialize) -> Result<(), TokenError> {
+    let text = serde_json::to_string_pretty(content).map_err(io::Error::from);
+    let written = text.and_then(|text| files::replace(path, MODE, (text + "\n").as_bytes()));
+    written.map_err(io_error(path))
+}
+
+fn io_error(path: &Path) -> impl FnOnce(io::Error) -> TokenError + '_ {
+    |source| TokenError::Io {
+        path: path.to_owned(),
+        source,
     }
 }
 

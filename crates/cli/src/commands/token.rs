@@ -6,26 +6,30 @@ use serde::Serialize;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
+use crate::resolve;
 use crate::session::CliSession;
 use crate::style::{TextGrid, fields};
+use althing::NodeId;
 use althing::values::label::Label;
 use althing::values::time::Timestamp;
 use althing_server::TokenScope;
-use althing_server::tokens::{ApiToken, TokenError, TokenFile};
+use althing_server::tokens::{ApiToken, TokenBinding, TokenError, TokenFile};
 
 /// Let programs use the server.
 #[derive(Debug, Subcommand)]
 pub enum TokenCommand {
-    /// Make a token. It is shown once, and kept as a hash.
+    /// Create a token. It is shown once; only its hash is stored.
     #[command(after_long_help = help!(
         "  althing token create triage-service --scope check
+  althing token create board-chair --scope sign --member clinic
+  althing token create on-call --operator
   althing token create dashboard --scope read --expires 2027-01-01T00:00:00Z"
     ))]
     Create(CreateTokenArgs),
     /// List the tokens.
     #[command(after_long_help = help!("  althing token list"))]
     List,
-    /// Take a token back, at once.
+    /// Revoke a token immediately.
     #[command(after_long_help = help!("  althing token revoke 1f3c9a02"))]
     Revoke(RevokeTokenArgs),
 }
@@ -33,12 +37,22 @@ pub enum TokenCommand {
 /// Arguments of `token create`.
 #[derive(Debug, Args)]
 pub struct CreateTokenArgs {
-    /// Whose token it is. The server's log has this name.
+    /// Who the token is for. The name appears in the server's log.
     name: Label,
-    /// Open this scope: check, read, submit, record or sign. Repeatable.
-    #[arg(long = "scope", value_name = "SCOPE", required = true)]
+    /// Grant this scope: check, read, submit, record or sign. Repeatable.
+    #[arg(
+        long = "scope",
+        value_name = "SCOPE",
+        required_unless_present = "operator"
+    )]
     scopes: Vec<TokenScope>,
-    /// Let it expire at this time. [default: never]
+    /// The member that a `sign` token signs for. [default: the member whose key you hold]
+    #[arg(long, value_name = "MEMBER")]
+    member: Option<String>,
+    /// Allow blocking and unblocking subjects on this installation. Includes the `check` scope.
+    #[arg(long)]
+    operator: bool,
+    /// When the token expires. [default: never]
     #[arg(long, value_name = "RFC3339", value_parser = Timestamp::parse_rfc3339)]
     expires: Option<Timestamp>,
 }
@@ -58,22 +72,35 @@ struct TokenView {
     scopes: Vec<TokenScope>,
     created_at: Timestamp,
     expires_at: Option<Timestamp>,
+    member: Option<NodeId>,
+    operator: bool,
 }
 
 impl TokenView {
-    fn of(token: ApiToken) -> Self {
+    fn of(token: ApiToken, binding: &TokenBinding) -> Self {
         Self {
             id: token.id,
             name: token.name,
             scopes: token.scopes,
             created_at: token.created_at,
             expires_at: token.expires_at,
+            member: binding.member(),
+            operator: binding.is_operator(),
         }
     }
 
     fn scopes(&self) -> String {
-        let names: Vec<&str> = self.scopes.iter().map(|scope| scope.name()).collect();
+        let mut names: Vec<&str> = self.scopes.iter().map(|scope| scope.name()).collect();
+        names.extend(self.operator.then_some("operator"));
         names.join(", ")
+    }
+
+    fn signs_for(&self) -> String {
+        match self.member {
+            Some(member) => member.to_string(),
+            None if self.scopes.contains(&TokenScope::Sign) => "not bound yet".to_owned(),
+            None => String::new(),
+        }
     }
 
     fn expires(&self) -> String {
@@ -114,13 +141,14 @@ impl CommandReport for ListReport {
         if self.tokens.is_empty() {
             return "no tokens\n".to_owned();
         }
-        let mut grid = TextGrid::new(&["id", "name", "scopes", "expires"]);
+        let mut grid = TextGrid::new(&["id", "name", "scopes", "expires", "signs for"]);
         for token in &self.tokens {
             grid.row([
                 token.id.clone(),
                 token.name.to_string(),
                 token.scopes(),
                 token.expires(),
+                token.signs_for(),
             ]);
         }
         grid.text()
@@ -151,26 +179,40 @@ pub fn run(
     match command {
         TokenCommand::Create(create) => {
             if create.expires.is_some_and(|end| end <= session.now()) {
-                let message = "expected an end that is yet to come";
+                let message = "--expires must be in the future";
                 return Err(CliError::usage("token.expires", message));
             }
             let mut scopes = create.scopes.clone();
+            scopes.extend(create.operator.then_some(TokenScope::Check));
             scopes.sort_unstable();
             scopes.dedup();
-            let new = file.create(create.name.clone(), scopes, create.expires)?;
-            output.note("this is shown once: keep it where only its user can read it");
+            let mut binding = member_binding(create, session, output)?;
+            if create.operator {
+                binding = binding.with_operator();
+            }
+            let new =
+                file.create_bound(create.name.clone(), scopes, create.expires, binding.clone())?;
+            output.note("the token is shown only once: store it where only its user can read it");
             let hint = format!(
-                "nobody can use the token: `althing token revoke {}`, and make another",
+                "the token was not shown: run `althing token revoke {}` and create another",
                 new.token.id
             );
             let report = CreateReport {
-                token: TokenView::of(new.token),
+                token: TokenView::of(new.token, &binding),
                 secret: new.secret,
             };
             output.show(&report).map_err(|failure| failure.hint(hint))?;
         }
         TokenCommand::List => {
-            let tokens = file.list()?.into_iter().map(TokenView::of).collect();
+            let view = |token| {
+                file.binding(&token)
+                    .map(|binding| TokenView::of(token, &binding))
+            };
+            let tokens = file
+                .list()?
+                .into_iter()
+                .map(view)
+                .collect::<Result<_, _>>()?;
             output.show(&ListReport { tokens })?;
         }
         TokenCommand::Revoke(revoke) => {
@@ -179,6 +221,46 @@ pub fn run(
         }
     }
     Ok(ExitReason::Ok)
+}
+
+/// Binds a `sign` token to the named member, or to the only member whose key is here.
+fn member_binding(
+    create: &CreateTokenArgs,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<TokenBinding, CliError> {
+    let unbound = TokenBinding::default();
+    if !create.scopes.contains(&TokenScope::Sign) {
+        return match create.member {
+            Some(_) => Err(CliError::usage(
+                "token.member",
+                "--member requires --scope sign",
+            )),
+            None => Ok(unbound),
+        };
+    }
+    let state = session.view()?.state;
+    let candidates = match &create.member {
+        Some(name) => vec![resolve::member(&state, name)?],
+        None => {
+            // Whoever manages tokens need not be able to read the keys.
+            let keys = session.keys().list().unwrap_or_default();
+            let members = keys
+                .iter()
+                .filter_map(|key| state.members.with_key(&key.export.key));
+            members.map(|(member, _)| member).collect()
+        }
+    };
+    let [member] = candidates[..] else {
+        // Not an error: existing scripts create such tokens without --member.
+        session.warn("this token will belong to the first member it signs for; use --member to choose one now");
+        return Ok(unbound);
+    };
+    output.note(&format!(
+        "this token signs for {} only",
+        state.members.name_of(member)
+    ));
+    Ok(unbound.with_member(member))
 }
 
 impl From<TokenError> for CliError {

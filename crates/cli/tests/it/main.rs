@@ -16,5 +16,6 @@ mod gate;
 mod harness;
 mod hostile;
 mod mistakes;
+mod operations;
 mod records;
 mod story;

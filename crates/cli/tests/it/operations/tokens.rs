@@ -1,0 +1,53 @@
+//! Tokens that are bound to a member or have the operator permission.
+
+use std::fs;
+
+use serde_json::json;
+
+use super::{Server, propose, recent_group, run_now, token};
+
+#[test]
+fn a_sign_token_works_for_one_member_only() {
+    let place = recent_group();
+    let of_ada = token(&place, "--scope sign --member ada");
+    // Both keys are here, so this one starts unbound, like a token from an earlier release.
+    let unbound = token(&place, "--scope sign");
+    let ada = Server::start(&place, "--sign-as ada");
+    let bea = Server::start(&place, "--sign-as bea");
+    let (status, problem) = propose(&bea, &of_ada, "a");
+    assert_eq!(
+        (status, &problem["code"]),
+        (403, &json!("access.other-member"))
+    );
+    assert_eq!(propose(&ada, &of_ada, "b").0, 200);
+
+    // Reading binds nothing.
+    assert_eq!(ada.request("GET /v1/nodes", &unbound, "").0, 200);
+    assert_eq!(propose(&bea, &unbound, "c").0, 200);
+    assert_eq!(propose(&ada, &unbound, "d").0, 403);
+    drop((ada, bea));
+    let ada = Server::start(&place, "--sign-as ada");
+    assert_eq!(propose(&ada, &unbound, "e").0, 403);
+
+    place.file(
+        "althing-ledger/token-bindings.json",
+        r#"{"version":2,"tokens":{}}"#,
+    );
+    assert_eq!(propose(&ada, &unbound, "f").0, 500);
+}
+
+#[test]
+fn new_tokens_get_the_only_local_member_and_no_implied_operator_permission() {
+    let place = recent_group();
+    let keys = place.json("key list");
+    let dir = keys["keys"][0]["directory"].as_str().unwrap();
+    fs::remove_file(format!("{dir}/bea.pub.json")).unwrap();
+    token(&place, "--scope sign --scope submit --scope record");
+    token(&place, "--operator");
+    run_now(&place, "token create test --scope read --member ada").exits(2);
+    let tokens = &run_now(&place, "token list --json").json()["tokens"];
+    assert_eq!(tokens[0]["member"], keys["keys"][0]["node"]);
+    assert_eq!(tokens[0]["operator"], false);
+    assert_eq!(tokens[1]["operator"], true);
+    assert_eq!(tokens[1]["scopes"], json!(["check"]));
+}

@@ -1,0 +1,117 @@
+//! Which member a token signs for, and which tokens have the operator permission.
+//!
+//! ```text
+//! LEDGER/token-bindings.json   {"version": 1, "tokens": {SHA256: {"member", "operator"}}}
+//! ```
+//!
+//! This is a separate file because released servers reject unknown fields in `tokens.json`.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use super::{ApiToken, TokenError, TokenFile, read_private, write_private};
+use althing::{Digest, NodeId};
+
+const FILE: &str = "token-bindings.json";
+const VERSION: u32 = 1;
+
+/// What a token is tied to besides its scopes. The default is no member and no operator permission.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TokenBinding {
+    member: Option<NodeId>,
+    operator: bool,
+}
+
+impl TokenBinding {
+    /// Lets a token with the `sign` scope sign for this member only.
+    #[must_use]
+    pub const fn with_member(mut self, member: NodeId) -> Self {
+        self.member = Some(member);
+        self
+    }
+
+    /// Grants the operator permission, which no scope implies.
+    #[must_use]
+    pub const fn with_operator(mut self) -> Self {
+        self.operator = true;
+        self
+    }
+
+    /// The member that the token signs for. Without one, the first server that signs for the token sets it.
+    #[must_use]
+    pub const fn member(&self) -> Option<NodeId> {
+        self.member
+    }
+
+    /// Whether the token has the operator permission.
+    #[must_use]
+    pub const fn is_operator(&self) -> bool {
+        self.operator
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct Content {
+    version: u32,
+    // Keyed by hash: ids are short enough that a later token could inherit a revoked one's entry.
+    tokens: BTreeMap<Digest, TokenBinding>,
+}
+
+impl TokenFile {
+    /// Returns what a token is bound to.
+    ///
+    /// # Errors
+    /// [`TokenError`] if the bindings can't be read.
+    pub fn binding(&self, token: &ApiToken) -> Result<TokenBinding, TokenError> {
+        Ok(self.bindings()?.remove(&token.sha256).unwrap_or_default())
+    }
+
+    /// Returns the member that a token signs for, after durably binding an unbound token to `signer`.
+    pub(crate) fn bind_once(&self, token: &ApiToken, signer: NodeId) -> Result<NodeId, TokenError> {
+        if let Some(member) = self.binding(token)?.member {
+            return Ok(member);
+        }
+        let _lock = self.lock()?;
+        // Another server may have bound it while this one waited for the lock.
+        let binding = self.binding(token)?;
+        let member = binding.member.unwrap_or(signer);
+        self.store_binding(token, binding.with_member(member))?;
+        Ok(member)
+    }
+
+    /// Stores a binding and drops those of revoked tokens. The caller holds the lock.
+    pub(super) fn store_binding(
+        &self,
+        token: &ApiToken,
+        binding: TokenBinding,
+    ) -> Result<(), TokenError> {
+        let mut stored = self.bindings()?;
+        let existing = self.list()?.into_iter();
+        let kept = existing.filter_map(|token| stored.remove_entry(&token.sha256));
+        let mut tokens: BTreeMap<_, _> = kept.collect();
+        tokens.insert(token.sha256, binding);
+        let version = VERSION;
+        write_private(&self.bindings_path(), &Content { version, tokens })
+    }
+
+    fn bindings(&self) -> Result<BTreeMap<Digest, TokenBinding>, TokenError> {
+        let path = self.bindings_path();
+        match read_private::<Content>(&path)? {
+            None => Ok(BTreeMap::new()),
+            Some(Content {
+                version: VERSION,
+                tokens,
+            }) => Ok(tokens),
+            Some(Content { version, .. }) => Err(TokenError::Malformed {
+                path,
+                problem: format!("version {version} is not supported; upgrade Althing"),
+            }),
+        }
+    }
+
+    fn bindings_path(&self) -> PathBuf {
+        self.0.with_file_name(FILE)
+    }
+}
