@@ -93,10 +93,12 @@
 compile_error!("Althing needs Linux or macOS. On Windows, build and run it inside WSL 2.");
 
 pub mod analysis;
+pub mod artifact;
 pub mod authorization;
 pub mod chain;
 pub mod keys;
 pub mod ledger;
+pub mod names;
 pub mod receipts;
 pub mod records;
 pub mod replay;
@@ -119,6 +121,7 @@ pub use chain::entry::Entry;
 pub use chain::line::Head;
 pub use keys::{KeyStore, MlDsaVerifier, SigningKey};
 pub use ledger::{Ledger, LedgerError, Subscription};
+pub use names::SubjectName;
 pub use receipts::file::Receipt;
 pub use records::Records;
 pub use rules::action::{Action, GrantTerms};

@@ -102,7 +102,13 @@ impl State {
                 _ => false,
             });
             let stopped = stopped.map(|it| it.to_string());
-            return stopped.chain(self.unknown_values(terms)).collect();
+            let uncounted = terms.scope.obligations().map(|(key, _)| {
+                format!("Althing does not count or add up {key}. It only checks a number that the caller states in one request; the application must enforce totals and rates.")
+            });
+            return stopped
+                .chain(self.unknown_values(terms))
+                .chain(uncounted)
+                .collect();
         }
         if let Some(subject) = stopped_by(action).filter(|it| self.never_heard_of(it)) {
             let warning =

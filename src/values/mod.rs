@@ -2,7 +2,9 @@
 //!
 //! A value that exists is well-formed: it can't be made from anything else.
 
+pub(crate) mod artifact_scope;
 pub mod canonical;
+mod decimal;
 pub mod digest;
 pub mod display_text;
 pub mod id;

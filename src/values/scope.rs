@@ -6,8 +6,9 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize, de};
 
-use super::MAX_INTEGER;
+use super::artifact_scope::{ARTIFACT, LAYOUT, WITH_CACHE, is_approved};
 use super::text::serde_as_text;
+use super::{MAX_INTEGER, decimal};
 
 /// The name of a scope dimension: 1 to 64 of `a-z`, `0-9`, `_`, `.` and `-`.
 ///
@@ -39,7 +40,9 @@ impl ScopeKey {
     /// Returns whether a value under `key` is compared with the dimension of this one.
     #[must_use]
     pub fn covers(&self, key: &Self) -> bool {
-        self == key || self.limited() == Some(key.as_str())
+        self == key
+            || self.limited() == Some(key.as_str())
+            || self.as_str() == ARTIFACT && matches!(key.as_str(), LAYOUT | WITH_CACHE)
     }
 }
 
@@ -65,7 +68,9 @@ pub enum ParseScopeError {
     #[error("expected the values of {0} in ascending order without repetition")]
     Order(ScopeKey),
     /// A set where a limit belongs, or a limit where a set belongs.
-    #[error("expected an integer for {0} if its name begins with max_, and strings otherwise")]
+    #[error(
+        "expected an integer for {0} if its name begins with max_ (for a fraction, use a smaller unit such as cents), and strings otherwise"
+    )]
     Dimension(ScopeKey),
     /// More dimensions than [`Scope::MAX_KEYS`].
     #[error("expected at most 64 keys")]
@@ -107,9 +112,6 @@ pub enum ScopeDimension {
     /// A number that the caller must keep to; it comes back as an obligation.
     Limit(u64),
 }
-
-/// The key for the SHA-256 of a model's weights.
-const ARTIFACT: &str = "artifact";
 
 /// Limits of a grant. The empty scope is unrestricted.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -199,10 +201,19 @@ impl Scope {
     /// names none: nobody has approved these weights.
     pub fn keys_outside<'a>(&'a self, context: &'a Context) -> impl Iterator<Item = &'a ScopeKey> {
         let outside = |(key, dimension): &(&ScopeKey, &ScopeDimension)| {
-            let value = context.about(key);
+            let value = context.get(key);
             match dimension {
                 ScopeDimension::Limit(most) => {
-                    value.is_some_and(|value| value.parse().map_or(true, |it: u64| it > *most))
+                    // Both spellings count, so that `max_amount=1` can't hide `amount=5000`.
+                    let short = key.limited().and_then(|name| context.named(name));
+                    let mut amounts = value.into_iter().chain(short);
+                    !amounts.all(|amount| decimal::is_at_most(amount, *most))
+                }
+                ScopeDimension::Values(allowed) if key.as_str() == ARTIFACT => {
+                    let mut digests = value
+                        .into_iter()
+                        .chain(value.and(context.named(WITH_CACHE)));
+                    !digests.any(|digest| is_approved(allowed, digest, context.named(LAYOUT)))
                 }
                 ScopeDimension::Values(allowed) => {
                     !value.is_some_and(|value| allowed.contains(value))
@@ -281,6 +292,10 @@ impl Context {
     pub fn about(&self, key: &ScopeKey) -> Option<&str> {
         let limited = || key.limited()?.parse().ok();
         self.get(key).or_else(|| self.get(&limited()?))
+    }
+
+    fn named(&self, name: &str) -> Option<&str> {
+        self.get(&ScopeKey(name.into()))
     }
 
     /// Returns whether no key is set.

@@ -1,17 +1,16 @@
-//! The digest of a model's files, as OpenSSF Model Signing 1.0 has it (sections 6.1 to 6.5).
+//! `althing artifact`, and the `--artifact` option of other commands.
 
-use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Read as _};
-use std::path::{Path, PathBuf};
+use std::io::{self, IsTerminal as _, Write as _};
+use std::path::Path;
+use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
-use sha2::{Digest as _, Sha256};
 
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
+use althing::artifact::Artifact;
 use althing::values::digest::Digest;
 
 /// Arguments of `artifact`.
@@ -19,19 +18,21 @@ use althing::values::digest::Digest;
 #[command(after_long_help = help!(
     "  althing artifact ./triage-1.2
 
-It is the digest of OpenSSF Model Signing, over the SHA-256 of each file. Compare it with a proposal before you vote."
+Prints the OpenSSF Model Signing digest of the files' contents. For a folder, the layout value,
+which also covers file names, goes to standard error. Compare both with a proposal before you vote."
 ))]
 pub struct ArtifactArgs {
-    /// The directory with the model's files, or its only file.
+    /// The model's folder, or its only file.
     path: String,
 }
 
 #[derive(Serialize)]
-struct ArtifactReport {
+struct ArtifactReport<'a> {
     sha256: Digest,
+    layout: Option<&'a str>,
 }
 
-impl CommandReport for ArtifactReport {
+impl CommandReport for ArtifactReport<'_> {
     const SCHEMA: &'static str = "althing.artifact/1";
 
     fn text(&self) -> String {
@@ -40,78 +41,45 @@ impl CommandReport for ArtifactReport {
 }
 
 /// Runs `althing artifact`.
-pub fn run(artifact: &ArtifactArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
-    let sha256 = digest(&artifact.path)?;
-    output.show(&ArtifactReport { sha256 })?;
+pub fn run(args: &ArtifactArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
+    let artifact = read(&args.path)?;
+    let (sha256, layout) = (artifact.digest(), artifact.layout());
+    output.show(&ArtifactReport { sha256, layout })?;
+    // Scripts capture standard output as the digest.
+    if let Some(layout) = layout {
+        output.note(layout);
+    }
     Ok(ExitReason::Ok)
 }
 
-/// Files and directories at the top that are no part of a model: those of version control, and its own signature.
-const IGNORED: [&str; 5] = [
-    ".git",
-    ".gitattributes",
-    ".github",
-    ".gitignore",
-    "model.sig",
-];
-
-/// Reads a digest, or computes that of a directory or a file.
+/// Parses a digest, or hashes a path, with progress on a terminal.
 ///
 /// # Errors
-/// `artifact.files` where there is nothing, a link, or a name that is no text.
-pub fn digest(named: &str) -> Result<Digest, CliError> {
-    if let Ok(digest) = named.parse() {
-        return Ok(digest);
+/// `artifact.files` if the files can't be hashed.
+pub fn read(named: &str) -> Result<Artifact, CliError> {
+    if let Ok(digest) = named.parse::<Digest>() {
+        return Ok(digest.into());
     }
-    let files = files(Path::new(named)).and_then(|files| {
-        let hashes = files.values().map(|path| hash_of(path));
-        hashes.collect::<io::Result<Vec<_>>>()
+    let (is_terminal, started) = (io::stderr().is_terminal(), Instant::now());
+    if is_terminal && Path::new(named).join(".DS_Store").exists() {
+        let _ = writeln!(
+            io::stderr(),
+            "note: .DS_Store changes the digest; delete it"
+        );
+    }
+    let mut shown = started;
+    let artifact = Artifact::read_with_progress(named, |done, total| {
+        if is_terminal && shown.elapsed() > Duration::from_millis(250) {
+            shown = Instant::now();
+            let (done, total) = (done / 1_000_000, total / 1_000_000);
+            let _ = write!(io::stderr(), "\rHashing the model: {done} of {total} MB");
+        }
     });
-    let hashes = files.map_err(|error| {
+    if shown != started {
+        let _ = write!(io::stderr(), "\r\x1b[K");
+    }
+    artifact.map_err(|error| {
         let message = format!("expected a model's files or their SHA-256 in {named}: {error}");
         CliError::usage("artifact.files", message)
-    })?;
-    Ok(Digest::of(&hashes.concat()))
-}
-
-/// The files of a model by their names below its directory, in the order of those.
-fn files(model: &Path) -> io::Result<BTreeMap<String, PathBuf>> {
-    if model.is_file() {
-        return Ok(BTreeMap::from([(String::new(), model.to_owned())]));
-    }
-    let (mut files, mut directories) = (BTreeMap::new(), vec![(String::new(), model.to_owned())]);
-    while let Some((above, directory)) = directories.pop() {
-        for entry in fs::read_dir(directory)? {
-            let entry = entry?;
-            let (name, kind) = (entry.file_name(), entry.file_type()?);
-            let name = name.to_str().ok_or(io::ErrorKind::InvalidFilename)?;
-            if above.is_empty() && IGNORED.contains(&name) {
-                continue;
-            }
-            let (name, path) = (format!("{above}{name}"), entry.path());
-            if kind.is_dir() {
-                directories.push((format!("{name}/"), path));
-            } else if kind.is_file() {
-                files.insert(name, path);
-            } else {
-                let message = format!("{name} is a link: copy the model without any, with cp -rL");
-                return Err(io::Error::other(message));
-            }
-        }
-    }
-    if files.is_empty() {
-        return Err(io::Error::other("there is no file"));
-    }
-    Ok(files)
-}
-
-fn hash_of(path: &Path) -> io::Result<[u8; 32]> {
-    let (mut file, mut hash) = (File::open(path)?, Sha256::new());
-    let mut chunk = vec![0; 1 << 20];
-    loop {
-        match file.read(&mut chunk)? {
-            0 => return Ok(hash.finalize().into()),
-            read => hash.update(chunk.get(..read).unwrap_or_default()),
-        }
-    }
+    })
 }

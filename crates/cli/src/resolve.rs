@@ -6,12 +6,20 @@ use super::style::escaped;
 use althing::rules::State;
 use althing::rules::state::ProposalState;
 use althing::values::id::{GrantId, NodeId};
+use althing::{GrantKind, SubjectName};
 
 /// The proposal whose id starts with `text`, or the one that is open on this subject.
 pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, CliError> {
     let all = state.proposals.iter();
+    let name = text.parse::<SubjectName>().ok();
+    let subjects = name.map(|name| {
+        [GrantKind::Model, GrantKind::Agent].map(|kind| name.subject(kind).to_string())
+    });
+    let is_meant = |subject: String| {
+        subject == text || subjects.iter().flatten().any(|meant| *meant == subject)
+    };
     let is_about = |it: &ProposalState| {
-        it.ended.is_none() && it.content.action.subject().is_some_and(|it| it == text)
+        it.ended.is_none() && it.content.action.subject().is_some_and(is_meant)
     };
     let matching = all.filter(|it| it.id.to_string().starts_with(text) || is_about(it));
     unique("proposal", text, matching.collect(), |it| it.id.to_string())

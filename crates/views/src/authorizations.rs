@@ -10,7 +10,9 @@ use althing::rules::action::{FreezeTarget, GrantTerms};
 use althing::rules::grants::{CheckReason, Freeze};
 use althing::values::scope::{ScopeDimension, ScopeKey};
 use althing::values::time::Seconds;
-use althing::{Context, Grant, GrantId, GrantKind, ProposalId, Subject, Timestamp, Verdict};
+use althing::{
+    Context, Digest, Grant, GrantId, GrantKind, ProposalId, Subject, Timestamp, Verdict,
+};
 
 /// One grant.
 #[derive(Debug, Clone, Serialize)]
@@ -285,7 +287,10 @@ fn ungranted(state: &SettledState<'_>, subject: &Subject) -> String {
     }
     match open_vote(state, subject) {
         Some(vote) => format!("The vote on it, {}, is open.", vote.short()),
-        None => "A vote can allow it.".to_owned(),
+        None => match althing::names::suggestion(state, subject) {
+            Some(near) => format!("Did you mean {near}?"),
+            None => "A vote can allow it.".to_owned(),
+        },
     }
 }
 
@@ -318,6 +323,10 @@ fn mismatch(
         None => return Some(format!("Nobody has approved this or any other {key}.")),
         Some((_, ScopeDimension::Limit(most))) => format!("at most {most}"),
         Some((_, ScopeDimension::Values(values))) => {
+            let artifact = context.get(key).filter(|_| key.as_str() == "artifact");
+            if let Some(cause) = artifact.and_then(|found| artifact_mismatch(values, found)) {
+                return Some(cause.to_owned());
+            }
             let values: Vec<&str> = values.iter().map(String::as_str).collect();
             values.join(" or ")
         }
@@ -326,4 +335,23 @@ fn mismatch(
         Some(found) => format!("Expected {key} {expected}, found {found}."),
         None => format!("Expected {key} {expected}; the question names none."),
     })
+}
+
+/// Explains the mismatches that a comparison of the digests would not.
+fn artifact_mismatch(approved: &BTreeSet<String>, found: &str) -> Option<&'static str> {
+    let is_checksum_of = |checksum: &str, digest: &str| {
+        let checksum = checksum.parse::<Digest>();
+        checksum.is_ok_and(|checksum| Digest::of(checksum.as_bytes()).to_string() == digest)
+    };
+    if approved.contains(found) {
+        Some("The files have the approved contents, but under different names.")
+    } else if approved.iter().any(|value| is_checksum_of(found, value)) {
+        Some("That is the file's sha256sum. Use the digest that `althing artifact` prints.")
+    } else if approved.iter().any(|value| is_checksum_of(value, found)) {
+        Some(
+            "The grant lists the file's sha256sum, not its artifact digest. Propose it again with --artifact PATH.",
+        )
+    } else {
+        None
+    }
 }

@@ -92,7 +92,7 @@ pub fn context_of(pairs: &[String], artifact: Option<&str>) -> Result<Context, C
         context.set(key, value)
     })?;
     if let Some(artifact) = artifact {
-        let set = context.set("artifact", &artifact::digest(artifact)?.to_string());
+        let set = artifact::read(artifact)?.add_to_context(&mut context);
         set.map_err(|error| CliError::usage("check.context", error.to_string()))?;
     }
     Ok(context)

@@ -20,6 +20,10 @@ pub fn text(heading: &str, action: &Action, state: &State) -> String {
     if ends_nothing(action, state) {
         text += "\n! This subject has no such grant. Check the name.\n";
     }
+    let subject = action.subject().and_then(|subject| subject.parse().ok());
+    if let Some(near) = subject.and_then(|subject| althing::names::suggestion(state, &subject)) {
+        text += &format!("\n! This name is new. The group already knows a similar one: {near}\n");
+    }
     text.push('\n');
     text
 }

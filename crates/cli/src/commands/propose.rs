@@ -12,8 +12,8 @@ use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::session::CliSession;
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
-use althing::rules::action::Action;
-use althing::rules::kind::Decision;
+use althing::rules::action::{Action, GrantTerms, RevocationTerms};
+use althing::rules::kind::{Decision, GrantKind};
 use althing::rules::statement::Signed;
 use althing::rules::statements::{Proposal, hash_of};
 use althing::rules::{Command, State};
@@ -26,7 +26,7 @@ use terms::{DelegationArgs, FreezeArgs, GrantArgs, LiftArgs, RevocationArgs};
 pub const EXAMPLES: &str = help!(
     "  althing propose authorize-model did:example:triage --title 'Triage 1.2' --as clinic \\
       --scope environment=prod --scope max_rate_qps=50 --duration 90d
-  althing propose revoke-model did:example:triage --title 'Recall' --as clinic
+  althing propose revoke-model did:example:triage --title 'Too many errors' --as clinic
   althing propose emergency-freeze did:example:triage --duration 12h --title 'Incident' --approve
   althing propose add-node newcomer.claim.json --weight 2 --title 'Join' --as clinic
   althing propose update-policy policy.json --title 'Two doctors' --as clinic"
@@ -41,9 +41,9 @@ pub enum ProposeCommand {
       --scope environment=prod --scope max_rate_qps=50 --duration 90d"
     ))]
     AuthorizeModel(Proposed<GrantArgs>),
-    /// End a model's grants, or one of them.
+    /// Revoke a model's grants, or one of them.
     #[command(after_long_help = help!(
-        "  althing propose revoke-model did:example:triage --title 'Too many false alarms' --as clinic"
+        "  althing propose revoke-model triage --title 'Too many false alarms' --as clinic"
     ))]
     RevokeModel(Proposed<RevocationArgs>),
     /// Let an agent act.
@@ -52,17 +52,17 @@ pub enum ProposeCommand {
       --scope tool=beds.plan --scope max_amount=100 --duration 30d"
     ))]
     AuthorizeAgent(Proposed<GrantArgs>),
-    /// End an agent's grants, or one of them.
+    /// Revoke an agent's grants, or one of them.
     #[command(after_long_help = help!(
-        "  althing propose revoke-agent did:example:porter --grant 3f2a --title 'Trial is over' --as clinic"
+        "  althing propose revoke-agent porter --grant 3f2a --title 'Trial is over' --as clinic"
     ))]
     RevokeAgent(Proposed<RevocationArgs>),
     /// Let an agent act under a part of another's grant.
     #[command(after_long_help = help!(
-        "  althing propose delegation did:example:helper --parent 3f2a --scope ward=7 --title 'Ward 7' --as clinic"
+        "  althing propose delegation helper --parent 3f2a --scope ward=7 --title 'Ward 7' --as clinic"
     ))]
     Delegation(Proposed<DelegationArgs>),
-    /// End delegations to an agent.
+    /// Revoke delegations to an agent.
     #[command(after_long_help = help!(
         "  althing propose revoke-delegation did:example:helper --title 'Ward 7 is closed' --as clinic"
     ))]
@@ -72,12 +72,12 @@ pub enum ProposeCommand {
         "  althing propose emergency-freeze did:example:triage --duration 12h --title 'Incident' --approve
   althing propose emergency-freeze '*' --title 'Break-in' --approve
 
-It holds as soon as more than a third of the weight approves."
+It takes effect as soon as more than a third of the weight approves."
     ))]
     EmergencyFreeze(Proposed<FreezeArgs>),
     /// End a freeze early.
     #[command(after_long_help = help!(
-        "  althing propose lift-freeze did:example:triage --title 'Found and mended' --as clinic"
+        "  althing propose lift-freeze did:example:triage --title 'Fixed' --as clinic"
     ))]
     LiftFreeze(Proposed<LiftArgs>),
     /// Admit a member.
@@ -115,10 +115,10 @@ It holds as soon as more than a third of the weight approves."
 pub struct Proposed<T: Args> {
     #[command(flatten)]
     terms: T,
-    /// The matter, in a line.
+    /// A one-line summary.
     #[arg(long)]
     title: Title,
-    /// The case for it.
+    /// The reasons for the proposal.
     #[arg(long, default_value = "", hide_default_value = true)]
     description: Prose,
     /// Approve it at once.
@@ -137,24 +137,19 @@ pub fn run(
     use ProposeCommand as Kind;
     let desk = Desk { session, output };
     match propose {
-        Kind::AuthorizeModel(it) => {
-            desk.propose(it, |it, state| Ok(Action::AuthorizeModel(it.terms(state)?)))
+        Kind::AuthorizeModel(args) => desk.grant(args, GrantKind::Model, Action::AuthorizeModel),
+        Kind::RevokeModel(args) => desk.revoke(args, GrantKind::Model, Action::RevokeModel),
+        Kind::AuthorizeAgent(args) => desk.grant(args, GrantKind::Agent, Action::AuthorizeAgent),
+        Kind::RevokeAgent(args) => desk.revoke(args, GrantKind::Agent, Action::RevokeAgent),
+        Kind::Delegation(args) => {
+            let artifacts = args.terms.terms.artifacts()?;
+            desk.propose(args, |terms, state| terms.action(state, &artifacts))
         }
-        Kind::RevokeModel(it) => {
-            desk.propose(it, |it, state| Ok(Action::RevokeModel(it.terms(state)?)))
+        Kind::RevokeDelegation(args) => {
+            desk.revoke(args, GrantKind::Delegation, Action::RevokeDelegation)
         }
-        Kind::AuthorizeAgent(it) => {
-            desk.propose(it, |it, state| Ok(Action::AuthorizeAgent(it.terms(state)?)))
-        }
-        Kind::RevokeAgent(it) => {
-            desk.propose(it, |it, state| Ok(Action::RevokeAgent(it.terms(state)?)))
-        }
-        Kind::Delegation(it) => desk.propose(it, DelegationArgs::action),
-        Kind::RevokeDelegation(it) => desk.propose(it, |it, state| {
-            Ok(Action::RevokeDelegation(it.terms(state)?))
-        }),
-        Kind::EmergencyFreeze(it) => desk.propose(it, |it, _| Ok(it.action())),
-        Kind::LiftFreeze(it) => desk.propose(it, |it, _| Ok(it.action())),
+        Kind::EmergencyFreeze(args) => desk.propose(args, FreezeArgs::action),
+        Kind::LiftFreeze(args) => desk.propose(args, LiftArgs::action),
         Kind::AddNode(it) => desk.propose(it, |it, state| it.action(state, session)),
         Kind::ChangeNode(it) => desk.propose(it, ChangeNodeArgs::action),
         Kind::RemoveNode(it) => desk.propose(it, RemoveNodeArgs::action),
@@ -169,6 +164,27 @@ struct Desk<'a> {
 }
 
 impl Desk<'_> {
+    fn grant(
+        &self,
+        proposed: &Proposed<GrantArgs>,
+        kind: GrantKind,
+        action: fn(GrantTerms) -> Action,
+    ) -> Result<ExitReason, CliError> {
+        let artifacts = proposed.terms.artifacts()?;
+        self.propose(proposed, |args, state| {
+            args.terms(state, kind, &artifacts).map(action)
+        })
+    }
+
+    fn revoke(
+        &self,
+        proposed: &Proposed<RevocationArgs>,
+        kind: GrantKind,
+        action: fn(RevocationTerms) -> Action,
+    ) -> Result<ExitReason, CliError> {
+        self.propose(proposed, |args, state| args.terms(state, kind).map(action))
+    }
+
     fn propose<T: Args>(
         &self,
         proposed: &Proposed<T>,

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use althing::{Context, Digest, Scope};
+
 use crate::harness::Place;
 
 /// The digest that `model-signing` 1.1 gives for the same files.
@@ -23,7 +25,7 @@ fn only_the_approved_files_of_a_model_are_allowed() {
     place.file("model/sub/a.json", "{ }");
     place.run(&format!("{check} model")).exits(3);
     place.run(&format!("{check} nothing-here")).exits(2);
-    std::os::unix::fs::symlink("b.bin", place.path("model/link")).unwrap();
+    std::os::unix::fs::symlink("sub", place.path("model/link")).unwrap();
     place.run(&format!("{check} model")).exits(2);
 }
 
@@ -75,4 +77,174 @@ fn the_receipt_of_a_use_that_was_not_allowed_says_so() {
     place.ok("receipt create --record 1 --as ada --as bea --as dan --out r.json");
     let shown = place.ok("receipt show r.json").stdout;
     assert!(shown.contains("NOT allowed: out-of-scope"), "{shown}");
+}
+
+fn write_folder(place: &Place, folder: &str, files: &[(&str, &str)]) {
+    for (name, content) in files {
+        let path = place.path(folder).join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, content).unwrap();
+    }
+}
+
+fn content_digest(contents: &[&str]) -> Digest {
+    let hashes = contents
+        .iter()
+        .flat_map(|text| *Digest::of(text.as_bytes()).as_bytes());
+    Digest::of(&hashes.collect::<Vec<u8>>())
+}
+
+#[test]
+fn a_grant_from_a_folder_binds_file_names() {
+    let place = Place::founded();
+    write_folder(&place, "good", &[("model", "A"), ("old/model", "B")]);
+    write_folder(&place, "swapped", &[("backup/model", "A"), ("model", "B")]);
+    write_folder(
+        &place,
+        "hidden",
+        &[(".cache/huggingface/x", "A"), ("model", "B")],
+    );
+    write_folder(&place, "second", &[("model", "C")]);
+    let (digest, second) = (content_digest(&["A", "B"]), content_digest(&["C"]));
+    place.pass(&format!(
+        "authorize-model new --artifact good --artifact {second}"
+    ));
+    let old = place.pass(&format!("authorize-agent old --artifact {digest}"));
+    place.pass(&format!("delegation helper --parent {old} --artifact good"));
+    for (question, exit) in [
+        ("urn:model:new --kind model --artifact good", 0),
+        ("urn:model:new --kind model --artifact second", 0),
+        (
+            &format!("urn:model:new --kind model --artifact {digest}"),
+            0,
+        ),
+        ("urn:model:new --kind model --artifact swapped", 3),
+        ("urn:model:new --kind model --artifact hidden", 3),
+        ("urn:agent:old --kind agent --artifact swapped", 0),
+        ("urn:agent:helper --kind delegation --artifact good", 0),
+    ] {
+        place.run(&format!("check {question}")).exits(exit);
+    }
+    let denied = place.run("check urn:model:new --kind model --artifact swapped");
+    assert!(denied.stdout.contains("different names"), "{denied:?}");
+}
+
+#[test]
+fn downloads_and_cache_snapshots_of_one_revision_match() {
+    let place = Place::founded();
+    for folder in ["monday", "tuesday"] {
+        let files = [
+            (".cache/huggingface/download/model.metadata", folder),
+            ("model", "A"),
+        ];
+        write_folder(&place, folder, &files);
+    }
+    fs::create_dir(place.path("snapshot")).unwrap();
+    std::os::unix::fs::symlink("../monday/model", place.path("snapshot/model")).unwrap();
+    place.pass("authorize-model new --artifact monday");
+    for folder in ["tuesday", "snapshot", "snapshot/model"] {
+        place.ok(&format!(
+            "check urn:model:new --kind model --artifact {folder}"
+        ));
+    }
+    // Earlier releases hashed the download metadata too.
+    place.pass(&format!(
+        "authorize-model old --artifact {}",
+        content_digest(&["monday", "A"])
+    ));
+    place.ok("check urn:model:old --kind model --artifact monday");
+
+    let denied = place.run(&format!(
+        "check urn:model:new --kind model --artifact {}",
+        Digest::of(b"A")
+    ));
+    assert!(denied.exits(3).stdout.contains("sha256sum"));
+}
+
+#[test]
+fn bare_names_become_urns_and_typos_get_a_suggestion() {
+    let place = Place::founded();
+    for name in [
+        "gpt-4o",
+        "meta-llama/Llama-3.1-8B",
+        "qwen3:14b",
+        "models:/fraud/3",
+    ] {
+        place.pass(&format!("authorize-model {name}"));
+        place.ok(&format!("check urn:model:{name} --kind model"));
+    }
+    place.pass("authorize-model did:example:triage");
+    for (typed, meant) in [
+        ("GPT-4o", "urn:model:gpt-4o"),
+        ("gtp-4o", "urn:model:gpt-4o"),
+        ("qwen:14b", "urn:model:qwen3:14b"),
+        ("llama-3.1-8b", "urn:model:meta-llama/Llama-3.1-8B"),
+        ("triage", "did:example:triage"),
+    ] {
+        let expected = format!("you mean {meant}?");
+        let denied = place
+            .run(&format!("check urn:model:{typed} --kind model"))
+            .exits(3);
+        assert!(denied.stdout.contains(&expected), "{denied:?}");
+        for stop in ["revoke-model", "emergency-freeze"] {
+            let refused = place
+                .run(&format!("propose {stop} {typed} --title T --as ada"))
+                .exits(2);
+            assert!(refused.stderr.contains(&expected), "{refused:?}");
+        }
+    }
+    assert!(
+        !place
+            .run("check urn:model:claude --kind model")
+            .stdout
+            .contains("you mean")
+    );
+    place.pass("emergency-freeze qwen3:14b");
+    place.run("check urn:model:qwen3:14b --kind model").exits(3);
+    place.pass("authorize-agent gpt-4o");
+    let refused = place.run("propose emergency-freeze gpt-4o --title T --as ada");
+    assert!(
+        refused
+            .exits(2)
+            .stderr
+            .contains("both a model and an agent")
+    );
+}
+
+#[test]
+fn decimals_are_compared_exactly() {
+    let mut scope = Scope::unrestricted();
+    scope.allow("max_amount", "100").unwrap();
+    let admits = |pairs: &[(&str, &str)]| {
+        let mut context = Context::default();
+        for (key, value) in pairs {
+            context.set(key, value).unwrap();
+        }
+        scope.admits(&context)
+    };
+    for amount in
+        "19.99 100 100.000 +5 0100 .5 1e2 1e-05 1000E-1 99.99999999999999999999".split(' ')
+    {
+        assert!(admits(&[("amount", amount)]), "{amount}");
+    }
+    for amount in
+        "100.00000000000000000001 101 1.001e2 1e30 -1 1,5 1.2.3 . e1 1e NaN inf 0x1".split(' ')
+    {
+        assert!(!admits(&[("amount", amount)]), "{amount}");
+    }
+    assert!(!admits(&[("max_amount", "1"), ("amount", "5000")]));
+    // Limits are signed, so they stay the integers that every release replays.
+    assert!(serde_json::from_str::<Scope>(r#"{"max_amount":19.99}"#).is_err());
+    assert!(scope.allow("max_amount", "19.99").is_err());
+}
+
+#[test]
+fn voters_are_told_that_limits_are_not_counted() {
+    let place = Place::founded();
+    place.propose("authorize-agent booker --scope max_uses=3");
+    let shown = place.ok("vote booker approve --as bea").stderr;
+    assert!(
+        shown.contains("does not count or add up max_uses"),
+        "{shown}"
+    );
 }

@@ -231,7 +231,7 @@ const MISTAKES: &[(&str, i32, &str, &str)] = &[
         "files or their SHA-256",
     ),
     (
-        "propose authorize-model triage --title T --as ada",
+        "propose authorize-model did:triage --title T --as ada",
         2,
         "usage",
         "did:example:triage",

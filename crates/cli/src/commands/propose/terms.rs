@@ -8,17 +8,19 @@ use crate::args::each_pair;
 use crate::artifact;
 use crate::error::CliError;
 use crate::resolve;
+use althing::artifact::Artifact;
+use althing::names::NameError;
 use althing::rules::State;
 use althing::rules::action::{Action, FreezeTarget, GrantTerms, RevocationTerms};
-use althing::values::id::Subject;
-use althing::values::scope::Scope;
+use althing::values::scope::{Scope, ScopeDimension};
 use althing::values::time::{Seconds, Timestamp};
+use althing::{GrantKind, SubjectName};
 
 /// The terms of a grant.
 #[derive(Debug, Args)]
 pub struct GrantArgs {
-    /// The model or agent: a DID or URN.
-    subject: Subject,
+    /// The model or agent: a name such as gpt-4o, a DID or a URN.
+    subject: SubjectName,
     /// An allowed value, or a limit (names that begin with max_). Repeatable.
     #[arg(long, value_name = "KEY=VALUE")]
     scope: Vec<String>,
@@ -28,7 +30,7 @@ pub struct GrantArgs {
     /// The model's files that may run, or their digest. Repeatable.
     #[arg(long, value_name = "PATH|SHA-256")]
     artifact: Vec<String>,
-    /// The length of the grant, from the decision on: 12h, 30d.
+    /// How long the grant lasts after the decision: 12h, 30d.
     #[arg(long, value_name = "DURATION", conflicts_with = "expires")]
     duration: Option<Seconds>,
     /// When the grant ends.
@@ -37,16 +39,29 @@ pub struct GrantArgs {
     /// When the grant begins.
     #[arg(long, value_name = "RFC3339", value_parser = Timestamp::parse_rfc3339)]
     not_before: Option<Timestamp>,
-    /// A grant that ends with this one: its id, or the start of it. Repeatable.
+    /// A grant that this one replaces: its id, or a prefix. Repeatable.
     #[arg(long, value_name = "GRANT")]
     replaces: Vec<String>,
-    /// The greatest age of an answer to a check: 5m, 1h.
+    /// Allow only on replicas that heard from the host within this time: 5m, 1h.
     #[arg(long, value_name = "DURATION")]
     fresh_within: Option<Seconds>,
 }
 
 impl GrantArgs {
-    pub fn terms(&self, state: &State) -> Result<GrantTerms, CliError> {
+    /// Hashing can take minutes, so it comes before the proposal is dated.
+    pub fn artifacts(&self) -> Result<Vec<Artifact>, CliError> {
+        self.artifact
+            .iter()
+            .map(|path| artifact::read(path))
+            .collect()
+    }
+
+    pub fn terms(
+        &self,
+        state: &State,
+        kind: GrantKind,
+        artifacts: &[Artifact],
+    ) -> Result<GrantTerms, CliError> {
         let replaces = self.replaces.iter().map(|text| resolve::grant(state, text));
         Ok(GrantTerms {
             duration_seconds: self.duration,
@@ -54,17 +69,18 @@ impl GrantArgs {
             fresh_within: self.fresh_within,
             not_before: self.not_before,
             replaces: replaces.collect::<Result<BTreeSet<_>, _>>()?,
-            scope: self.scope()?,
-            subject: self.subject.clone(),
+            scope: self.scope(artifacts)?,
+            subject: self.subject.subject(kind),
         })
     }
 
-    fn scope(&self) -> Result<Scope, CliError> {
+    fn scope(&self, artifacts: &[Artifact]) -> Result<Scope, CliError> {
         let mut scope = Scope::unrestricted();
         let versions = self.version.iter().map(|it| format!("version={it}"));
-        let mut pairs: Vec<String> = self.scope.iter().cloned().chain(versions).collect();
-        for files in &self.artifact {
-            pairs.push(format!("artifact={}", artifact::digest(files)?));
+        let pairs: Vec<String> = self.scope.iter().cloned().chain(versions).collect();
+        for artifact in artifacts {
+            let added = artifact.add_to_scope(&mut scope);
+            added.map_err(|error| CliError::usage("proposal.scope", error.to_string()))?;
         }
         each_pair("proposal.scope", "--scope", &pairs, |key, value| {
             scope.allow(key, value)
@@ -77,66 +93,88 @@ impl GrantArgs {
 #[derive(Debug, Args)]
 pub struct DelegationArgs {
     #[command(flatten)]
-    terms: GrantArgs,
-    /// The grant that a part of is passed on: its id, or the start of it.
+    pub terms: GrantArgs,
+    /// The grant to delegate from: its id, or a prefix.
     #[arg(long, value_name = "GRANT")]
     parent: String,
 }
 
 impl DelegationArgs {
-    pub fn action(&self, state: &State) -> Result<Action, CliError> {
-        Ok(Action::Delegation {
-            parent: resolve::grant(state, &self.parent)?,
-            terms: self.terms.terms(state)?,
-        })
+    pub fn action(&self, state: &State, artifacts: &[Artifact]) -> Result<Action, CliError> {
+        let parent = resolve::grant(state, &self.parent)?;
+        let scope = state.grants.get(parent).map(|grant| &grant.terms.scope);
+        let mut dimensions = scope.into_iter().flat_map(Scope::dimensions);
+        let listed = dimensions.find(|(key, _)| key.as_str() == "artifact");
+        // A delegation may list only values that its parent lists, and the parent may have no layout.
+        let within_parent = |artifact: &Artifact| match (listed, artifact.layout()) {
+            (Some((_, ScopeDimension::Values(values))), Some(layout))
+                if !values.contains(layout) =>
+            {
+                artifact.digest().into()
+            }
+            _ => artifact.clone(),
+        };
+        let artifacts: Vec<Artifact> = artifacts.iter().map(within_parent).collect();
+        let terms = self.terms.terms(state, GrantKind::Delegation, &artifacts)?;
+        Ok(Action::Delegation { parent, terms })
     }
 }
 
 /// The grants that end.
 #[derive(Debug, Args)]
 pub struct RevocationArgs {
-    /// Whose grants end: a DID or URN.
-    subject: Subject,
-    /// End this grant alone: its id, or the start of it.
+    /// The model or agent: a name such as gpt-4o, a DID or a URN.
+    subject: SubjectName,
+    /// Revoke only this grant: its id, or a prefix.
     #[arg(long, value_name = "GRANT")]
     grant: Option<String>,
 }
 
 impl RevocationArgs {
-    pub fn terms(&self, state: &State) -> Result<RevocationTerms, CliError> {
+    pub fn terms(&self, state: &State, kind: GrantKind) -> Result<RevocationTerms, CliError> {
         let grant = self
             .grant
             .as_deref()
             .map(|text| resolve::grant(state, text));
         Ok(RevocationTerms {
             grant_id: grant.transpose()?,
-            subject: self.subject.clone(),
+            subject: self.subject.existing(state, kind).map_err(name_error)?,
         })
     }
 }
 
-fn parse_target(text: &str) -> Result<FreezeTarget, String> {
-    text.parse()
-        .map_err(|error| format!("{error}; or '*' for everything"))
+fn name_error(error: NameError) -> CliError {
+    CliError::usage("usage", error.to_string())
+}
+
+fn freeze_target(text: &str, state: &State) -> Result<FreezeTarget, CliError> {
+    if text == "*" {
+        return Ok(FreezeTarget::Everything);
+    }
+    let resolved = text
+        .parse()
+        .and_then(|name: SubjectName| name.resolve(state));
+    let (_, subject) =
+        resolved.map_err(|error| name_error(error).hint("write '*' for everything"))?;
+    Ok(FreezeTarget::Subject(subject))
 }
 
 /// A freeze.
 #[derive(Debug, Args)]
 pub struct FreezeArgs {
     /// The model or agent, or '*' for everything.
-    #[arg(value_parser = parse_target)]
-    target: FreezeTarget,
-    /// Its length, at most 3d.
+    target: String,
+    /// How long the freeze lasts, at most 3d.
     #[arg(long, value_name = "DURATION", default_value = "3d")]
     duration: Seconds,
 }
 
 impl FreezeArgs {
-    pub fn action(&self) -> Action {
-        Action::EmergencyFreeze {
+    pub fn action(&self, state: &State) -> Result<Action, CliError> {
+        Ok(Action::EmergencyFreeze {
             duration_seconds: self.duration,
-            target: self.target.clone(),
-        }
+            target: freeze_target(&self.target, state)?,
+        })
     }
 }
 
@@ -144,14 +182,13 @@ impl FreezeArgs {
 #[derive(Debug, Args)]
 pub struct LiftArgs {
     /// The model or agent, or '*', as it was frozen.
-    #[arg(value_parser = parse_target)]
-    target: FreezeTarget,
+    target: String,
 }
 
 impl LiftArgs {
-    pub fn action(&self) -> Action {
-        Action::LiftFreeze {
-            target: self.target.clone(),
-        }
+    pub fn action(&self, state: &State) -> Result<Action, CliError> {
+        Ok(Action::LiftFreeze {
+            target: freeze_target(&self.target, state)?,
+        })
     }
 }

@@ -1,0 +1,192 @@
+//! Digests of a model's files, so that a grant covers exactly the files that the group reviewed.
+
+#![allow(
+    clippy::disallowed_methods,
+    reason = "the caller names the files, and model caches consist of symlinks"
+)]
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+
+use sha2::{Digest as _, Sha256};
+
+use crate::values::artifact_scope::{ARTIFACT, LAYOUT, WITH_CACHE, layout_prefix};
+use crate::values::digest::Digest;
+use crate::values::scope::{Context, ParseScopeError, Scope};
+
+/// Top-level entries that are not part of a model: version control, and the model's own signature.
+const IGNORED: [&str; 5] = [
+    ".git",
+    ".gitattributes",
+    ".github",
+    ".gitignore",
+    "model.sig",
+];
+
+/// Holds download timestamps, which differ between two downloads of one revision.
+const DOWNLOAD_CACHE: &str = ".cache/huggingface/";
+
+/// The identity of a model's file or folder.
+///
+/// ```no_run
+/// use althing::Context;
+/// use althing::artifact::Artifact;
+///
+/// let mut context = Context::default();
+/// Artifact::read("models/triage")?.add_to_context(&mut context)?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Artifact {
+    digest: Digest,
+    layout: Option<String>,
+    with_cache: Option<Digest>,
+}
+
+impl From<Digest> for Artifact {
+    fn from(digest: Digest) -> Self {
+        Self {
+            digest,
+            layout: None,
+            with_cache: None,
+        }
+    }
+}
+
+impl Artifact {
+    /// Hashes a file, or all files below a folder. Symlinks to files are followed.
+    ///
+    /// # Errors
+    /// If a file can't be read, or the folder is empty or holds anything but folders, files and symlinks to files.
+    pub fn read(path: impl AsRef<Path>) -> io::Result<Self> {
+        Self::read_with_progress(path, |_, _| ())
+    }
+
+    /// Like [`read`](Self::read), calling `progress` with the bytes hashed so far and the total.
+    ///
+    /// # Errors
+    /// As for [`read`](Self::read).
+    pub fn read_with_progress(
+        path: impl AsRef<Path>,
+        mut progress: impl FnMut(u64, u64),
+    ) -> io::Result<Self> {
+        let files = list_files(path.as_ref())?;
+        let (mut done, total) = (0, files.values().map(|(_, bytes)| bytes).sum());
+        let (mut contents, mut with_cache, mut layout) = (Vec::new(), Vec::new(), Vec::new());
+        for (name, (path, _)) in &files {
+            let hash = hash_file(path, |bytes| {
+                done += bytes;
+                progress(done, total);
+            });
+            let hash = hash.map_err(|error| about(path, &error))?;
+            with_cache.extend(hash);
+            if !name.starts_with(DOWNLOAD_CACHE) {
+                contents.extend(hash);
+                layout.extend(name.bytes().chain([0]).chain(hash));
+            }
+        }
+        if contents.is_empty() {
+            return Err(io::Error::other("the folder has no model files"));
+        }
+        let digest = Digest::of(&contents);
+        let prefix = layout_prefix(&digest.to_string());
+        let is_folder = !files.contains_key("");
+        Ok(Self {
+            digest,
+            layout: is_folder.then(|| format!("{prefix}{}", Digest::of(&layout))),
+            with_cache: (with_cache != contents).then(|| Digest::of(&with_cache)),
+        })
+    }
+
+    /// The OpenSSF Model Signing 1.0 root digest. It covers the files' contents, but not their names.
+    #[must_use]
+    pub const fn digest(&self) -> Digest {
+        self.digest
+    }
+
+    /// The value that also covers file names. Only a folder has one.
+    #[must_use]
+    pub fn layout(&self) -> Option<&str> {
+        self.layout.as_deref()
+    }
+
+    /// Allows these files in a grant's scope.
+    ///
+    /// # Errors
+    /// [`ParseScopeError`] if the scope has too many keys.
+    pub fn add_to_scope(&self, scope: &mut Scope) -> Result<(), ParseScopeError> {
+        scope.allow(ARTIFACT, &self.digest.to_string())?;
+        self.layout()
+            .map_or(Ok(()), |layout| scope.allow(ARTIFACT, layout))
+    }
+
+    /// States in a check's context that these files run.
+    ///
+    /// # Errors
+    /// [`ParseScopeError`] if the context already names an artifact, or has too many keys.
+    pub fn add_to_context(&self, context: &mut Context) -> Result<(), ParseScopeError> {
+        context.set(ARTIFACT, &self.digest.to_string())?;
+        if let Some(layout) = &self.layout {
+            context.set(LAYOUT, layout)?;
+        }
+        if let Some(digest) = self.with_cache {
+            context.set(WITH_CACHE, &digest.to_string())?;
+        }
+        Ok(())
+    }
+}
+
+/// Paths and sizes by relative name. A single file has the empty name.
+fn list_files(root: &Path) -> io::Result<BTreeMap<String, (PathBuf, u64)>> {
+    let (mut files, metadata) = (BTreeMap::new(), fs::metadata(root)?);
+    if metadata.is_file() {
+        files.insert(String::new(), (root.to_owned(), metadata.len()));
+        return Ok(files);
+    }
+    let mut folders = vec![(String::new(), root.to_owned())];
+    while let Some((parent, folder)) = folders.pop() {
+        for entry in fs::read_dir(&folder).map_err(|error| about(&folder, &error))? {
+            let entry = entry?;
+            let (name, path) = (entry.file_name(), entry.path());
+            let refuse = |problem: &str| about(&path, &io::Error::other(problem));
+            let name = name
+                .to_str()
+                .ok_or_else(|| refuse("the name is not UTF-8"))?;
+            if parent.is_empty() && IGNORED.contains(&name) {
+                continue;
+            }
+            if entry.file_type()?.is_dir() {
+                folders.push((format!("{parent}{name}/"), path));
+                continue;
+            }
+            let target = fs::metadata(&path).map_err(|error| about(&path, &error))?;
+            if target.is_dir() {
+                return Err(refuse("a symlink to a folder; copy the model with cp -rL"));
+            }
+            if !target.is_file() {
+                return Err(refuse("not a regular file; move it out of the folder"));
+            }
+            files.insert(format!("{parent}{name}"), (path, target.len()));
+        }
+    }
+    Ok(files)
+}
+
+fn about(path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+fn hash_file(path: &Path, mut advance: impl FnMut(u64)) -> io::Result<[u8; 32]> {
+    let (mut file, mut hash) = (File::open(path)?, Sha256::new());
+    let mut chunk = vec![0; 1 << 20];
+    loop {
+        let read = file.read(&mut chunk)?;
+        if read == 0 {
+            return Ok(hash.finalize().into());
+        }
+        hash.update(&chunk[..read]);
+        advance(read as u64);
+    }
+}

@@ -1,0 +1,212 @@
+//! Model and agent names as people type them.
+
+use std::fmt;
+use std::str::FromStr;
+
+use crate::rules::action::FreezeTarget;
+use crate::rules::kind::GrantKind;
+use crate::rules::state::State;
+use crate::values::id::Subject;
+use crate::values::text::serde_as_text;
+
+/// Bounds the search for a near match, which runs on every check of an unknown subject.
+const MAX_CANDIDATES: usize = 2_000;
+
+/// A DID, a URN, or a bare name such as `gpt-4o`, which stands for `urn:model:NAME` or `urn:agent:NAME`.
+///
+/// This type is for input only. Signed statements always hold a full [`Subject`].
+///
+/// ```
+/// use althing::{GrantKind, SubjectName};
+///
+/// let name: SubjectName = "qwen3:14b".parse()?;
+/// assert_eq!(name.subject(GrantKind::Model).as_str(), "urn:model:qwen3:14b");
+/// # Ok::<(), althing::names::NameError>(())
+/// ```
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SubjectName {
+    as_model: Subject,
+    as_agent: Subject,
+}
+
+/// A name that does not identify exactly one subject.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub struct NameError {
+    code: &'static str,
+    message: String,
+}
+
+impl NameError {
+    /// The stable error code.
+    #[must_use]
+    pub const fn code(&self) -> &'static str {
+        self.code
+    }
+}
+
+impl SubjectName {
+    /// The subject that this name stands for in a grant of the given kind.
+    #[must_use]
+    pub fn subject(&self, kind: GrantKind) -> Subject {
+        match kind {
+            GrantKind::Model => self.as_model.clone(),
+            GrantKind::Agent | GrantKind::Delegation => self.as_agent.clone(),
+        }
+    }
+
+    /// Finds the kind and subject from the ledger's grants, open proposals and freezes.
+    ///
+    /// A DID or URN always resolves: to the first of model, agent and delegation that the ledger knows it as, and
+    /// otherwise to a model unless it starts with `urn:agent:`.
+    ///
+    /// # Errors
+    /// [`NameError`] if a bare name is unknown, or names both a model and an agent. Guessing could stop the wrong one.
+    pub fn resolve(&self, state: &State) -> Result<(GrantKind, Subject), NameError> {
+        let kinds = [GrantKind::Model, GrantKind::Agent, GrantKind::Delegation];
+        let candidates = kinds.map(|kind| (kind, self.subject(kind))).into_iter();
+        let mut known = candidates.filter(|(kind, subject)| {
+            is_granted_or_proposed(state, *kind, subject)
+                || self.is_bare() && has_own_freeze(state, subject)
+        });
+        let Self { as_model, as_agent } = self;
+        match known.next() {
+            Some(first) if known.all(|(_, subject)| subject == first.1) => Ok(first),
+            Some(_) => Err(NameError {
+                code: "subject.ambiguous",
+                message: format!(
+                    "{self} is both a model and an agent: write {as_model} or {as_agent}"
+                ),
+            }),
+            None if self.is_bare() => Err(self.unknown(state, GrantKind::Model, "model or agent")),
+            None if as_agent.as_str().starts_with("urn:agent:") => {
+                Ok((GrantKind::Agent, as_agent.clone()))
+            }
+            None => Ok((GrantKind::Model, as_model.clone())),
+        }
+    }
+
+    /// Like [`subject`](Self::subject), for a revocation: one with a mistyped name would pass and stop nothing.
+    ///
+    /// # Errors
+    /// [`NameError`] if a bare name has neither a grant of this kind nor an open proposal for one.
+    pub fn existing(&self, state: &State, kind: GrantKind) -> Result<Subject, NameError> {
+        let subject = self.subject(kind);
+        if self.is_bare() && !is_granted_or_proposed(state, kind, &subject) {
+            return Err(self.unknown(state, kind, kind.name()));
+        }
+        Ok(subject)
+    }
+
+    fn is_bare(&self) -> bool {
+        self.as_model != self.as_agent
+    }
+
+    fn unknown(&self, state: &State, kind: GrantKind, what: &str) -> NameError {
+        let subject = self.subject(kind);
+        let advice = match suggestion(state, &subject) {
+            Some(near) => format!("did you mean {near}?"),
+            None => format!("if the name is right, write it in full, such as {subject}"),
+        };
+        NameError {
+            code: "subject.unknown",
+            message: format!("the ledger has no {what} named {self}: {advice}"),
+        }
+    }
+}
+
+impl FromStr for SubjectName {
+    type Err = NameError;
+
+    fn from_str(text: &str) -> Result<Self, NameError> {
+        // A broken DID or URN is a mistake, and `*` would look like a wildcard to voters.
+        let scheme = text.get(..4).map(str::to_ascii_lowercase);
+        let is_full = matches!(scheme.as_deref(), Some("did:" | "urn:")) || text == "*";
+        let parse = |prefix: &str| {
+            let prefix = if is_full { "" } else { prefix };
+            format!("{prefix}{text}").parse().map_err(|_| NameError {
+                code: "subject.invalid",
+                message:
+                    "expected a name such as gpt-4o (at most 246 characters), or a DID or URN \
+                          such as did:example:triage, in printable ASCII without spaces"
+                        .to_owned(),
+            })
+        };
+        Ok(Self {
+            as_model: parse("urn:model:")?,
+            as_agent: parse("urn:agent:")?,
+        })
+    }
+}
+
+impl fmt::Display for SubjectName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_bare() {
+            f.write_str(local_name(&self.as_model))
+        } else {
+            self.as_model.fmt(f)
+        }
+    }
+}
+
+serde_as_text!(SubjectName, "a name, DID or URN");
+
+fn is_granted_or_proposed(state: &State, kind: GrantKind, subject: &Subject) -> bool {
+    let open = state.proposals.open();
+    let mut proposed = open.filter_map(|proposal| proposal.content.action.grants());
+    !state.grants.of(kind, subject).is_empty()
+        || proposed.any(|(proposed, terms)| proposed == kind && terms.subject == *subject)
+}
+
+fn has_own_freeze(state: &State, subject: &Subject) -> bool {
+    let mut freezes = state.grants.freezes(state.now);
+    freezes.any(|(target, _)| matches!(target, FreezeTarget::Subject(frozen) if frozen == subject))
+}
+
+/// The part after the scheme and the namespace.
+fn local_name(subject: &Subject) -> &str {
+    subject.as_str().splitn(3, ':').last().unwrap_or_default()
+}
+
+/// For a subject that never had a grant, the one that was probably meant: the same name in another letter case or
+/// namespace, with or without a publisher's prefix, or up to two typos away.
+#[must_use]
+pub fn suggestion(state: &State, subject: &Subject) -> Option<Subject> {
+    let mut kinds = GrantKind::ALL.iter();
+    if kinds.any(|kind| !state.grants.of(*kind, subject).is_empty()) {
+        return None;
+    }
+    let typed = local_name(subject);
+    let max_typos = (typed.len() / 4).min(2);
+    let is_suffix = |long: &str, short: &str| {
+        long.split_once('/')
+            .is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(short))
+    };
+    let newest = state.grants.iter().rev().take(MAX_CANDIDATES);
+    let near = newest.filter_map(|(_, grant)| {
+        let name = local_name(&grant.terms.subject);
+        let typos = if is_suffix(name, typed) || is_suffix(typed, name) {
+            0
+        } else {
+            (0..=max_typos).find(|typos| is_within(typed.as_bytes(), name.as_bytes(), *typos))?
+        };
+        Some((typos, &grant.terms.subject))
+    });
+    near.min().map(|(_, subject)| subject.clone())
+}
+
+/// Whether at most `typos` insertions, deletions, substitutions or swaps separate two names, ignoring case.
+fn is_within(left: &[u8], right: &[u8], typos: usize) -> bool {
+    if left.len().abs_diff(right.len()) > typos {
+        return false;
+    }
+    let pairs = left.iter().zip(right);
+    let shared = pairs.take_while(|(a, b)| a.eq_ignore_ascii_case(b)).count();
+    let (left, right) = (&left[shared..], &right[shared..]);
+    if left.is_empty() || right.is_empty() {
+        return true;
+    }
+    let is_swap = matches!((left, right), ([a, b, ..], [c, d, ..]) if [*a, *b].eq_ignore_ascii_case(&[*d, *c]));
+    let skip = |a: usize, b: usize| is_within(&left[a..], &right[b..], typos - 1);
+    typos > 0 && (skip(1, 1) || skip(1, 0) || skip(0, 1) || is_swap && skip(2, 2))
+}

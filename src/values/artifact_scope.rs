@@ -1,0 +1,26 @@
+//! How a model's files are matched against the `artifact` values of a grant (CON-20).
+
+use std::collections::BTreeSet;
+
+/// The key of the content digest, in scopes and contexts.
+pub(crate) const ARTIFACT: &str = "artifact";
+
+/// The context key of the digest that also covers file names. A check by path sets it.
+pub(crate) const LAYOUT: &str = "artifact.layout";
+
+/// The context key of the content digest that includes `.cache/huggingface`, which older grants list.
+pub(crate) const WITH_CACHE: &str = "artifact.with-cache";
+
+/// The start of every layout value for a content digest. The link lets one grant list folders beside bare digests.
+pub(crate) fn layout_prefix(digest: &str) -> String {
+    format!("layout:{}:", digest.get(..8).unwrap_or(digest))
+}
+
+/// Whether a grant lists `digest` and, if both sides know the file names for it, the same names.
+pub(super) fn is_approved(allowed: &BTreeSet<String>, digest: &str, layout: Option<&str>) -> bool {
+    allowed.contains(digest)
+        && layout.is_none_or(|layout| {
+            let prefix = layout_prefix(digest);
+            allowed.contains(layout) || !allowed.iter().any(|value| value.starts_with(&prefix))
+        })
+}
