@@ -11,6 +11,8 @@
     reason = "it uses the machine's cores"
 )]
 
+mod decoding;
+
 use std::cell::{Cell, RefCell};
 use std::io::{self, Read};
 use std::num::NonZeroUsize;
@@ -21,7 +23,6 @@ use std::thread;
 
 use super::LedgerError;
 use crate::chain::line::Head;
-use crate::chain::lines::{LineEnding, LineReader};
 use crate::replay::{Replay, ReplayResult, replay};
 use crate::values::key::{PublicKey, Signature, SignatureVerifier};
 
@@ -93,7 +94,7 @@ pub(super) fn replay_if_good(
             bundle: RefCell::default(),
             is_checked: Cell::new(checked.is_some()),
         };
-        let replayed = replay_up_to_bad(source, &deferred, checked);
+        let replayed = replay_up_to_bad(source, &deferred, checked, threads);
         deferred.hand_over();
         replayed
     });
@@ -104,15 +105,16 @@ fn replay_up_to_bad(
     source: impl Read,
     deferred: &Deferred,
     checked: Option<Head>,
+    threads: usize,
 ) -> Option<ReplayResult> {
-    let (mut lines, mut replay) = (LineReader::new(source), Replay::new(deferred));
-    while let Some(line) = lines.next_line().ok()? {
-        let is_whole = line.ending == LineEnding::LineFeed;
-        is_whole.then(|| replay.entry(line.bytes).ok())??;
+    let mut replay = Replay::new(deferred);
+    decoding::for_each_line(source, threads, |line| {
+        replay.decoded(line)?;
         if Some(replay.head()) == checked {
             deferred.is_checked.set(false);
         }
-    }
+        Some(())
+    })?;
     replay.finish().ok().filter(|_| !deferred.is_checked.get())
 }
 

@@ -10,7 +10,7 @@ use std::io::Read;
 use std::sync::Arc;
 
 use crate::chain::entry::Entry;
-use crate::chain::line::Head;
+use crate::chain::line::{Head, Line};
 use crate::chain::lines::{LineEnding, LineReader};
 use crate::chain::verify::{ChainVerifier, DatedHead};
 use crate::rules::{Command, Constitution, Event, Refusal, State, decide, due};
@@ -38,6 +38,25 @@ pub struct ReplayResult {
     pub head: Head,
     /// The Merkle tree over all entry hashes.
     pub merkle: MerkleAccumulator,
+}
+
+/// A line that passed every check that needs no other line. Any thread can prepare one.
+pub(crate) struct DecodedLine {
+    line: Line<'static>,
+    entry: Entry,
+    bytes: u64,
+}
+
+impl DecodedLine {
+    /// Returns `None` if anything is wrong; [`Replay::entry`] says what.
+    pub(crate) fn of(raw: &[u8]) -> Option<Self> {
+        let line = Line::decode(raw).ok().filter(Line::hash_matches)?;
+        Some(Self {
+            entry: Entry::read(&line).ok()?,
+            line: line.without_text(),
+            bytes: raw.len() as u64 + 1,
+        })
+    }
 }
 
 impl<'v> Replay<'v> {
@@ -100,6 +119,15 @@ impl<'v> Replay<'v> {
         let entry = entry.map_err(|(seq, problem)| ReplayError::new(seq, offset, problem))?;
         self.offset += raw.len() as u64 + 1;
         Ok(entry)
+    }
+
+    /// As [`entry`](Self::entry), but returns `None` in place of an error.
+    pub(crate) fn decoded(&mut self, next: &DecodedLine) -> Option<()> {
+        self.chain.link(&next.line).ok()?;
+        self.enter(&next.entry).ok()?;
+        self.merkle.push(&next.entry.hash);
+        self.offset += next.bytes;
+        Some(())
     }
 
     fn take(&mut self, raw: &[u8]) -> Result<Entry, (u64, ReplayProblem)> {

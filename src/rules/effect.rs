@@ -56,8 +56,9 @@ pub(super) fn effect(
             })
         }
         Action::LiftFreeze { target } => {
-            let mut frozen = grants.freezes(at).map(|(target, _)| target);
-            frozen.find(|it| *it == target).ok_or(Refusal::NotFrozen)?;
+            if !grants.has_freeze(target, at) {
+                return Err(Refusal::NotFrozen);
+            }
             let target = target.clone();
             Ok(Event::FreezeLifted {
                 proposal_id,
@@ -108,7 +109,7 @@ fn grant(
     (kind, terms, parent): (GrantKind, &GrantTerms, Option<GrantId>),
     at: Timestamp,
 ) -> Result<Event, Refusal> {
-    if grants.standing(kind, &terms.subject).count() >= Grants::MAX_GRANTS {
+    if grants.standing_count(kind, &terms.subject) >= Grants::MAX_GRANTS {
         return Err(Refusal::TooManyGrants);
     }
     if !terms.replaces.iter().all(|it| grants.get(*it).is_some()) {

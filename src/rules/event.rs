@@ -215,6 +215,9 @@ impl Event {
         if !OPERATIONS.contains(&operation) {
             return Err(EventError::UnknownOperation(operation.to_owned()));
         }
+        if let Some(event) = Self::read_signed(operation, data) {
+            return Ok(event);
+        }
         let wrong = |problem: String| EventError::Data {
             operation: operation.to_owned(),
             problem,
@@ -227,28 +230,21 @@ impl Event {
                 }
                 None => wrong(error.to_string()),
             })?;
-        let has_one_text =
-            event.is_signed_text(data) || event.write().is_ok_and(|(_, again)| again == data);
+        let has_one_text = event.write().is_ok_and(|(_, again)| again == data);
         has_one_text
             .then_some(event)
             .ok_or_else(|| wrong("a value is written in another way".to_owned()))
     }
 
-    /// Returns whether `data` is a signed statement and nothing else. Both parts have one text each, and most of a ledger is
-    /// ballots, which need not be written again to see it.
-    fn is_signed_text(&self, data: &str) -> bool {
-        const START: &str = "{\"signature\":\"";
-        let (signature, statement) = match self {
-            Self::ProposalCreated(it) => (&it.signature, it.statement.as_str()),
-            Self::VoteCast(it) => (&it.signature, it.statement.as_str()),
-            Self::ProposalWithdrawn(it) => (&it.signature, it.statement.as_str()),
-            Self::RecordsAnchored(it) => (&it.signature, it.statement.as_str()),
-            _ => return false,
-        };
-        // Base64 takes four characters for three bytes.
-        let signature = signature.as_bytes().len().div_ceil(3) * 4;
-        let rest = "\",\"statement\":}".len() + statement.len();
-        data.starts_with(START) && data.len() == START.len() + signature + rest
+    /// The fast path for ballots and proposals, which make up most of a ledger. Signatures and
+    /// statements have one text each, so they need not be written again for comparison.
+    fn read_signed(operation: &str, data: &str) -> Option<Self> {
+        match operation {
+            "vote_cast" => Signed::read_canonical(data).map(Self::VoteCast),
+            "proposal_created" => Signed::read_canonical(data).map(Self::ProposalCreated),
+            "records_anchored" => Signed::read_canonical(data).map(Self::RecordsAnchored),
+            _ => None,
+        }
     }
 
     /// The operation and the data of the event's line.

@@ -74,7 +74,10 @@ impl State {
                 self.end(*proposal_id, ProposalStatus::Failed, None, failure);
             }
             effect => {
-                self.carry_out(effect);
+                if self.carry_out(effect) {
+                    let open: Vec<_> = self.proposals.open().map(|proposal| proposal.id).collect();
+                    open.into_iter().for_each(|id| self.recount(id));
+                }
                 self.proposals.carried_out();
                 self.proposals.judge_all();
             }
@@ -100,17 +103,24 @@ impl State {
         self.proposals.end(proposal, status, end);
     }
 
-    pub(super) fn carry_out(&mut self, effect: &Event) {
+    /// Works out whether a proposal can pass early, once for each change and not for each check.
+    fn recount(&mut self, id: ProposalId) {
+        let is_passing = self.proposals.get(id).is_some_and(|proposal| {
+            proposal.status == ProposalStatus::Open && self.is_decided_early(proposal)
+        });
+        self.proposals.set_passing(id, is_passing);
+    }
+
+    /// Returns whether members or the policy changed, which every open vote depends on.
+    pub(super) fn carry_out(&mut self, effect: &Event) -> bool {
         let now = self.now;
         match effect {
             Event::AuthorizationGranted { .. }
             | Event::AuthorizationRevoked { .. }
             | Event::FreezeImposed { .. }
             | Event::FreezeLifted { .. } => {
-                if matches!(effect, Event::FreezeImposed { .. }) {
-                    self.note_brake();
-                }
                 Arc::make_mut(&mut self.grants).apply(now, effect);
+                return matches!(effect, Event::FreezeImposed { .. }) && self.note_brake();
             }
             Event::NodeAdded { member: new, .. } => {
                 let founder = Founder {
@@ -133,6 +143,7 @@ impl State {
             Event::PolicyUpdated { policy, .. } => self.policy = policy.clone(),
             _ => {}
         }
+        true
     }
 
     fn spend(&mut self, node: NodeId, expense: Expense) {
@@ -169,6 +180,7 @@ impl State {
             ended: None,
         };
         self.proposals.add(proposal);
+        self.recount(id_of(&hash));
     }
 
     fn cast(&mut self, signed: &Signed<Ballot>) {
@@ -200,6 +212,8 @@ impl State {
         };
         let id = id_of(&signed.content().proposal);
         self.proposals.vote(id, voter, vote);
+        self.recount(id);
+        self.proposals.judge(id);
     }
 
     fn note_evidence(&mut self, found: &Evidence) {
@@ -228,13 +242,14 @@ impl State {
     }
 
     /// Whose approval carried a freeze by half of the weight or less can't do so again for a while (CON-23).
-    fn note_brake(&mut self) {
+    /// Returns whether that was so.
+    fn note_brake(&mut self) -> bool {
         let Some(proposal) = self.proposals.passed() else {
-            return;
+            return false;
         };
         let tally = self.tally(proposal);
         if is_majority(tally.approve, tally.total) {
-            return;
+            return false;
         }
         let now = self.now;
         for node in tally.approving {
@@ -242,6 +257,7 @@ impl State {
                 member.braked_at = Some(now);
             }
         }
+        true
     }
 
     fn change(&mut self, change: &MemberChange) {

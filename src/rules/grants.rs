@@ -1,14 +1,16 @@
 //! Grants and freezes, and the answer to "may this subject do that, here and now?".
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use indexmap::IndexMap;
 use serde::Serialize;
 
 use super::action::{FreezeTarget, GrantTerms};
 use super::event::Event;
+use super::grant_index::GrantIndex;
 use super::kind::GrantKind;
 use super::record::HeldGrant;
+use super::shared_map::{SharedLog, SharedMap};
 use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::scope::{Context, ScopeKey};
 use crate::values::text::named_enum;
@@ -17,13 +19,14 @@ use crate::values::time::{Seconds, Timestamp};
 /// All grants that ever were, and the freezes over them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Grants {
-    all: IndexMap<GrantId, Grant>,
+    all: SharedLog<GrantId, Grant>,
+    /// One map for each [`GrantKind`].
     #[serde(skip)]
-    by_subject: BTreeMap<(GrantKind, Subject), Vec<GrantId>>,
-    freezes: BTreeMap<FreezeTarget, Freeze>,
-    /// Those that were lifted or replaced, for questions about the past.
+    by_subject: [SharedMap<Arc<Subject>, Arc<GrantIndex>>; 3],
+    freezes: SharedMap<FreezeTarget, Freeze>,
+    /// Those that were lifted or replaced, for questions about the past: by their end and their order.
     #[serde(skip)]
-    past_freezes: Vec<(FreezeTarget, Freeze)>,
+    past_freezes: SharedMap<(Timestamp, usize), (FreezeTarget, Freeze)>,
 }
 
 /// A grant.
@@ -201,19 +204,25 @@ impl Grants {
     /// A grant.
     #[must_use]
     pub fn get(&self, grant: GrantId) -> Option<&Grant> {
-        self.all.get(&grant)
+        self.all.get(grant)
     }
 
     /// All grants, in the order in which they were given.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (GrantId, &Grant)> {
-        self.all.iter().map(|(id, grant)| (*id, grant))
+        self.all.iter()
     }
 
     /// All grants that a subject ever had, in the order in which they were given.
     #[must_use]
     pub fn of(&self, kind: GrantKind, subject: &Subject) -> &[GrantId] {
-        let grants = self.by_subject.get(&(kind, subject.clone()));
-        grants.map_or(&[], Vec::as_slice)
+        self.index(kind, subject)
+            .map_or(&[], |index| index.ids.as_slice())
+    }
+
+    fn index(&self, kind: GrantKind, subject: &Subject) -> Option<&GrantIndex> {
+        self.by_subject[kind as usize]
+            .get(subject)
+            .map(AsRef::as_ref)
     }
 
     /// Returns whether a grant was ended by no decision.
@@ -224,19 +233,35 @@ impl Grants {
 
     /// The grants of a subject that no decision has ended.
     pub fn standing(&self, kind: GrantKind, subject: &Subject) -> impl Iterator<Item = GrantId> {
-        let grants = self.of(kind, subject).iter().copied();
-        grants.filter(|grant| self.stands(*grant))
+        let positions = self
+            .index(kind, subject)
+            .into_iter()
+            .flat_map(GrantIndex::standing);
+        positions.filter_map(|position| Some(self.all.at(position)?.0))
+    }
+
+    pub(super) fn standing_count(&self, kind: GrantKind, subject: &Subject) -> usize {
+        self.index(kind, subject).map_or(0, |index| index.standing)
     }
 
     /// A grant, then the one that it was passed on from, up to the first.
     pub fn lineage(&self, grant: GrantId) -> impl Iterator<Item = &Grant> {
-        let ids = std::iter::successors(Some(grant), |id| self.get(*id)?.parent);
-        ids.filter_map(|id| self.get(id))
+        self.get(grant)
+            .into_iter()
+            .flat_map(|grant| self.ancestry(grant))
+    }
+
+    fn ancestry<'a>(&'a self, grant: &'a Grant) -> impl Iterator<Item = &'a Grant> {
+        std::iter::successors(Some(grant), |grant| self.get(grant.parent?))
     }
 
     /// The freezes that are on at `at`.
     pub fn freezes(&self, at: Timestamp) -> impl Iterator<Item = (&FreezeTarget, &Freeze)> {
-        let past = self.past_freezes.iter().map(|(target, it)| (target, it));
+        let mut past: Vec<_> = self.past_freezes.after((at, usize::MAX)).collect();
+        past.sort_by_key(|((_, order), _)| *order);
+        let past = past
+            .into_iter()
+            .map(|(_, (target, freeze))| (target, freeze));
         let freezes = self.freezes.iter().chain(past);
         freezes.filter(move |(_, freeze)| freeze.from <= at && at < freeze.until)
     }
@@ -244,7 +269,16 @@ impl Grants {
     /// Returns whether a subject is frozen at `at`, whatever grants it has.
     #[must_use]
     pub fn is_frozen(&self, subject: &Subject, at: Timestamp) -> bool {
-        self.freezes(at).any(|(target, _)| target.covers(subject))
+        self.has_freeze(&FreezeTarget::Everything, at)
+            || self.has_freeze(&FreezeTarget::Subject(subject.clone()), at)
+    }
+
+    /// Returns whether exactly this target is frozen at `at`.
+    pub(super) fn has_freeze(&self, target: &FreezeTarget, at: Timestamp) -> bool {
+        let is_on = |freeze: &Freeze| freeze.from <= at && at < freeze.until;
+        let mut past = self.past_freezes.after((at, usize::MAX));
+        self.freezes.get(target).is_some_and(is_on)
+            || past.any(|(_, (other, freeze))| is_on(freeze) && other == target)
     }
 
     /// Returns whether `subject` may act in `context` at `at`, and why (CON-20).
@@ -258,12 +292,11 @@ impl Grants {
         context: &Context,
         at: Timestamp,
     ) -> Verdict {
-        let grants = self.of(kind, subject).iter();
-        let was_given = |id: &&GrantId| self.get(**id).is_some_and(|it| it.granted_at <= at);
-        let grants = grants.filter(was_given);
-        let verdicts = grants.map(|grant| self.verdict(*grant, context, at));
-        let closest = verdicts.max_by_key(|verdict| verdict.reason);
-        let closest = closest.unwrap_or(Verdict::without_grant(CheckReason::NoGrant));
+        let index = self.index(kind, subject);
+        let Some((id, grant)) = index.and_then(|index| self.closest(index, context, at)) else {
+            return Verdict::without_grant(CheckReason::NoGrant);
+        };
+        let closest = self.verdict_of(id, grant, context, at);
         // What will still be in the way when the freeze is over is said first.
         let is_else_allowed = matches!(
             closest.reason,
@@ -294,18 +327,56 @@ impl Grants {
                 ended,
             ]
         });
-        let past = self.past_freezes.iter().map(|(_, it)| it);
-        let freezes = self.freezes.values().chain(past);
+        let past = self.past_freezes.iter().map(|(_, (_, freeze))| freeze);
+        let freezes = self.freezes.iter().map(|(_, freeze)| freeze).chain(past);
         let of_freezes = freezes.flat_map(|it| [it.from, it.until]);
         of_grants.flatten().chain(of_freezes)
     }
 
+    /// The grant with the greatest [`CheckReason`]; of several, the newest.
+    fn closest(
+        &self,
+        index: &GrantIndex,
+        context: &Context,
+        at: Timestamp,
+    ) -> Option<(GrantId, &Grant)> {
+        let mut best = None;
+        for position in index.live(at) {
+            if best > Some((CheckReason::Granted, position)) {
+                continue;
+            }
+            let (_, grant) = self.all.at(position)?;
+            let is_outside = self
+                .ancestry(grant)
+                .any(|grant| !grant.terms.scope.admits(context));
+            best = best.max(Some((self.reason(grant, is_outside, at), position)));
+        }
+        // Any live grant outranks an expired one, which outranks a revoked one.
+        let best = best.map(|(_, position)| position);
+        if let Some(position) = best.or_else(|| index.newest_unrevoked(at)) {
+            return self.all.at(position);
+        }
+        let mut revoked = index
+            .ids
+            .iter()
+            .filter_map(|id| Some((*id, self.get(*id)?)));
+        revoked.rfind(|(_, grant)| grant.granted_at <= at)
+    }
+
+    /// The answer by one grant alone.
     pub(crate) fn verdict(&self, id: GrantId, context: &Context, at: Timestamp) -> Verdict {
-        let scopes = || self.lineage(id).map(|grant| &grant.terms.scope);
+        self.get(id)
+            .map_or(Verdict::without_grant(CheckReason::NoGrant), |grant| {
+                self.verdict_of(id, grant, context, at)
+            })
+    }
+
+    fn verdict_of(&self, id: GrantId, grant: &Grant, context: &Context, at: Timestamp) -> Verdict {
+        let scopes = || self.ancestry(grant).map(|grant| &grant.terms.scope);
         let outside: BTreeSet<ScopeKey> = scopes()
             .flat_map(|scope| scope.keys_outside(context).cloned())
             .collect();
-        let reason = self.reason(id, !outside.is_empty(), at);
+        let reason = self.reason(grant, !outside.is_empty(), at);
         let mut verdict = Verdict {
             grant: Some(id),
             ..Verdict::without_grant(reason)
@@ -318,7 +389,7 @@ impl Grants {
                     *strictest = limit.min(*strictest);
                 }
                 let ages = self
-                    .lineage(id)
+                    .ancestry(grant)
                     .filter_map(|grant| grant.terms.fresh_within);
                 verdict.fresh_within = ages.min();
             }
@@ -327,39 +398,55 @@ impl Grants {
         verdict
     }
 
-    fn reason(&self, id: GrantId, is_outside: bool, at: Timestamp) -> CheckReason {
-        let mut lineage = self.lineage(id);
-        let own = lineage.next().map(|grant| grant.state(at));
+    fn reason(&self, grant: &Grant, is_outside: bool, at: Timestamp) -> CheckReason {
+        let mut lineage = self.ancestry(grant).skip(1);
         let holds = |it: &Grant| {
             it.state(at) == CheckReason::Granted && !self.is_frozen(&it.terms.subject, at)
         };
-        match own {
-            None => CheckReason::NoGrant,
-            Some(CheckReason::Granted) if !lineage.all(holds) => CheckReason::ParentNotLive,
-            Some(CheckReason::Granted) if is_outside => CheckReason::OutOfScope,
-            Some(reason) => reason,
+        match grant.state(at) {
+            CheckReason::Granted if !lineage.all(holds) => CheckReason::ParentNotLive,
+            CheckReason::Granted if is_outside => CheckReason::OutOfScope,
+            reason => reason,
         }
     }
 
     fn give(&mut self, id: GrantId, grant: Grant) {
-        let of_subject = (grant.kind, grant.terms.subject.clone());
-        self.by_subject.entry(of_subject).or_default().push(id);
-        self.all.insert(id, grant);
+        let position = self.all.insert(id, grant);
+        let Some((_, grant)) = self.all.at(position) else {
+            return;
+        };
+        let (subjects, subject) = (
+            &mut self.by_subject[grant.kind as usize],
+            &grant.terms.subject,
+        );
+        if subjects.get(subject).is_none() {
+            subjects.insert(Arc::new(subject.clone()), Arc::default());
+        }
+        if let Some(index) = subjects.get_mut(subject) {
+            Arc::make_mut(index).add(id, position, grant);
+        }
     }
 
-    fn end(&mut self, grant: GrantId, by: ProposalId, at: Timestamp) {
-        if let Some(grant) = self.all.get_mut(&grant) {
-            grant.ended = grant.ended.or(Some((by, at)));
+    fn end(&mut self, id: GrantId, by: ProposalId, at: Timestamp) {
+        if let Some(position) = self.all.position(id)
+            && let Some(grant) = self.all.at_mut(position)
+            && grant.ended.is_none()
+            && let Some(index) = self.by_subject[grant.kind as usize].get_mut(&grant.terms.subject)
+        {
+            grant.ended = Some((by, at));
+            Arc::make_mut(index).revoke(position, grant, at);
         }
     }
 
     /// Imposes a freeze; of two on one target the one that ends later counts.
     fn freeze(&mut self, target: FreezeTarget, freeze: Freeze) {
-        let frozen = self.freezes.entry(target.clone()).or_insert(freeze);
-        if freeze.until > frozen.until {
-            let before = std::mem::replace(frozen, freeze);
-            self.retire(target, before, freeze.from);
+        if let Some(before) = self.freezes.get(&target).copied() {
+            if before.until >= freeze.until {
+                return;
+            }
+            self.retire(target.clone(), before, freeze.from);
         }
+        self.freezes.insert(target, freeze);
     }
 
     fn lift(&mut self, target: &FreezeTarget, at: Timestamp) {
@@ -371,7 +458,9 @@ impl Grants {
     /// Keeps a freeze that ended at `at`, or before.
     fn retire(&mut self, target: FreezeTarget, freeze: Freeze, at: Timestamp) {
         let until = at.min(freeze.until);
-        self.past_freezes.push((target, Freeze { until, ..freeze }));
+        let order = self.past_freezes.len();
+        self.past_freezes
+            .insert((until, order), (target, Freeze { until, ..freeze }));
     }
 }
 

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 
 use uuid::Uuid;
 
-use super::action::{Action, FreezeTarget, GrantTerms};
+use super::action::{Action, FreezeTarget, GrantTerms, Matter};
 use super::effect::effect;
 use super::kind::GrantKind;
 use super::members::Member;
 use super::preview::percent;
 use super::state::State;
-use crate::values::id::{NodeId, ProposalId, Subject};
+use crate::values::id::{ProposalId, Subject};
 use crate::values::scope::{ScopeDimension, ScopeKey};
 
 /// Something that a group should know about itself, in a sentence (CON-26).
@@ -73,8 +73,10 @@ impl State {
     /// Returns what follows from the weights, the members and the policy of today.
     #[must_use]
     pub fn remarks(&self) -> Vec<Remark> {
+        let total = self.members.total_weight();
+        let others = self.members.iter().skip(1).count();
         let members = self.members.iter();
-        let members = members.flat_map(|(node, member)| self.power(node, member));
+        let members = members.flat_map(|(_, member)| Self::power(member, others, total));
         members
             .chain(self.missing_roles())
             .chain(self.absent_host())
@@ -114,6 +116,10 @@ impl State {
             let warning =
                 format!("The group never granted anything to {subject}: is that its name?");
             return vec![warning];
+        }
+        // Remarks depend only on the members and the policy.
+        if action.matter() != Matter::Order {
+            return Vec::new();
         }
         let Ok(event) = effect(self, ProposalId::from_uuid(Uuid::nil()), action, self.now) else {
             return Vec::new();
@@ -162,21 +168,16 @@ impl State {
     }
 
     /// Returns all that one member can do, or stop, alone.
-    fn power(&self, node: NodeId, member: &Member) -> Vec<Remark> {
+    fn power(member: &Member, others: usize, total_weight: u64) -> Vec<Remark> {
         let name = member.name.to_string();
-        let total = u128::from(self.members.total_weight());
+        let total = u128::from(total_weight);
         let weight = u128::from(member.weight.get());
-        let others = self
-            .members
-            .iter()
-            .filter(|(other, _)| *other != node)
-            .count();
         let mut remarks = Vec::new();
         if others == 0 {
             return remarks;
         }
         if 2 * weight > total {
-            let share = percent(member.weight.get(), self.members.total_weight());
+            let share = percent(member.weight.get(), total_weight);
             let name = name.clone();
             remarks.push(Remark::Indispensable { name, share });
         } else if 2 * weight == total || others < 2 {

@@ -1,6 +1,7 @@
 //! The members of a group, those who left, and what each may still record today.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use indexmap::IndexMap;
 use serde::Serialize;
@@ -16,9 +17,9 @@ use crate::values::weight::{TotalWeight, Weight};
 /// Everybody who is or was a member, in the order of admission.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Members {
-    all: IndexMap<NodeId, Member>,
+    all: IndexMap<NodeId, Arc<Member>>,
     /// The hashes of all keys that were ever registered: none is taken twice.
-    used_keys: BTreeSet<Digest>,
+    used_keys: Arc<BTreeSet<Digest>>,
 }
 
 /// A member. It is in, or it is out.
@@ -176,7 +177,7 @@ impl Members {
     /// Somebody who is or was a member.
     #[must_use]
     pub fn get(&self, node: NodeId) -> Option<&Member> {
-        self.all.get(&node)
+        self.all.get(&node).map(AsRef::as_ref)
     }
 
     /// A member; `None` for who left.
@@ -192,7 +193,9 @@ impl Members {
 
     /// Everybody who is or was a member, in the order of admission.
     pub fn ever(&self) -> impl Iterator<Item = (NodeId, &Member)> {
-        self.all.iter().map(|(node, member)| (*node, member))
+        self.all
+            .iter()
+            .map(|(node, member)| (*node, member.as_ref()))
     }
 
     /// The member that votes with a key now.
@@ -236,22 +239,23 @@ impl Members {
     }
 
     pub(super) fn get_mut(&mut self, node: NodeId) -> Option<&mut Member> {
-        self.all.get_mut(&node)
+        self.all.get_mut(&node).map(Arc::make_mut)
     }
 
     pub(super) fn admit(&mut self, founder: Founder, at: Timestamp) {
         let keys = std::iter::once(&founder.voting_key).chain(&founder.machine_key);
         let hashes = keys.map(PublicKey::fingerprint);
-        self.used_keys.extend(hashes);
-        self.all.insert(founder.node(), Member::new(founder, at));
+        Arc::make_mut(&mut self.used_keys).extend(hashes);
+        self.all
+            .insert(founder.node(), Arc::new(Member::new(founder, at)));
     }
 
     /// Gives a member new keys. Its old keys go on standing for what they signed, unless the group replaced them.
     pub(super) fn change_keys(&mut self, keys: &MemberKeys, by_group: bool) {
         let hashes = std::iter::once(&keys.voting_key).chain(&keys.machine_key);
         let hashes = hashes.map(PublicKey::fingerprint);
-        self.used_keys.extend(hashes);
-        let Some(member) = self.all.get_mut(&keys.node) else {
+        Arc::make_mut(&mut self.used_keys).extend(hashes);
+        let Some(member) = self.get_mut(keys.node) else {
             return;
         };
         member.former_machine_keys.extend(member.machine_key.take());

@@ -209,7 +209,7 @@ impl State {
         terms: &RevocationTerms,
     ) -> (String, Vec<PreviewedChange>) {
         let subject = &terms.subject;
-        let standing = self.grants.standing(kind, subject).count();
+        let standing = self.grants.standing_count(kind, subject);
         let (sentence, after) = match terms.grant_id {
             None => (format!("{subject} may not {may} any more."), 0),
             Some(grant) => {

@@ -14,8 +14,9 @@ use super::grants::Grants;
 use super::members::Members;
 use super::policy::{Constitution, Policy, Rule};
 use super::preview::Preview;
+pub use super::proposals::Proposals;
 use super::statement::{Signed, Statement};
-use super::statements::{Ballot, Founding, Host, Proposal, RecordsAnchor, id_of};
+use super::statements::{Ballot, Founding, Host, Proposal, RecordsAnchor};
 use crate::values::digest::Digest;
 use crate::values::id::{LedgerId, NodeId, ProposalId};
 use crate::values::label::Name;
@@ -70,24 +71,6 @@ pub struct FoundEvidence {
     pub node: NodeId,
     /// The place in which it said two things.
     pub place: EvidencePlace,
-}
-
-/// All proposals, in the order in which they were opened.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[serde(transparent)]
-pub struct Proposals {
-    all: IndexMap<ProposalId, Arc<ProposalState>>,
-    #[serde(skip)]
-    open: BTreeSet<usize>,
-    #[serde(skip)]
-    deadlines: BTreeSet<(Timestamp, usize)>,
-    #[serde(skip)]
-    passed: Option<usize>,
-    #[serde(skip)]
-    overtaken: BTreeSet<usize>,
-    /// The open ones that the last entries may have decided: nothing else has to be counted anew.
-    #[serde(skip)]
-    unjudged: BTreeSet<usize>,
 }
 
 /// A proposal and its votes.
@@ -253,134 +236,5 @@ impl State {
         let voting = rules.iter().map(|rule| rule.voting).max();
         let deadline = at.saturating_add(voting.unwrap_or(Seconds::ZERO));
         (rules, deadline)
-    }
-}
-
-impl Proposals {
-    /// A proposal.
-    #[must_use]
-    pub fn get(&self, proposal: ProposalId) -> Option<&ProposalState> {
-        self.all.get(&proposal).map(AsRef::as_ref)
-    }
-
-    /// The proposal whose statement has this hash.
-    #[must_use]
-    pub fn named(&self, hash: &Digest) -> Option<&ProposalState> {
-        self.get(id_of(hash)).filter(|found| found.hash == *hash)
-    }
-
-    /// All proposals in the order in which they were opened.
-    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &ProposalState> {
-        self.all.values().map(AsRef::as_ref)
-    }
-
-    /// The open ones in the order in which they were opened.
-    pub fn open(&self) -> impl Iterator<Item = &ProposalState> {
-        self.open.iter().filter_map(|place| self.at(*place))
-    }
-
-    /// Those of the open ones that may be decided now.
-    pub(super) fn unjudged(&self) -> impl Iterator<Item = &ProposalState> {
-        self.unjudged.iter().filter_map(|place| self.at(*place))
-    }
-
-    /// Notes that nothing that went before decides any more.
-    pub(super) fn all_judged(&mut self) {
-        self.unjudged.clear();
-    }
-
-    /// Notes that members, keys or the policy have changed, which every vote depends on.
-    pub(super) fn judge_all(&mut self) {
-        self.unjudged.clone_from(&self.open);
-    }
-
-    fn at(&self, place: usize) -> Option<&ProposalState> {
-        self.all.get_index(place).map(|(_, it)| it.as_ref())
-    }
-
-    /// The one that passed and is yet to be carried out.
-    pub(super) fn passed(&self) -> Option<&ProposalState> {
-        self.passed.and_then(|place| self.at(place))
-    }
-
-    /// The first one that a later decision has ended, which is yet to be recorded.
-    pub(super) fn overtaken(&self) -> Option<&ProposalState> {
-        self.overtaken.first().and_then(|place| self.at(*place))
-    }
-
-    /// The open one whose deadline comes first, of several the one that was opened first.
-    pub(super) fn first_due(&self) -> Option<&ProposalState> {
-        let (_, place) = self.deadlines.first()?;
-        self.at(*place)
-    }
-
-    pub(super) fn add(&mut self, proposal: ProposalState) {
-        let deadline = proposal.deadline;
-        let (place, _) = self.all.insert_full(proposal.id, Arc::new(proposal));
-        self.open.insert(place);
-        self.deadlines.insert((deadline, place));
-    }
-
-    /// Keeps the votes open until `end` that ended while nobody wrote the ledger.
-    pub(super) fn extend(&mut self, now: Timestamp, end: Timestamp) {
-        while let Some((_, place)) = self.deadlines.first().copied().filter(|it| it.0 <= now) {
-            self.deadlines.pop_first();
-            self.deadlines.insert((end, place));
-            if let Some((_, proposal)) = self.all.get_index_mut(place) {
-                Arc::make_mut(proposal).deadline = end;
-            }
-        }
-    }
-
-    /// Ends an open proposal, or one that passed and can't be carried out. One that passed has to be carried out then.
-    pub(super) fn end(&mut self, id: ProposalId, status: ProposalStatus, end: VoteEnd) {
-        let Some((place, _, proposal)) = self.all.get_full_mut(&id) else {
-            return;
-        };
-        let proposal = Arc::make_mut(proposal);
-        proposal.status = status;
-        let decision = proposal.ended.take().and_then(|ended| ended.decision);
-        proposal.ended = Some(VoteEnd {
-            decision: end.decision.or(decision),
-            ..end
-        });
-        self.deadlines.remove(&(proposal.deadline, place));
-        self.open.remove(&place);
-        self.overtaken.remove(&place);
-        self.unjudged.remove(&place);
-        self.passed = (status == ProposalStatus::Passed).then_some(place);
-    }
-
-    /// Notes that the one that passed is carried out, and which older ones it ends.
-    pub(super) fn carried_out(&mut self) {
-        let Some(newer) = self.passed.take() else {
-            return;
-        };
-        let Some(decision) = self.at(newer).map(|it| it.content.action.clone()) else {
-            return;
-        };
-        let older = self.open.range(..newer).copied();
-        let ended = older.filter(|place| {
-            let action = self.at(*place).map(|it| &it.content.action);
-            action.is_some_and(|older| decision.overtakes(older))
-        });
-        self.overtaken = ended.collect();
-    }
-
-    pub(super) fn vote(&mut self, proposal: ProposalId, voter: NodeId, vote: CastVote) {
-        let Some((place, _, proposal)) = self.all.get_full_mut(&proposal) else {
-            return;
-        };
-        let is_open = self.open.contains(&place);
-        if let Some(elector) = Arc::make_mut(proposal).electorate.get_mut(&voter) {
-            if is_open {
-                elector.vote = Some(vote);
-            } else {
-                elector.late_vote = Some(vote);
-            }
-        }
-        if is_open {
-            self.unjudged.insert(place);
-        }
     }
 }

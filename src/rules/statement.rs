@@ -188,6 +188,19 @@ pub struct Signed<T: StatementContent> {
 }
 
 impl<T: StatementContent> Signed<T> {
+    /// Reads the canonical form without scanning the signature as JSON, which base64 makes
+    /// unnecessary. Returns `None` for any other text.
+    pub(super) fn read_canonical(text: &str) -> Option<Self> {
+        let rest = text.strip_prefix(r#"{"signature":""#)?;
+        let (signature, rest) = rest.split_at_checked(memchr::memchr(b'"', rest.as_bytes())?)?;
+        let statement = rest.strip_prefix(r#"","statement":"#)?.strip_suffix('}')?;
+        Some(
+            Statement::parse(statement)
+                .ok()?
+                .with_signature(signature.parse().ok()?),
+        )
+    }
+
     /// Returns what the statement claims.
     #[must_use]
     pub const fn content(&self) -> &T {

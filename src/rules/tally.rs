@@ -280,6 +280,9 @@ impl State {
     /// Returns whether a proposal passes although everybody else rejects it (CON-8).
     #[must_use]
     pub fn is_decided_early(&self, proposal: &ProposalState) -> bool {
+        if !proposal.might_pass_early() {
+            return false;
+        }
         let today = self
             .constitution
             .rules(&self.policy, &proposal.content.action);
@@ -290,6 +293,23 @@ impl State {
 }
 
 impl ProposalState {
+    /// A cheap bound that spares most ballots the full count: changes during a vote only make it
+    /// harder, so what falls short with the opening weights falls short today.
+    fn might_pass_early(&self) -> bool {
+        let (mut approve, mut total) = (0, 0);
+        for elector in self.electorate.values() {
+            total += elector.weight.get();
+            if elector.vote.is_some() && !elector.rejects() {
+                approve += elector.weight.get();
+            }
+        }
+        let shares = self
+            .rules
+            .iter()
+            .flat_map(|rule| [rule.weight, rule.assent]);
+        shares.flatten().all(|share| share.is_met(approve, total))
+    }
+
     pub(super) const fn is_brake(&self) -> bool {
         matches!(self.content.action.matter(), Matter::Brake)
     }

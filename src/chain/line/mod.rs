@@ -14,6 +14,7 @@ mod encode;
 use std::fmt;
 
 use memchr::memmem;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::values::digest::Digest;
@@ -45,7 +46,7 @@ const ENTRY_HASH_BYTES: usize = ENTRY_HASH_KEY.len() + 64 + 2;
 const PREV_HASH_BYTES: usize = ",\"prev_hash\":\"".len() + 64 + 1;
 
 /// The last line of a chain: what the next line continues.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Head {
     /// The sequence number of the last line, 0 where there is none.
     pub seq: u64,

@@ -1,0 +1,75 @@
+//! The grants of one subject, indexed by their ends, so that a check skips those that are over.
+
+use super::grants::Grant;
+use super::shared_map::SharedMap;
+use crate::values::id::GrantId;
+use crate::values::time::Timestamp;
+
+/// Later than any timestamp, in microseconds.
+const NEVER: u64 = u64::MAX;
+
+/// When each grant was given, keyed by an end and its position among all grants.
+type ByEnd = SharedMap<(u64, usize), Timestamp>;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct GrantIndex {
+    /// Every grant the subject ever had, oldest first.
+    pub(super) ids: Vec<GrantId>,
+    /// How many of them no decision has ended.
+    pub(super) standing: usize,
+    by_revocation: ByEnd,
+    /// By expiry or revocation, whichever comes first.
+    by_end: ByEnd,
+}
+
+fn expiry(grant: &Grant) -> u64 {
+    grant.expires_at.map_or(NEVER, Timestamp::as_micros)
+}
+
+/// The positions of the grants that were given by `at` and end after it.
+fn spanning(grants: &ByEnd, at: Timestamp) -> impl Iterator<Item = usize> {
+    grants
+        .iter()
+        .rev()
+        .take_while(move |((end, _), _)| *end > at.as_micros())
+        .filter(move |(_, granted_at)| **granted_at <= at)
+        .map(|((_, position), _)| *position)
+}
+
+impl GrantIndex {
+    pub(super) fn add(&mut self, id: GrantId, position: usize, grant: &Grant) {
+        self.ids.push(id);
+        self.standing += 1;
+        self.by_revocation
+            .insert((NEVER, position), grant.granted_at);
+        self.by_end
+            .insert((expiry(grant), position), grant.granted_at);
+    }
+
+    pub(super) fn revoke(&mut self, position: usize, grant: &Grant, at: Timestamp) {
+        self.standing -= 1;
+        for (grants, end) in [
+            (&mut self.by_revocation, NEVER),
+            (&mut self.by_end, expiry(grant)),
+        ] {
+            grants.remove(&(end, position));
+            grants.insert((end.min(at.as_micros()), position), grant.granted_at);
+        }
+    }
+
+    /// The positions of the grants that no decision has ended, oldest first.
+    pub(super) fn standing(&self) -> impl Iterator<Item = usize> {
+        let grants = self.by_revocation.after((NEVER - 1, usize::MAX));
+        grants.map(|((_, position), _)| *position)
+    }
+
+    /// The positions of the grants that are neither expired nor revoked at `at`.
+    pub(super) fn live(&self, at: Timestamp) -> impl Iterator<Item = usize> {
+        spanning(&self.by_end, at)
+    }
+
+    /// The position of the newest grant that is not revoked at `at`.
+    pub(super) fn newest_unrevoked(&self, at: Timestamp) -> Option<usize> {
+        spanning(&self.by_revocation, at).max()
+    }
+}

@@ -1,0 +1,249 @@
+//! All proposals, with indexes that keep the cost of an event independent of how many there are.
+
+use serde::Serialize;
+
+use super::action::{Action, FreezeTarget};
+use super::kind::GrantKind;
+use super::shared_map::{SharedLog, SharedSet};
+use super::state::{CastVote, ProposalState, ProposalStatus, VoteEnd};
+use super::statements::id_of;
+use crate::values::digest::Digest;
+use crate::values::id::{GrantId, NodeId, ProposalId, Subject};
+use crate::values::time::Timestamp;
+
+/// All proposals, in the order in which they were opened.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[serde(transparent)]
+pub struct Proposals {
+    all: SharedLog<ProposalId, ProposalState>,
+    #[serde(skip)]
+    open: SharedSet<usize>,
+    #[serde(skip)]
+    deadlines: SharedSet<(Timestamp, usize)>,
+    /// The open proposals, by what could supersede them.
+    #[serde(skip)]
+    topics: SharedSet<(Topic, usize)>,
+    #[serde(skip)]
+    passed: Option<usize>,
+    #[serde(skip)]
+    overtaken: SharedSet<usize>,
+    /// The open proposals that have the approvals to pass early.
+    #[serde(skip)]
+    passing: SharedSet<usize>,
+    /// Those of `passing` whose decision the last entries call for. The two differ only if a
+    /// failover came between a deciding vote and its decision, or a rule needs no approval at all.
+    #[serde(skip)]
+    unjudged: SharedSet<usize>,
+}
+
+/// What a decision and an older proposal must share for [`Action::overtakes`] to hold.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Topic {
+    Subject(GrantKind, Subject),
+    Grant(GrantId),
+    Freeze(FreezeTarget),
+    Member(NodeId),
+    Policy,
+}
+
+impl Topic {
+    fn of_decision(action: &Action) -> Option<Self> {
+        match action {
+            Action::EmergencyFreeze { target, .. } => Some(Self::Freeze(target.clone())),
+            Action::ReplaceKey { keys } => Some(Self::Member(keys.node)),
+            Action::ChangeNode(change) => Some(Self::Member(change.node)),
+            Action::UpdatePolicy { .. } => Some(Self::Policy),
+            _ => action.revokes().map(|(kind, terms)| match terms.grant_id {
+                Some(grant) => Self::Grant(grant),
+                None => Self::Subject(kind, terms.subject.clone()),
+            }),
+        }
+    }
+
+    fn of_open(action: &Action) -> Vec<Self> {
+        if let Some((kind, terms)) = action.grants() {
+            let replaced = terms.replaces.iter().copied().map(Self::Grant);
+            return replaced
+                .chain([Self::Subject(kind, terms.subject.clone())])
+                .collect();
+        }
+        match action {
+            Action::LiftFreeze { target } => vec![Self::Freeze(target.clone())],
+            Action::ReplaceKey { .. } | Action::ChangeNode(_) | Action::UpdatePolicy { .. } => {
+                Self::of_decision(action).into_iter().collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+impl Proposals {
+    /// A proposal.
+    #[must_use]
+    pub fn get(&self, proposal: ProposalId) -> Option<&ProposalState> {
+        self.all.get(proposal)
+    }
+
+    /// The proposal whose statement has this hash.
+    #[must_use]
+    pub fn named(&self, hash: &Digest) -> Option<&ProposalState> {
+        self.get(id_of(hash)).filter(|found| found.hash == *hash)
+    }
+
+    /// All proposals in the order in which they were opened.
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &ProposalState> {
+        self.all.iter().map(|(_, proposal)| proposal)
+    }
+
+    /// The open ones in the order in which they were opened.
+    pub fn open(&self) -> impl Iterator<Item = &ProposalState> {
+        self.open.keys().filter_map(|place| self.at(*place))
+    }
+
+    /// Those of the open ones that may be decided now.
+    pub(super) fn unjudged(&self) -> impl Iterator<Item = &ProposalState> {
+        self.unjudged.keys().filter_map(|place| self.at(*place))
+    }
+
+    /// Notes that nothing that went before decides any more.
+    pub(super) fn all_judged(&mut self) {
+        if !self.unjudged.is_empty() {
+            self.unjudged = SharedSet::default();
+        }
+    }
+
+    /// Calls for the decision of every proposal that can pass early.
+    pub(super) fn judge_all(&mut self) {
+        self.unjudged.clone_from(&self.passing);
+    }
+
+    /// Stores the result of a recount.
+    pub(super) fn set_passing(&mut self, id: ProposalId, is_passing: bool) {
+        let Some(place) = self.all.position(id) else {
+            return;
+        };
+        if is_passing {
+            self.passing.insert(place, ());
+        } else {
+            self.passing.remove(&place);
+        }
+    }
+
+    /// Calls for the decision of one proposal, if it can pass early.
+    pub(super) fn judge(&mut self, id: ProposalId) {
+        if let Some(place) = self.all.position(id)
+            && self.passing.contains(&place)
+        {
+            self.unjudged.insert(place, ());
+        }
+    }
+
+    fn at(&self, place: usize) -> Option<&ProposalState> {
+        self.all.at(place).map(|(_, proposal)| proposal)
+    }
+
+    /// The one that passed and is yet to be carried out.
+    pub(super) fn passed(&self) -> Option<&ProposalState> {
+        self.passed.and_then(|place| self.at(place))
+    }
+
+    /// The first one that a later decision has ended, which is yet to be recorded.
+    pub(super) fn overtaken(&self) -> Option<&ProposalState> {
+        self.overtaken
+            .keys()
+            .next()
+            .and_then(|place| self.at(*place))
+    }
+
+    /// The open one whose deadline comes first, of several the one that was opened first.
+    pub(super) fn first_due(&self) -> Option<&ProposalState> {
+        let (_, place) = self.deadlines.keys().next()?;
+        self.at(*place)
+    }
+
+    pub(super) fn add(&mut self, proposal: ProposalState) {
+        let deadline = proposal.deadline;
+        let topics = Topic::of_open(&proposal.content.action);
+        let place = self.all.insert(proposal.id, proposal);
+        self.open.insert(place, ());
+        self.deadlines.insert((deadline, place), ());
+        for topic in topics {
+            self.topics.insert((topic, place), ());
+        }
+    }
+
+    /// Keeps the votes open until `end` that ended while nobody wrote the ledger.
+    pub(super) fn extend(&mut self, now: Timestamp, end: Timestamp) {
+        let deadlines = self.deadlines.clone();
+        for &(deadline, place) in deadlines
+            .keys()
+            .take_while(|(deadline, _)| *deadline <= now)
+        {
+            self.deadlines.remove(&(deadline, place));
+            self.deadlines.insert((end, place), ());
+            if let Some(proposal) = self.all.at_mut(place) {
+                proposal.deadline = end;
+            }
+        }
+    }
+
+    /// Ends an open proposal, or one that passed and can't be carried out. One that passed has to be carried out then.
+    pub(super) fn end(&mut self, id: ProposalId, status: ProposalStatus, end: VoteEnd) {
+        let Some(place) = self.all.position(id) else {
+            return;
+        };
+        let Some(proposal) = self.all.at_mut(place) else {
+            return;
+        };
+        proposal.status = status;
+        let decision = proposal.ended.take().and_then(|ended| ended.decision);
+        proposal.ended = Some(VoteEnd {
+            decision: end.decision.or(decision),
+            ..end
+        });
+        self.deadlines.remove(&(proposal.deadline, place));
+        for topic in Topic::of_open(&proposal.content.action) {
+            self.topics.remove(&(topic, place));
+        }
+        self.passing.remove(&place);
+        self.open.remove(&place);
+        self.overtaken.remove(&place);
+        self.unjudged.remove(&place);
+        self.passed = (status == ProposalStatus::Passed).then_some(place);
+    }
+
+    /// Notes that the one that passed is carried out, and which older ones it ends.
+    pub(super) fn carried_out(&mut self) {
+        let Some(newer) = self.passed.take() else {
+            return;
+        };
+        let mut overtaken = SharedSet::default();
+        if let Some(decision) = self.at(newer).map(|proposal| &proposal.content.action)
+            && let Some(topic) = Topic::of_decision(decision)
+        {
+            let older = self.topics.before((topic.clone(), newer));
+            for ((_, place), ()) in older.take_while(|((other, _), ())| *other == topic) {
+                if self
+                    .at(*place)
+                    .is_some_and(|older| decision.overtakes(&older.content.action))
+                {
+                    overtaken.insert(*place, ());
+                }
+            }
+        }
+        self.overtaken = overtaken;
+    }
+
+    pub(super) fn vote(&mut self, id: ProposalId, voter: NodeId, vote: CastVote) {
+        if let Some(place) = self.all.position(id)
+            && let Some(proposal) = self.all.at_mut(place)
+            && let Some(elector) = proposal.electorate.get_mut(&voter)
+        {
+            if proposal.status == ProposalStatus::Open {
+                elector.vote = Some(vote);
+            } else {
+                elector.late_vote = Some(vote);
+            }
+        }
+    }
+}
