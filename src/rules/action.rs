@@ -264,6 +264,14 @@ impl ProposalKind {
 }
 
 impl Action {
+    pub(crate) const fn revocation(kind: GrantKind, terms: RevocationTerms) -> Self {
+        match kind {
+            GrantKind::Model => Self::RevokeModel(terms),
+            GrantKind::Agent => Self::RevokeAgent(terms),
+            GrantKind::Delegation => Self::RevokeDelegation(terms),
+        }
+    }
+
     /// Its kind.
     #[must_use]
     pub const fn kind(&self) -> ProposalKind {

@@ -37,6 +37,20 @@ const START: u64 = 1_767_225_600_000_000;
 /// If a weight is none.
 #[must_use]
 pub fn genesis(weights: &[u64], policy: Policy, signatures: SignatureMode) -> Genesis {
+    named_genesis(
+        weights,
+        |index| format!("member-{index}"),
+        policy,
+        signatures,
+    )
+}
+
+fn named_genesis(
+    weights: &[u64],
+    name: impl Fn(usize) -> String,
+    policy: Policy,
+    signatures: SignatureMode,
+) -> Genesis {
     let signers: Vec<SeededKey> = (0..weights.len())
         .map(|index| SeededKey::nth(signatures, index))
         .collect();
@@ -44,7 +58,7 @@ pub fn genesis(weights: &[u64], policy: Policy, signatures: SignatureMode) -> Ge
     let founders = founders.map(|(index, (signer, weight))| Founder {
         domain: None,
         machine_key: None,
-        name: format!("member-{index}").parse().expect("a name"),
+        name: name(index).parse().expect("a name"),
         roles: (index == 0)
             .then(|| "safety".parse().expect("a role"))
             .into_iter()
@@ -118,6 +132,14 @@ impl TestGroup {
     pub fn with_rules(rules: Constitution, policy: Policy, weights: &[u64]) -> Self {
         let signatures = SignatureMode::StandIn;
         Self::founded(genesis(weights, policy, signatures), signatures, rules)
+    }
+
+    /// Founders with these names and weights, and stand-in signatures.
+    pub(super) fn named(founders: &[(&str, u64)]) -> Self {
+        let weights: Vec<u64> = founders.iter().map(|(_, weight)| *weight).collect();
+        let name = |index: usize| founders[index].0.to_owned();
+        let genesis = named_genesis(&weights, name, Policy::default(), SignatureMode::StandIn);
+        Self::founded(genesis, SignatureMode::StandIn, Constitution::default())
     }
 
     fn founded(genesis: Genesis, signatures: SignatureMode, rules: Constitution) -> Self {

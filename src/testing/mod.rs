@@ -5,6 +5,7 @@
 //!
 //! | to | use |
 //! | --- | --- |
+//! | test a read model on generated histories | [`strategies::stories`] |
 //! | found a group and drive it step by step | [`TestGroup`] |
 //! | say what is proposed | [`actions`] |
 //! | sign as a member | [`SeededKey`] |
@@ -33,6 +34,7 @@ mod group;
 mod history;
 mod ports;
 pub mod stores;
+mod story;
 pub mod strategies;
 mod tampering;
 
@@ -45,6 +47,7 @@ pub use crate::keys::seeded::{SeededKey, SignatureMode, StandInVerifier};
 pub use group::{TestGroup, genesis};
 pub use history::{GeneratedHistory, HistoryStep, ProposedMatter, StepOutcome};
 pub use ports::free_ports;
+pub use story::{ExpectedCheck, Story, StoryStep};
 pub use tampering::ByteTampering;
 
 /// Options of a ledger whose signatures are stand-ins and whose clock stands still.

@@ -2,6 +2,7 @@
 //!
 //! | what | shrinks towards |
 //! | --- | --- |
+//! | [`stories`] | the fewest steps, founders and grant terms |
 //! | [`electorates`] | one founder of weight 1 |
 //! | [`scopes`] | no restriction |
 //! | [`policies`] | no requirements |
@@ -17,11 +18,19 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::history::{GeneratedHistory, HistoryStep, ProposedMatter};
+use super::story::{Stories, Story};
 use super::tampering::ByteTampering;
 use crate::rules::kind::{Decision, ProposalKind};
 use crate::rules::policy::{Policy, Requirement};
 use crate::values::scope::Scope;
 use crate::values::time::Seconds;
+
+/// Histories of up to `max_steps` steps that reach every proposal kind, event and check reason.
+///
+/// With 60 steps, each of them occurs in at least a tenth of the stories.
+pub fn stories(max_steps: usize) -> impl Strategy<Value = Story> {
+    Stories { max_steps }
+}
 
 /// Founders' weights: one to six founders, mostly of small weight.
 pub fn electorates() -> impl Strategy<Value = Vec<u64>> {

@@ -1,5 +1,7 @@
 //! Generated histories meet what matters, and tell it in a few lines.
 
+mod stories;
+
 use althing::testing::{GeneratedHistory, HistoryStep, ProposedMatter, strategies};
 use althing::{Event, Policy};
 use proptest::strategy::{Strategy as _, ValueTree as _};

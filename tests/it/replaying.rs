@@ -29,11 +29,15 @@ proptest! {
 
     #[test]
     fn every_history_leads_to_one_state(
-        history in strategies::histories(24),
+        story in strategies::stories(40),
         piece in 1..20_000_usize,
     ) {
-        let group = history.play();
-        let writer = crate::write(&group, SignatureMode::StandIn, MemoryStore::new());
+        let group = story.group();
+        // A failover signs the entry hashes, so the entries before it cannot be batched differently.
+        let writer = match group.state.term {
+            0 => crate::write(group, SignatureMode::StandIn, MemoryStore::new()),
+            _ => group.writer(),
+        };
         for bytes in [group.bytes(), writer.store().bytes().to_vec()] {
             let one = replay(Pieces(&bytes, piece), &StandInVerifier).unwrap();
             let all = replay_on_all_cores(|| Ok(&bytes[..]), &StandInVerifier, None).unwrap();

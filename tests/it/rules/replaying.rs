@@ -67,8 +67,8 @@ proptest! {
     #![proptest_config(crate::config(64))]
 
     #[test]
-    fn a_history_has_one_meaning(history in strategies::histories_with_grants(24)) {
-        let group = history.play();
+    fn a_history_has_one_meaning(generated in strategies::stories(40)) {
+        let group = generated.group().clone();
         let state = &group.state;
         check_entries(&group);
         prop_assert!(group.history.is_sorted_by_key(|it| it.at));
@@ -76,7 +76,9 @@ proptest! {
         let replayed = replay(group.bytes().as_slice(), &StandInVerifier).unwrap();
         prop_assert_eq!(&replayed.state, state);
         prop_assert_eq!(replayed.state.hash(), state.hash());
-        for writer in [group.writer(), write_late(&group, MemoryStore::new())] {
+        // A failover signs the entry hashes, so the entries before it cannot be batched differently.
+        let late = (state.term == 0).then(|| write_late(&group, MemoryStore::new()));
+        for writer in late.into_iter().chain([group.writer()]) {
             prop_assert_eq!(writer.state(), state);
         }
 
@@ -126,9 +128,13 @@ const LEDGERS: &str = "ALTHING_TEST_LEDGERS";
 #[test]
 fn a_second_process_gets_the_same_states() {
     let dir = tempfile::tempdir().unwrap();
-    let histories = some_histories(12);
-    let written = histories.iter().enumerate().map(|(number, history)| {
-        let group = history.play();
+    let mut runner = TestRunner::deterministic();
+    let written = (0..12).map(|number| {
+        let generated = strategies::stories(60)
+            .new_tree(&mut runner)
+            .unwrap()
+            .current();
+        let group = generated.group();
         drop(group.writer_in(&dir.path().join(number.to_string())));
         format!("{number} {}", group.state.hash())
     });

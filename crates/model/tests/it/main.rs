@@ -9,3 +9,4 @@ mod histories;
 mod rare_matters;
 mod replaying;
 mod small_groups;
+mod stories;
