@@ -166,7 +166,7 @@ impl LogForm {
         let (judgement, period) = Judgement::of(state, self.kind, subject.as_ref(), &context, at);
         let judgement = self.kind.is_judged().then_some(judgement);
         let members = SharedMembers {
-            context: json(Some(context).filter(|it| !it.is_empty())),
+            context: super::marks::Marks::default().encode(&context),
             judgement: json(judgement),
             model: json(model),
             subject: json(subject),

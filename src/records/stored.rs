@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 
 use super::log_line::unquoted;
-use super::{RecordKind, RecordsError, is_late};
+use super::marks::{self, Marks};
+use super::{RecordEvent, RecordKind, RecordMark, RecordsError, is_late};
 use crate::chain::line::{Line, LinePosition, stated_hash_differs};
 use crate::chain::verify::{ChainError, VerifyError};
 use crate::rules::grants::CheckReason;
@@ -28,6 +29,7 @@ pub struct StoredRecord<'a> {
     pub(super) grant: Option<&'a str>,
     pub(super) model: Option<&'a str>,
     output: &'a str,
+    marks: Marks,
     pub(super) person: Option<&'a str>,
     pub(super) request: Option<&'a str>,
     pub(super) subject: Option<&'a str>,
@@ -60,7 +62,12 @@ impl<'a> StoredRecord<'a> {
             reason = Some(data.string("reason")?.trim_matches('"').parse().ok()?);
             data.leave()?;
         }
+        let marks = context.map(Marks::read).unwrap_or_default();
+        if marks.deny() && reason == Some(CheckReason::Granted) {
+            reason = Some(CheckReason::Frozen);
+        }
         let record = Self {
+            marks,
             line,
             kind,
             happened_at: happened_at.parse().ok()?,
@@ -77,6 +84,19 @@ impl<'a> StoredRecord<'a> {
         data.string("tool");
         data.string("version");
         data.end().map(|()| record)
+    }
+
+    /// Returns whether the record carries a mark.
+    #[must_use]
+    pub const fn has(&self, mark: RecordMark) -> bool {
+        self.marks.has(mark)
+    }
+
+    /// Returns the event that the record holds, if any.
+    #[must_use]
+    pub fn event(&self) -> Option<RecordEvent> {
+        let output = self.has(RecordMark::Event).then(|| self.output())?;
+        serde_json::from_str(&output).ok()
     }
 
     /// The grant that allowed it, or came closest.
@@ -97,11 +117,22 @@ impl<'a> StoredRecord<'a> {
         is_late(self.happened_at, self.line.timestamp)
     }
 
-    /// The record as one JSON object: `record`, `kind`, `recorded_at`, and the members of its data.
+    /// The record as one JSON object: `record`, `kind`, `recorded_at`, any `marks`, and the members of its data.
     #[must_use]
     pub fn to_json(&self) -> String {
         let (number, kind, at) = (self.line.seq, self.kind, self.line.timestamp);
         let members = self.line.data.get(1..).unwrap_or_default();
+        let mut members = Cow::Borrowed(members);
+        if let Some(stored) = self.context.filter(|_| self.marks != Marks::default()) {
+            let marks = serde_json::json!(self.marks.iter().collect::<Vec<_>>());
+            let shown = match marks::strip(stored).as_str() {
+                "{}" => format!(r#""marks":{marks}"#),
+                context => format!(r#""marks":{marks},"context":{context}"#),
+            };
+            members = members
+                .replacen(&format!(r#""context":{stored}"#), &shown, 1)
+                .into();
+        }
         format!(r#"{{"record":{number},"kind":"{kind}","recorded_at":"{at}",{members}"#)
     }
 }

@@ -2,17 +2,23 @@
 
 #![allow(clippy::disallowed_types, reason = "records are in files")]
 
+mod cache;
+
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Range;
 use std::path::Path;
+
+use serde::{Deserialize, Serialize};
 
 use super::book::records_dir;
 use super::log_line::unquoted;
-use super::{RecordKind, StoredRecord};
+use super::{Enforcement, RecordEvent, RecordKind, RecordMark, StoredRecord};
 use crate::chain::line::{Line, MAX_LINE_BYTES};
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
 use crate::storage::{LedgerFiles, SegmentInfo};
+use crate::values::id::Subject;
 use crate::values::time::{Seconds, Timestamp};
 
 /// The number of days that are counted, today included.
@@ -23,6 +29,11 @@ const MOST_FILES: usize = 64;
 
 /// The models and agents that are told apart. All others are counted together.
 const MOST_NAMES: usize = 1_000;
+
+/// The counts are saved once this many records were added.
+const SAVE_AFTER: u64 = 5_000;
+
+type Reasons = BTreeMap<CheckReason, u64>;
 
 /// A model or agent in the records.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,6 +60,25 @@ pub struct UseCounts {
     pub names: BTreeMap<UsedName, DailyUses>,
     /// The number of the first record that is yet to be counted.
     next: u64,
+    /// The value of `next` when the counts were last saved.
+    saved: u64,
+    details: BTreeMap<UsedName, Details>,
+    enforcement: BTreeMap<Subject, Enforcement>,
+}
+
+/// What [`DailyUses`] has no field for.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+struct Details {
+    /// Violations that were recorded late, by the day on which they happened.
+    backfilled: BTreeMap<Timestamp, Backfill>,
+    last_local_denial: Option<Timestamp>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+struct Backfill {
+    last_recorded: Option<Timestamp>,
+    last_happened: Option<Timestamp>,
+    reasons: Reasons,
 }
 
 impl UseCounts {
@@ -63,29 +93,98 @@ impl UseCounts {
             segments => segments?,
         };
         let first_day = day_before(now, USED_DAYS - 1);
+        let first = segments.first().map_or(1, |it| it.first_seq);
         if self.next == 0 {
-            self.next = first_of(&files, &segments, first_day)?;
+            match cache::load(&files, first, first_day) {
+                Some(saved) => *self = saved,
+                None => {
+                    let newest = &segments[segments.len().saturating_sub(MOST_FILES)..];
+                    self.next = first_of(&files, newest, first_day)?;
+                }
+            }
         }
         // Older files may have been deleted meanwhile.
-        let first = segments.first().map_or(1, |it| it.first_seq);
         self.next = self.next.max(first);
-        let last = self.count(&files, first_day)?;
-        if let Some(file) = segments.last()
-            && has_another_behind(&files, file, last)?
-        {
-            let message = format!("record {} is not where it should be", last + 1);
-            return Err(io::Error::new(io::ErrorKind::InvalidData, message));
-        }
+        self.count(&files, &segments, &(first_day..Timestamp::MAX))?;
         for uses in self.names.values_mut() {
             uses.days = uses.days.split_off(&first_day);
         }
         self.names.retain(|_, uses| !uses.days.is_empty());
+        self.details.retain(|_, details| {
+            details
+                .backfilled
+                .retain(|_, day| day.last_recorded >= Some(first_day));
+            !details.backfilled.is_empty() || details.last_local_denial >= Some(first_day)
+        });
+        if self.next - self.saved > SAVE_AFTER {
+            self.saved = self.next;
+            cache::save(self, &files, first, first_day);
+        }
         Ok(())
     }
 
-    /// Counts whole batches: a part of one may vanish again. Returns the number of the last line that was read.
-    fn count(&mut self, files: &LedgerFiles, first_day: Timestamp) -> io::Result<u64> {
-        let mut batch = Vec::new();
+    /// Counts the uses on every UTC day that overlaps `since..until`, however long ago.
+    /// This reads all records written since the start of the range.
+    ///
+    /// # Errors
+    /// If the records cannot be read.
+    pub fn between(ledger: &Path, since: Timestamp, until: Timestamp) -> io::Result<Self> {
+        let (mut counts, files) = (Self::default(), LedgerFiles::of_dir(&records_dir(ledger)));
+        let segments = match files.segments() {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(counts),
+            segments => segments?,
+        };
+        // The clock of the program that wrote the log may be ahead of ours.
+        counts.next = first_of(&files, &segments, day_before(since, 1))?;
+        counts.count(&files, &segments, &(day_before(since, 0)..until))?;
+        Ok(counts)
+    }
+
+    /// Returns a summary of a subject's starts, stops and denied attempts.
+    #[must_use]
+    pub fn enforcement(&self, subject: &Subject) -> Option<&Enforcement> {
+        self.enforcement.get(subject)
+    }
+
+    /// Returns the summary of every subject that has events.
+    pub fn enforcements(&self) -> impl Iterator<Item = (&Subject, &Enforcement)> {
+        self.enforcement.iter()
+    }
+
+    /// Returns violations of any age that were recorded late, at or after `since`, with the
+    /// time of the latest such recording.
+    pub fn backfilled(
+        &self,
+        since: Timestamp,
+    ) -> impl Iterator<Item = (&UsedName, DailyUses, Timestamp)> {
+        self.details.iter().filter_map(move |(name, details)| {
+            let (mut uses, mut recorded) = (DailyUses::default(), None);
+            for (day, backfill) in &details.backfilled {
+                if backfill.last_recorded >= Some(since) {
+                    uses.days.insert(*day, backfill.reasons.clone());
+                    uses.last_denied = backfill.last_happened;
+                    recorded = recorded.max(backfill.last_recorded);
+                }
+            }
+            Some((name, uses, recorded?))
+        })
+    }
+
+    /// Returns the latest use during a local block or while authorization was unavailable.
+    /// [`names`](Self::names) counts such uses as frozen.
+    #[must_use]
+    pub fn last_local_denial(&self, name: &UsedName) -> Option<Timestamp> {
+        self.details.get(name)?.last_local_denial
+    }
+
+    /// Counts whole batches: a part of one may vanish again.
+    fn count(
+        &mut self,
+        files: &LedgerFiles,
+        segments: &[SegmentInfo],
+        days: &Range<Timestamp>,
+    ) -> io::Result<()> {
+        let (mut batch, mut events) = (Vec::new(), Vec::new());
         let mut last = self.next.saturating_sub(1);
         // An error is the end of what is there, or damage.
         for line in files.range(self.next, u64::MAX)?.map_while(Result::ok) {
@@ -94,31 +193,68 @@ impl UseCounts {
             };
             last = record.line.seq;
             batch.extend(Use::of(&record));
+            events.extend(record.event());
             if record.line.batch.is_last() {
-                let of_late = batch.drain(..).filter(|it: &Use| it.at >= first_day);
-                of_late.for_each(|it| self.add(it));
+                batch.drain(..).for_each(|used| self.add(used, days));
+                events
+                    .drain(..)
+                    .for_each(|event| self.add_event(&event, days));
                 self.next = last + 1;
             }
         }
-        Ok(last)
+        if let Some(file) = segments.last()
+            && has_another_behind(files, file, last)?
+        {
+            let message = format!("record {} is not where it should be", last + 1);
+            return Err(io::Error::new(io::ErrorKind::InvalidData, message));
+        }
+        Ok(())
     }
 
-    fn add(&mut self, Use { name, at, reason }: Use) {
-        let is_new = !self.names.contains_key(&name);
-        let name = match is_new && self.names.len() >= MOST_NAMES {
-            true => UsedName {
-                name: "others".to_owned(),
-                ..name
-            },
-            false => name,
-        };
-        let uses = self.names.entry(name).or_default();
-        let day = uses.days.entry(day_before(at, 0)).or_default();
-        *day.entry(reason).or_default() += 1;
-        if reason != CheckReason::Granted {
-            uses.last_denied = uses.last_denied.max(Some(at));
+    fn add(&mut self, used: Use, days: &Range<Timestamp>) {
+        let (day, is_denied) = (day_before(used.at, 0), used.reason != CheckReason::Granted);
+        if used.is_local_denial {
+            let details = bounded_entry(&mut self.details, used.name.clone());
+            details.last_local_denial = details.last_local_denial.max(Some(used.at));
+        }
+        if is_denied && used.backfilled_at.is_some() {
+            let details = bounded_entry(&mut self.details, used.name.clone());
+            let backfill = details.backfilled.entry(day).or_default();
+            backfill.last_recorded = used.backfilled_at;
+            backfill.last_happened = backfill.last_happened.max(Some(used.at));
+            *backfill.reasons.entry(used.reason).or_default() += 1;
+        }
+        if days.contains(&day) {
+            let uses = bounded_entry(&mut self.names, used.name);
+            *uses
+                .days
+                .entry(day)
+                .or_default()
+                .entry(used.reason)
+                .or_default() += 1;
+            uses.last_denied = uses.last_denied.max(is_denied.then_some(used.at));
         }
     }
+
+    fn add_event(&mut self, event: &RecordEvent, days: &Range<Timestamp>) {
+        if let Some(subject) = event.subject()
+            && days.contains(&day_before(event.at(), 0))
+            && (self.enforcement.len() < MOST_NAMES || self.enforcement.contains_key(subject))
+        {
+            self.enforcement
+                .entry(subject.clone())
+                .or_default()
+                .add(event);
+        }
+    }
+}
+
+/// Returns the entry for a name, or the shared one once the map is full.
+fn bounded_entry<T: Default>(map: &mut BTreeMap<UsedName, T>, mut name: UsedName) -> &mut T {
+    if map.len() >= MOST_NAMES && !map.contains_key(&name) {
+        name.name = "others".to_owned();
+    }
+    map.entry(name).or_default()
 }
 
 /// One prediction or action.
@@ -126,6 +262,8 @@ struct Use {
     name: UsedName,
     at: Timestamp,
     reason: CheckReason,
+    backfilled_at: Option<Timestamp>,
+    is_local_denial: bool,
 }
 
 impl Use {
@@ -142,6 +280,8 @@ impl Use {
             name: UsedName { kind, name },
             at: record.happened_at,
             reason: record.reason?,
+            backfilled_at: record.is_late().then_some(record.line.timestamp),
+            is_local_denial: record.has(RecordMark::Blocked) || record.has(RecordMark::Unavailable),
         })
     }
 }
@@ -166,7 +306,7 @@ pub fn day_before(at: Timestamp, days: u32) -> Timestamp {
 /// The number of the first record of the newest files, back to the one that a day began in.
 fn first_of(files: &LedgerFiles, segments: &[SegmentInfo], day: Timestamp) -> io::Result<u64> {
     let mut first = 1;
-    for segment in segments.iter().rev().take(MOST_FILES) {
+    for segment in segments.iter().rev() {
         first = segment.first_seq;
         let Some(line) = files.range(first, first)?.next() else {
             break;

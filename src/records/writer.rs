@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use super::book::RecordBook;
 use super::log_form::LogReader;
 use super::persons::PersonKeys;
-use super::{LogForm, RecordedLog, RecordsError};
+use super::{LogForm, RecordEvent, RecordedLog, RecordsError};
 use crate::chain::line::EncodedBatch;
 use crate::chain::verify::DatedHead;
 use crate::ledger::Ledger;
@@ -71,9 +71,13 @@ impl Drop for WriterThread {
 }
 
 struct LogSubmission {
-    form: Arc<LogForm>,
-    lines: Vec<u8>,
+    content: Content,
     answer: Answer,
+}
+
+enum Content {
+    Lines(Arc<LogForm>, Vec<u8>),
+    Events(Vec<RecordEvent>),
 }
 
 impl Records {
@@ -121,8 +125,29 @@ impl Records {
         answer: impl FnOnce(RecordResult) + Send + 'static,
     ) {
         let _ = self.queue.send(LogSubmission {
-            form: form.into(),
-            lines: lines.into(),
+            content: Content::Lines(form.into(), lines.into()),
+            answer: Box::new(answer),
+        });
+    }
+
+    /// Records events, all or none, and returns once they are durable.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the records cannot be written.
+    pub fn append_events(&self, events: Vec<RecordEvent>) -> RecordResult {
+        let (answer, answered) = channel();
+        self.append_events_then(events, move |result| drop(answer.send(result)));
+        answered.recv().map_err(|_| RecordsError::Closed)?
+    }
+
+    /// Records events without waiting. See [`append_then`](Self::append_then) for `answer`.
+    pub fn append_events_then(
+        &self,
+        events: Vec<RecordEvent>,
+        answer: impl FnOnce(RecordResult) + Send + 'static,
+    ) {
+        let _ = self.queue.send(LogSubmission {
+            content: Content::Events(events),
             answer: Box::new(answer),
         });
     }
@@ -235,9 +260,20 @@ impl WriterTurn<'_> {
         let (mut next, mut answers) = (Some(first), Vec::new());
         self.reader.drafts.truncate(0);
         while let Some(it) = next.take() {
-            let report = match &state {
-                Ok(state) => self.reader.read(&it.form, &it.lines, state, now),
-                Err(error) => Err(RecordsError::Ledger(Arc::clone(error))),
+            let report = match (&it.content, &state) {
+                (Content::Events(events), _) => {
+                    events
+                        .iter()
+                        .for_each(|event| event.draft(&mut self.reader.drafts));
+                    Ok(RecordedLog {
+                        recorded: events.len() as u64,
+                        ..RecordedLog::default()
+                    })
+                }
+                (Content::Lines(form, lines), Ok(state)) => {
+                    self.reader.read(form, lines, state, now)
+                }
+                (_, Err(error)) => Err(RecordsError::Ledger(Arc::clone(error))),
             };
             // A failure ends the batch, so that it is told before anything behind it is written.
             if report.is_ok() && self.reader.drafts.bytes() < FULL_BYTES {

@@ -1,5 +1,7 @@
 //! Records through the library: many writers, many persons, any bytes, any history.
 
+mod counts;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

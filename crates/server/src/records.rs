@@ -19,8 +19,8 @@ use crate::service::{Asker, Service};
 use crate::shares::ShareGuard;
 use althing::Command;
 use althing::records::{
-    LOG, LogForm, LogMember, RecordKind, RecordResult, RecordedLog, Records, RecordsError, verify,
-    wrong_form,
+    EventKind, LOG, LogForm, LogMember, RecordEvent, RecordKind, RecordResult, RecordedLog,
+    Records, RecordsError, verify, wrong_form,
 };
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
@@ -30,7 +30,7 @@ pub(crate) const ROUTE: &str = "/v1/records/{what}";
 
 /// The member's records, for requests that wait without a thread.
 pub(crate) struct RecordDesk {
-    records: Records,
+    pub(crate) records: Records,
     answers: UnboundedSender<(oneshot::Sender<RecordResult>, RecordResult, ShareGuard)>,
     /// The start of the present second, and the clients that the log has named in it.
     logged: Mutex<(Instant, BTreeSet<Arc<str>>)>,
@@ -134,6 +134,10 @@ pub(crate) async fn record(
     mut parameters: Parameters,
     body: RequestBody,
 ) -> Result<Json<RecordedLog>, HttpError> {
+    if what == "event" {
+        parameters.end()?;
+        return record_events(&asker, body).await.map(Json);
+    }
     let form = form(&what, &mut parameters)?;
     parameters.end()?;
     if let Some(problem) = wrong_form(body.as_bytes()) {
@@ -144,13 +148,38 @@ pub(crate) async fn record(
     result.map(Json).map_err(|error| HttpError::from(&*error))
 }
 
+/// Records what a gate reports. Only the installation itself records its operators' actions.
+async fn record_events(asker: &Asker, body: RequestBody) -> Result<RecordedLog, HttpError> {
+    let (text, room) = body.into_parts();
+    let events: Result<Vec<RecordEvent>, _> = serde_json::Deserializer::from_str(&text)
+        .into_iter()
+        .collect();
+    let events = events.map_err(|error| HttpError::bad_request("body.malformed", error))?;
+    let allowed = [EventKind::Started, EventKind::Stopped, EventKind::Denied];
+    if !events.iter().all(|event| allowed.contains(&event.kind())) {
+        let message = "expected the event started, stopped or denied";
+        return Err(HttpError::bad_request("body.malformed", message));
+    }
+    let (client, answered) = oneshot::channel();
+    let answer = move |result| drop(client.send((result, room)));
+    asker
+        .service
+        .records
+        .records
+        .append_events_then(events, answer);
+    let (result, _room) = answered
+        .await
+        .map_err(|_| HttpError::from(&RecordsError::Closed))?;
+    result.map_err(|error| HttpError::from(&*error))
+}
+
 fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
     let kind = match kind {
         "prediction" => RecordKind::Prediction,
         "action" => RecordKind::Action,
         "follow-up" => RecordKind::FollowUp,
         _ => {
-            let message = "expected prediction, action or follow-up";
+            let message = "expected prediction, action, follow-up or event";
             return Err(HttpError::not_found("record.kind", message));
         }
     };

@@ -24,7 +24,7 @@ pub struct UnauthorizedUse {
     pub kind: GrantKind,
     /// The uses and their reasons in a sentence.
     pub sentence: String,
-    /// The number of uses in the last 30 days.
+    /// The number of uses that happened or were recorded in the last 30 days.
     pub uses: u64,
     /// The time of the last one.
     pub last: Timestamp,
@@ -46,26 +46,49 @@ pub struct DeniedDay {
 
 impl UnauthorizedUse {
     /// The models and agents that were used in the last 30 days without being allowed, the most used first; without those
-    /// that the group has allowed since.
+    /// that the group has allowed since. Older uses count if they were recorded in the last 30 days.
     #[must_use]
     pub fn all(state: &SettledState<'_>, uses: &UseCounts) -> Vec<Self> {
-        let found = uses.names.iter();
-        let mut found: Vec<Self> = found
-            .filter_map(|(name, uses)| Self::of(state, name, uses))
+        let since = day_before(state.at, 29);
+        let mut recent: BTreeMap<_, _> = (uses.backfilled(since))
+            .map(|(name, daily, recorded_at)| (name, (daily, Some(recorded_at))))
             .collect();
+        for (name, daily) in &uses.names {
+            let (merged, _) = recent.entry(name).or_default();
+            // These days already include their backfilled uses, so they replace them.
+            merged.days.extend(
+                daily
+                    .days
+                    .range(since..)
+                    .map(|(day, uses)| (*day, uses.clone())),
+            );
+            merged.last_denied = merged.last_denied.max(daily.last_denied);
+        }
+        let found = recent.into_iter().filter_map(|(name, (daily, recorded_at))| {
+            let mut found = Self::of(state, name, &daily, recorded_at)?;
+            if uses.last_local_denial(name) >= Some(since) {
+                found.sentence += " Uses during a local block, or while authorization was unavailable, count as frozen.";
+            }
+            Some(found)
+        });
+        let mut found: Vec<Self> = found.collect();
         found.sort_by_key(|it| std::cmp::Reverse(it.uses));
         found
     }
 
-    fn of(state: &SettledState<'_>, name: &UsedName, uses: &DailyUses) -> Option<Self> {
+    fn of(
+        state: &SettledState<'_>,
+        name: &UsedName,
+        uses: &DailyUses,
+        backfilled_at: Option<Timestamp>,
+    ) -> Option<Self> {
         let last = uses.last_denied?;
-        let is_late = |day: Timestamp| day.saturating_add(Seconds::days(30)) > state.at;
-        let denied = uses.days.iter().filter(|(day, _)| is_late(**day));
+        let denied = uses.days.iter();
         let denied = denied.map(|(day, uses)| (*day, denied_of(uses)));
         let days: Vec<_> = denied.filter(|(_, uses)| !uses.is_empty()).collect();
         let reasons = sum(days.iter().map(|(_, uses)| uses));
-        // A later grant has seen to what came before it.
-        let is_seen_to = |it: &&Grant| it.granted_at >= last;
+        // A later grant has seen to what came before it, unless that was not yet known.
+        let is_seen_to = |it: &&Grant| it.granted_at >= last && Some(it.granted_at) > backfilled_at;
         if days.is_empty() || grants_of(state, name).iter().any(is_seen_to) {
             return None;
         }

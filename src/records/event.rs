@@ -1,0 +1,230 @@
+//! Evidence of enforcement and of operators' actions, kept apart from uses (REC-7).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::book::RecordBook;
+use super::draft::{RecordDraft, RecordDrafts, SharedMembers};
+use super::marks::Marks;
+use super::{RecordKind, RecordMark, RecordsError};
+use crate::storage::LockTimeout;
+use crate::values::id::Subject;
+use crate::values::scope::Context;
+use crate::values::text::named_enum;
+use crate::values::time::Timestamp;
+
+const MAX_DETAIL_CHARS: usize = 1_024;
+
+/// The number of stops and of denial reports that a summary keeps for each subject.
+const MAX_TIMES: usize = 256;
+
+named_enum! {
+    /// What a [`RecordEvent`] reports.
+    #[non_exhaustive]
+    EventKind, "an event kind",
+    {
+        /// A supervised process started.
+        Started = "started",
+        /// A supervised process or a stream stopped.
+        Stopped = "stopped",
+        /// Attempts were denied and did not run.
+        Denied = "denied",
+        /// An operator blocked the subject.
+        Blocked = "blocked",
+        /// An operator lifted a block.
+        Unblocked = "unblocked",
+        /// An operator overrode an unavailable state.
+        OverrideStarted = "override-started",
+        /// An operator ended an override.
+        OverrideEnded = "override-ended",
+        /// A person's key was destroyed.
+        Erased = "erased",
+    }
+}
+
+/// An event at this installation. It has no verdict and never counts as a use.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordEvent {
+    event: EventKind,
+    at: Timestamp,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subject: Option<Subject>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    count: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    detail: Option<String>,
+}
+
+impl RecordEvent {
+    /// Creates an event that happened once.
+    #[must_use]
+    pub const fn new(kind: EventKind, at: Timestamp) -> Self {
+        Self {
+            event: kind,
+            at,
+            subject: None,
+            count: None,
+            detail: None,
+        }
+    }
+
+    /// Sets the model or agent.
+    #[must_use]
+    pub fn with_subject(mut self, subject: Subject) -> Self {
+        self.subject = Some(subject);
+        self
+    }
+
+    /// Sets the number of occurrences that this event aggregates.
+    #[must_use]
+    pub const fn with_count(mut self, count: u64) -> Self {
+        self.count = Some(count);
+        self
+    }
+
+    /// Sets a reason or note. Its first 1,024 characters are recorded, unencrypted.
+    #[must_use]
+    pub fn with_detail(mut self, detail: impl Into<String>) -> Self {
+        self.detail = Some(detail.into());
+        self
+    }
+
+    /// Returns what happened.
+    #[must_use]
+    pub const fn kind(&self) -> EventKind {
+        self.event
+    }
+
+    /// Returns the time of the last occurrence.
+    #[must_use]
+    pub const fn at(&self) -> Timestamp {
+        self.at
+    }
+
+    /// Returns the model or agent.
+    #[must_use]
+    pub const fn subject(&self) -> Option<&Subject> {
+        self.subject.as_ref()
+    }
+
+    /// Returns the number of occurrences.
+    #[must_use]
+    pub fn count(&self) -> u64 {
+        self.count.unwrap_or(1)
+    }
+
+    /// Returns the reason or note.
+    #[must_use]
+    pub fn detail(&self) -> Option<&str> {
+        self.detail.as_deref()
+    }
+
+    /// Records this event durably without opening the ledger. For frequent events, use
+    /// [`Records::append_events`](super::Records::append_events).
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the records cannot be written.
+    pub fn record(
+        &self,
+        ledger: &Path,
+        wait: LockTimeout,
+        now: Timestamp,
+    ) -> Result<(), RecordsError> {
+        self.write(&mut RecordBook::open(ledger, wait)?, now)
+    }
+
+    pub(super) fn write(&self, book: &mut RecordBook, now: Timestamp) -> Result<(), RecordsError> {
+        let mut drafts = RecordDrafts::default();
+        self.draft(&mut drafts);
+        let lines = drafts.chain(&mut book.tip(), now)?;
+        lines.map_or(Ok(()), |lines| book.write(&lines))
+    }
+
+    pub(super) fn draft(&self, drafts: &mut RecordDrafts) {
+        let detail = self
+            .detail()
+            .map(|text| text.chars().take(MAX_DETAIL_CHARS).collect());
+        let marks = Marks::default().with(RecordMark::Event, true);
+        drafts.push(&RecordDraft {
+            // Released readers accept this kind and do not count it as a use.
+            kind: RecordKind::FollowUp,
+            happened_at: self.at,
+            output: &serde_json::json!(Self {
+                detail,
+                ..self.clone()
+            })
+            .to_string(),
+            about: None,
+            input: None,
+            person: None,
+            request: None,
+            shared: &SharedMembers {
+                context: marks.encode(&Context::default()),
+                subject: self
+                    .subject()
+                    .map(|subject| serde_json::json!(subject).to_string()),
+                ..SharedMembers::default()
+            },
+        });
+    }
+}
+
+/// A summary of one subject's events.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Enforcement {
+    last: BTreeMap<EventKind, Timestamp>,
+    stops: BTreeSet<Timestamp>,
+    denied: BTreeMap<Timestamp, u64>,
+}
+
+impl Enforcement {
+    /// Returns the time of the latest event of a kind.
+    #[must_use]
+    pub fn last(&self, kind: EventKind) -> Option<Timestamp> {
+        self.last.get(&kind).copied()
+    }
+
+    /// Returns the first stop at or after `time`, among the latest 256.
+    #[must_use]
+    pub fn first_stop_since(&self, time: Timestamp) -> Option<Timestamp> {
+        self.stops.range(time..).next().copied()
+    }
+
+    /// Returns the number of attempts denied at or after `time`. Beyond 256 reports, the closest
+    /// ones are merged, so the count can be too low if `time` falls within a run of denials.
+    #[must_use]
+    pub fn denied_since(&self, time: Timestamp) -> u64 {
+        let counts = self.denied.range(time..).map(|(_, count)| *count);
+        counts.fold(0, u64::saturating_add)
+    }
+
+    pub(super) fn add(&mut self, event: &RecordEvent) {
+        let last = self.last.entry(event.event).or_insert(event.at);
+        *last = event.at.max(*last);
+        if event.event == EventKind::Stopped
+            && self.stops.insert(event.at)
+            && self.stops.len() > MAX_TIMES
+        {
+            self.stops.pop_first();
+        }
+        if event.event == EventKind::Denied {
+            self.add_denied(event.at, event.count());
+        }
+    }
+
+    fn add_denied(&mut self, at: Timestamp, count: u64) {
+        let total = self.denied.entry(at).or_default();
+        *total = total.saturating_add(count);
+        let times = self.denied.keys().copied();
+        let neighbors = times.clone().zip(times.skip(1));
+        if self.denied.len() > MAX_TIMES
+            && let Some((early, late)) =
+                neighbors.min_by_key(|(early, late)| late.as_micros() - early.as_micros())
+            && let Some(count) = self.denied.remove(&late)
+        {
+            self.add_denied(early, count);
+        }
+    }
+}

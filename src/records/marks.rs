@@ -1,0 +1,142 @@
+//! The versioned record extension (REC-6).
+//!
+//! Released readers reject unknown fields but accept any context. Storing the extension under a
+//! reserved context key keeps new records readable for programs that have not been upgraded.
+
+use std::collections::BTreeMap;
+
+use crate::values::scope::Context;
+use crate::values::text::named_enum;
+
+/// The reserved context key. Its value is the version followed by marks, separated by spaces.
+pub(super) const KEY: &str = "althing.ext";
+const VERSION: &str = "1";
+
+named_enum! {
+    /// A fact about a record in addition to its kind and verdict.
+    #[non_exhaustive]
+    RecordMark, "a record mark",
+    {
+        /// Authorization was unavailable. The stored reason is `frozen`.
+        Unavailable = "unavailable",
+        /// An operator had blocked the subject. The stored reason is `frozen`.
+        Blocked = "blocked",
+        /// The verdict relies on an operator's override.
+        Overridden = "overridden",
+        /// The row contradicts the context given for the whole log, so it is not granted.
+        Conflict = "conflict",
+        /// The row has no usable time and was judged as of its recording.
+        Undated = "undated",
+        /// The row's time is ambiguous, implausible or unreadable.
+        DoubtfulTime = "doubtful-time",
+        /// The row lacks a field that the caller named.
+        MissingField = "missing-field",
+        /// The content is encrypted under the person's key.
+        Erasable = "erasable",
+        /// The record holds a [`RecordEvent`](super::RecordEvent).
+        Event = "event",
+    }
+}
+
+/// A set of marks.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Marks(u16);
+
+impl Marks {
+    pub(super) const fn with(self, mark: RecordMark, is_set: bool) -> Self {
+        Self(self.0 | (is_set as u16) << mark as u16)
+    }
+
+    pub(super) const fn has(self, mark: RecordMark) -> bool {
+        self.0 & (1 << mark as u16) != 0
+    }
+
+    pub(super) fn iter(self) -> impl Iterator<Item = RecordMark> {
+        let all = RecordMark::ALL.iter().copied();
+        all.filter(move |mark| self.has(*mark))
+    }
+
+    pub(super) const fn deny(self) -> bool {
+        self.has(RecordMark::Unavailable)
+            || self.has(RecordMark::Blocked)
+            || self.has(RecordMark::Conflict)
+    }
+
+    /// Reads the marks in a context, given as canonical JSON.
+    pub(super) fn read(context: &str) -> Self {
+        let Some((_, value, _)) = split(context) else {
+            return Self::default();
+        };
+        let mut words = value.split(' ');
+        // A later version may restrict the verdict in a way that this one cannot see.
+        let start = Self::default().with(RecordMark::Unavailable, words.next() != Some(VERSION));
+        let known = words.filter_map(|word| word.parse().ok());
+        known.fold(start, |marks, mark| marks.with(mark, true))
+    }
+
+    /// Encodes a context with these marks. The caller's own value for the reserved key is dropped.
+    pub(super) fn encode(self, context: &Context) -> Option<String> {
+        let words = [VERSION]
+            .into_iter()
+            .chain(self.iter().map(RecordMark::name));
+        let value = words.collect::<Vec<_>>().join(" ");
+        let keys = context.keys().filter(|key| key.as_str() != KEY);
+        let mut fields: BTreeMap<_, _> = keys.map(|key| (key.as_str(), context.get(key))).collect();
+        if self != Self::default() {
+            fields.insert(KEY, Some(&value));
+        }
+        serde_json::to_string(&fields)
+            .ok()
+            .filter(|_| !fields.is_empty())
+    }
+}
+
+/// Returns a stored context without the extension.
+pub(super) fn strip(context: &str) -> String {
+    match split(context) {
+        Some((before, _, "}")) => [before.trim_end_matches(','), "}"].concat(),
+        Some((before, _, after)) => [before, after.trim_start_matches(',')].concat(),
+        None => context.to_owned(),
+    }
+}
+
+/// Splits a context around the extension. Values cannot imitate it, because their quotes are escaped.
+fn split(context: &str) -> Option<(&str, &str, &str)> {
+    // Most contexts have no extension, and `contains` is much faster than `split_once`.
+    if !context.contains(KEY) {
+        return None;
+    }
+    let (before, rest) = context.split_once("\"althing.ext\":\"")?;
+    let (value, after) = rest.split_once('"')?;
+    Some((before, value, after))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn marks_round_trip_and_callers_cannot_forge_them() {
+        for keys in [&[][..], &["a"], &["z"], &["a", "z"]] {
+            let mut context = Context::default();
+            for key in keys {
+                context.set(key, r#"","althing.ext":"1 event"#).unwrap();
+            }
+            let plain = serde_json::to_string(&context).unwrap();
+            context.set(KEY, "1 event").unwrap();
+            for mark in RecordMark::ALL {
+                let stored = Marks::default().with(*mark, true).encode(&context).unwrap();
+                assert!(Marks::read(&stored).iter().eq([*mark]));
+                assert_eq!(strip(&stored), plain);
+            }
+            let unmarked = Marks::default().encode(&context).unwrap_or_default();
+            assert_eq!(Marks::read(&unmarked), Marks::default());
+        }
+    }
+
+    #[test]
+    fn an_unknown_version_denies_but_an_unknown_mark_does_not() {
+        assert!(Marks::read(r#"{"althing.ext":"2"}"#).deny());
+        assert!(!Marks::read(r#"{"althing.ext":"1 new"}"#).deny());
+    }
+}

@@ -1,0 +1,99 @@
+//! Saves the counts, so that a new process reads only the records added since.
+//!
+//! The file is an optimization: it is ignored whenever it cannot be read or does not match.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::{DailyUses, Details, Reasons, UseCounts, UsedName};
+use crate::records::{Enforcement, StoredRecord};
+use crate::rules::kind::GrantKind;
+use crate::storage::{LedgerFiles, files};
+use crate::values::digest::Digest;
+use crate::values::id::Subject;
+use crate::values::time::Timestamp;
+
+const FILE: &str = "uses.json";
+const VERSION: u32 = 1;
+const MAX_BYTES: u64 = 64 << 20;
+
+type Days = BTreeMap<Timestamp, Reasons>;
+
+#[derive(Serialize, Deserialize)]
+struct Saved {
+    version: u32,
+    first_day: Timestamp,
+    /// The oldest record on disk. It changes when records are pruned.
+    first: u64,
+    last: u64,
+    last_hash: Digest,
+    names: Vec<(GrantKind, String, Days, Option<Timestamp>)>,
+    details: Vec<(GrantKind, String, Details)>,
+    enforcement: BTreeMap<Subject, Enforcement>,
+}
+
+pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Option<UseCounts> {
+    let text = files::read_if_there(&log.dir().join(FILE), MAX_BYTES).ok()??;
+    let saved: Saved = serde_json::from_str(&text).ok()?;
+    let matches = (saved.version, saved.first) == (VERSION, first)
+        && saved.first_day <= first_day
+        && hash_of(log, saved.last)? == saved.last_hash;
+    let names = saved
+        .names
+        .into_iter()
+        .map(|(kind, name, days, last_denied)| {
+            (UsedName { kind, name }, DailyUses { days, last_denied })
+        });
+    let details = saved.details.into_iter();
+    matches.then(|| UseCounts {
+        names: names.collect(),
+        details: details
+            .map(|(kind, name, details)| (UsedName { kind, name }, details))
+            .collect(),
+        enforcement: saved.enforcement,
+        next: saved.last + 1,
+        saved: saved.last + 1,
+    })
+}
+
+pub(super) fn save(
+    counts: &UseCounts,
+    log: &LedgerFiles,
+    first: u64,
+    first_day: Timestamp,
+) -> Option<()> {
+    let UseCounts {
+        names,
+        details,
+        enforcement,
+        next,
+        ..
+    } = counts.clone();
+    let (names, details) = (names.into_iter(), details.into_iter());
+    let saved = Saved {
+        version: VERSION,
+        first_day,
+        first,
+        last: next - 1,
+        last_hash: hash_of(log, next - 1)?,
+        names: names
+            .map(|(used, uses)| (used.kind, used.name, uses.days, uses.last_denied))
+            .collect(),
+        details: details
+            .map(|(used, details)| (used.kind, used.name, details))
+            .collect(),
+        enforcement,
+    };
+    files::replace(
+        &log.dir().join(FILE),
+        0o640,
+        &serde_json::to_vec(&saved).ok()?,
+    )
+    .ok()
+}
+
+fn hash_of(log: &LedgerFiles, seq: u64) -> Option<Digest> {
+    let (_, line) = log.find(seq).ok()??;
+    Some(StoredRecord::read(&line).ok()?.line.entry_hash)
+}

@@ -1,0 +1,79 @@
+//! Counting uses and events.
+
+use althing::records::{EventKind, RecordEvent, UseCounts};
+
+use super::*;
+
+fn counted(machine: &Machine) -> UseCounts {
+    let mut counts = UseCounts::default();
+    counts
+        .update(machine.path(), *machine.clock.lock().unwrap())
+        .unwrap();
+    counts
+}
+
+fn total(counts: &UseCounts) -> u64 {
+    let days = counts.names.values().flat_map(|uses| uses.days.values());
+    days.flat_map(|reasons| reasons.values()).sum()
+}
+
+#[test]
+fn events_are_summarized_apart_from_uses() {
+    let (machine, subject) = (Machine::new(), actions::model("triage"));
+    let now = *machine.clock.lock().unwrap();
+    let at = |seconds| now.saturating_add(Seconds::new(seconds).unwrap());
+    let event = |kind, seconds| RecordEvent::new(kind, at(seconds)).with_subject(subject.clone());
+    event(EventKind::Stopped, 901)
+        .record(machine.path(), WAIT, now)
+        .unwrap();
+    let denials = (1_000..1_400)
+        .chain([0])
+        .map(|time| event(EventKind::Denied, time).with_count(2));
+    machine.records.append_events(denials.collect()).unwrap();
+    // A follow-up that only looks like an event does not count.
+    let follow_up = LogForm::new(RecordKind::FollowUp, None);
+    let imitation = json!({"about": 1, "output": event(EventKind::Started, 0)});
+    machine
+        .records
+        .append(follow_up, imitation.to_string())
+        .unwrap();
+    let counts = counted(&machine);
+    let summary = counts.enforcement(&subject).unwrap();
+    assert_eq!(summary.first_stop_since(at(900)), Some(at(901)));
+    assert_eq!(summary.denied_since(at(900)), 800);
+    assert_eq!(summary.last(EventKind::Started), None);
+    assert_eq!((total(&counts), machine.column("output").len()), (0, 403));
+}
+
+#[test]
+fn old_uses_are_counted_by_range_and_as_backfilled() {
+    let machine = Machine::new();
+    machine
+        .record("{\"at\":\"2011-03-04\"}\n{\"at\":\"2011-03-05\"}\n{}")
+        .unwrap();
+    let [since, until] =
+        ["2011-01-01", "2011-03-05"].map(|day| Timestamp::parse_rfc3339(day).unwrap());
+    assert_eq!(
+        total(&UseCounts::between(machine.path(), since, until).unwrap()),
+        1
+    );
+    let (counts, now) = (counted(&machine), *machine.clock.lock().unwrap());
+    assert_eq!(counts.backfilled(now).next().unwrap().1.days.len(), 2);
+    assert_eq!(counts.backfilled(now.next()).count(), 0);
+}
+
+#[test]
+fn saved_counts_are_used_only_for_the_records_they_came_from() {
+    let (machine, other) = (Machine::new(), Machine::new());
+    machine.record("1\n".repeat(6_000)).unwrap();
+    assert_eq!(total(&counted(&machine)), 6_000);
+    // An altered count reveals whether the records are read again.
+    let saved = fs::read_to_string(machine.path().join("records/uses.json")).unwrap();
+    let altered = saved.replace("\"granted\":6000", "\"granted\":7");
+    machine.record("2").unwrap();
+    other.record("2\n".repeat(6_001)).unwrap();
+    for (machine, expected) in [(machine, 8), (other, 6_001)] {
+        fs::write(machine.path().join("records/uses.json"), &altered).unwrap();
+        assert_eq!(total(&counted(&machine)), expected);
+    }
+}
