@@ -5,19 +5,23 @@ from __future__ import annotations
 import asyncio
 import functools
 import inspect
+import math
 import time
 from collections.abc import Callable
+from contextlib import aclosing, suppress
 from contextvars import ContextVar
 from typing import Any, Literal, ParamSpec, TypeVar, cast
-from urllib.parse import urlencode
 from uuid import uuid4
 
-from ._server import NotAllowed, Unreachable, ask
-from ._spool import deliver, deliver_meanwhile, log, send, send_or_keep
+from ._arrays import summarize_array
+from ._question import Question
+from ._server import NotAllowed, Rejected, Unreachable
+from ._spool import deliver, log, send, send_or_keep
+from ._streams import TOLERANCE, Transcript, Watch, guarded, is_stream
 from ._values import members
 
 __all__ = ["Call", "NotAllowed", "NotRecorded", "Unreachable"]
-__all__ += ["allowed", "audited", "deliver", "follow_up", "last_request"]
+__all__ += ["allowed", "audited", "deliver", "follow_up", "last_request", "summarize_array"]
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -43,7 +47,9 @@ class Call:
         self.obligations: dict[str, Any] = {}
         """The limits that the group set, such as `max_amount`."""
         self._kind, self._on_failure = kind, on_failure
-        self._question = [("subject", subject), *(("context", f"{key}={value}") for key, value in context.items())]
+        self._question = Question(subject, kind, context)
+        self._record_as: Callable[[Any], object] | None = None
+        self._is_streaming = False
         # Written now, because the function may change its arguments.
         self._members = members(timestamp=time.time(), **about)
         self._problem: Unreachable | None = None
@@ -51,22 +57,42 @@ class Call:
 
     def __enter__(self) -> Call:
         try:
-            answer = ask("GET", "/v1/check?" + urlencode([("kind", self._kind), *self._question]))
+            self.obligations = self._question.check()
         except Unreachable as problem:
-            if self._on_failure != "run":
+            if self._on_failure != "run" or isinstance(problem, Rejected):
                 raise
+            log.warning('%s runs unchecked (on_failure="raise" prevents this): %s', self._question.subject, problem)
             self._problem = problem
-            return self
-        if answer.get("allowed") is not True:
-            raise NotAllowed(answer.get("sentence") or answer.get("detail"))
-        self.obligations = answer["obligations"]
-        deliver_meanwhile()
+        except NotAllowed:
+            self._question.count_denial()
+            raise
         return self
 
     def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
-        outcome = members(output=self.result) if error is None else members(error=type(error).__name__)
+        if error is not None:
+            self._record(members(error=type(error).__name__), error)
+        elif not self._is_streaming:
+            self._record(members(output=self._convert(self.result)), None)
+
+    def _convert(self, value: object) -> object:
+        try:
+            return self._record_as(value) if self._record_as else value
+        except Exception as error:  # Keep the result, but don't record what `record_as` was meant to leave out.
+            log.exception("record_as failed")
+            return {"record_as_error": type(error).__name__}
+
+    def _returning(self, result: Any) -> Any:
+        """Takes a function's result. A stream is recorded when it ends."""
+        if not is_stream(result):
+            self.result = result
+            return result
+        self._is_streaming = True
+        watch = Watch(self._question, math.inf if self._on_failure == "run" else TOLERANCE)
+        return guarded(result, watch, Transcript(self._convert, self._record))
+
+    def _record(self, outcome: str, error: BaseException | None) -> None:
         what = "prediction" if self._kind == "model" else "action"
-        target = f"/v1/records/{what}?" + urlencode([("input", "input"), *self._question])
+        target = f"/v1/records/{what}?input=input&{self._question.query}"
         line = f"{{{self._members}, {outcome}}}"
         try:
             if self._on_failure == "raise":
@@ -108,38 +134,65 @@ def audited(
     request: Callable[..., object] = lambda *_, **__: None,
     person: Callable[..., object] = lambda *_, **__: None,
     on_failure: Literal["spool", "raise"] = "spool",
+    record_as: Callable[[Any], object] | None = None,
     **context: object,
 ) -> Callable[[Callable[P, R]], Callable[P, R]]:
     """Has each call of a model allowed before, and recorded after with its answer and the hash of its arguments.
 
     `request` and `person` take the same arguments, and return the id of the request and the person that it is about.
     If the server does not answer, "spool" runs the function and keeps the record on disk, and "raise" does not run it.
+    A model that was last denied stays denied either way. Streams are cut with `NotAllowed` when the model is revoked.
+    `record_as` turns a result, or each chunk of a stream, into what is recorded: for example `summarize_array`.
     """
+    if record_as is not None and not callable(record_as):  # Any keyword can be a context key.
+        context["record_as"], record_as = record_as, None
 
     def decorate(function: Callable[P, R]) -> Callable[P, R]:
-        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-            raise TypeError("expected a function that returns its answer, found one that yields it")
         signature = inspect.signature(function)
 
         def call(*args: P.args, **kwargs: P.kwargs) -> Call:
             arguments = signature.bind(*args, **kwargs).arguments
             arguments.pop("self", None)
             about = {"request": request(*args, **kwargs), "person": person(*args, **kwargs), "input": arguments}
-            return Call(subject, "model", context, "run" if on_failure == "spool" else "raise", **about)
+            audited_call = Call(subject, "model", context, "run" if on_failure == "spool" else "raise", **about)
+            audited_call._record_as = record_as
+            return audited_call
 
         @functools.wraps(function)
         async def run_async(*args: P.args, **kwargs: P.kwargs) -> Any:
-            async with call(*args, **kwargs) as it:
-                it.result = await cast(Any, function(*args, **kwargs))
-            return it.result
+            async with call(*args, **kwargs) as current:
+                return current._returning(await cast(Any, function(*args, **kwargs)))
 
         @functools.wraps(function)
-        def run(*args: P.args, **kwargs: P.kwargs) -> R:
-            with call(*args, **kwargs) as it:
-                it.result = function(*args, **kwargs)
-            return cast(R, it.result)
+        def run(*args: P.args, **kwargs: P.kwargs) -> Any:
+            with call(*args, **kwargs) as current:
+                return current._returning(function(*args, **kwargs))
 
-        return cast(Callable[P, R], run_async) if inspect.iscoroutinefunction(function) else run
+        # Web frameworks inspect a function to decide whether it streams, so a generator must stay one.
+        @functools.wraps(function)
+        def generate(*args: P.args, **kwargs: P.kwargs) -> Any:
+            return (yield from run(*args, **kwargs))
+
+        @functools.wraps(function)
+        async def generate_async(*args: P.args, **kwargs: P.kwargs) -> Any:
+            async with call(*args, **kwargs) as current:
+                stream = current._returning(function(*args, **kwargs))
+            async with aclosing(stream):
+                with suppress(StopAsyncIteration):
+                    chunk = await anext(stream)
+                    while True:
+                        try:
+                            sent = yield chunk
+                        except Exception as thrown:
+                            chunk = await stream.athrow(thrown)
+                        else:
+                            chunk = await stream.asend(sent)
+
+        if inspect.isasyncgenfunction(function):
+            return cast(Callable[P, R], generate_async)
+        if inspect.iscoroutinefunction(function):
+            return cast(Callable[P, R], run_async)
+        return generate if inspect.isgeneratorfunction(function) else run
 
     return decorate
 

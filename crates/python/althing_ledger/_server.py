@@ -2,21 +2,32 @@
 
 import json
 import os
-from contextlib import closing
+from contextlib import closing, suppress
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from pathlib import Path
 from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import quote, urlsplit
 
 TIMEOUT = 2.0
 """The longest wait for the server, in seconds."""
 
 
 class NotAllowed(PermissionError):
-    """The group's no. Nothing was run."""
+    """The call was denied: nothing ran, or a running stream was cut."""
 
 
 class Unreachable(NotAllowed):
-    """The lack of an answer, which is no yes. Nothing was run."""
+    """The server gave no decision, which counts as a denial."""
+
+
+class Rejected(Unreachable):
+    """No decision, but no plain outage either, so the model must not run."""
+
+
+def state_directory(purpose: str) -> Path:
+    state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
+    state = os.environ.get("ALTHING_STATE") or os.path.join(state, "althing")
+    return Path(state, purpose, quote(address(), safe=""))
 
 
 def address() -> str:
@@ -30,21 +41,29 @@ def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
     except (OSError, HTTPException, ValueError) as error:
         raise Unreachable(f"{address()} does not answer: {error}") from error
     # A wrong or too long request stays so. All else passes: a token that is missing, a full disk, a proxy without a server.
-    if "allowed" in answer or "recorded" in answer or status in (400, 413):
+    if (status == 200 and ("allowed" in answer or "recorded" in answer)) or status in (400, 413):
+        return answer
+    if answer.get("code") == "record.kind":  # An older server takes no events, and they must not block the spool.
         return answer
     problem = "; ".join(str(answer[name]) for name in ("detail", "hint") if name in answer)
-    raise Unreachable(f"{address()} answers with status {status}: {problem}")
+    # A server that is up and declines to decide may know that it has missed a revocation.
+    kind = str(answer.get("type"))
+    declines = kind.startswith("urn:althing:problem:") and not kind.startswith("urn:althing:problem:limit.")
+    failure = Rejected if declines or status in (401, 403) else Unreachable
+    raise failure(f"{address()} answers with status {status}: {problem}")
 
 
 def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
     url = urlsplit(address())
     connect = HTTPSConnection if url.scheme == "https" else HTTPConnection
     headers = {"Content-Type": "application/json"}
-    if token := os.environ.get("ALTHING_TOKEN"):
-        headers["Authorization"] = f"Bearer {token}"
+    if token := os.environ.get("ALTHING_TOKEN", "").strip():
+        headers |= {"X-Althing-Token": token} if target.startswith("/v1/gate") else {"Authorization": f"Bearer {token}"}
     # A connection for each request costs 0.1 ms here, and none is ever stale or shared after a fork.
     with closing(connect(url.netloc, timeout=TIMEOUT)) as connection:
         connection.request(method, url.path + target, line, headers)
         response = connection.getresponse()
-        answer = json.loads(response.read()) if "json" in response.headers.get_content_type() else None
+        answer = None
+        with suppress(OSError, HTTPException, ValueError):  # A 401 counts even if its body is broken.
+            answer = json.loads(response.read())
         return response.status, answer if isinstance(answer, dict) else {"detail": response.reason}

@@ -13,10 +13,9 @@ import time
 from contextlib import suppress
 from pathlib import Path
 from threading import Thread
-from urllib.parse import quote
 from uuid import uuid4
 
-from ._server import Unreachable, address, ask
+from ._server import Unreachable, ask, state_directory
 
 log = logging.getLogger("althing_ledger")
 
@@ -36,11 +35,12 @@ def send_or_keep(target: str, line: str, problem: Exception | None = None) -> No
     """Records a line, or keeps it on disk: at once, if the server is known to have a problem."""
     if problem is None:
         try:
-            return send(target, line)
+            send(target, line)
+            return deliver_meanwhile()
         except (Unreachable, Refused) as error:
             problem = error
     _keep(target, line)
-    log.warning("A record waits on disk: %s", problem)
+    log.warning("A record was spooled to disk: %s", problem)
 
 
 def deliver() -> int:
@@ -58,9 +58,7 @@ def deliver_meanwhile() -> None:
 
 
 def _directory(name: str) -> Path:
-    state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
-    state = os.environ.get("ALTHING_STATE") or os.path.join(state, "althing")
-    return Path(state, "spool", quote(address(), safe=""), name)
+    return state_directory("spool") / name
 
 
 def _waiting() -> list[Path]:
@@ -88,7 +86,7 @@ def _deliver(turn: int) -> None:
             for record in _waiting():
                 _deliver_one(record)
         except Unreachable as problem:
-            log.warning("Records still wait on disk: %s", problem)
+            log.warning("Records remain in the spool: %s", problem)
         finally:
             fcntl.flock(lock, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
 

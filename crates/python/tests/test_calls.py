@@ -85,7 +85,7 @@ def test_what_is_not_allowed_does_not_run(ledger):
         pytest.fail("it ran")
     with pytest.raises(PermissionError, match="Expected version 4.0, found 5.0"):
         althing.audited(MODEL, version="5.0", environment="prod")(pytest.fail)("it ran")
-    with pytest.raises(PermissionError, match="expected a DID or URN"):
+    with pytest.raises(PermissionError, match="urn:model:sepsis may not run"):
         althing.audited("sepsis")(pytest.fail)("it ran")
 
 

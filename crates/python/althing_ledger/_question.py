@@ -1,0 +1,103 @@
+"""Authorization questions, and the denials that outlast an outage of the server."""
+
+import json
+import os
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from datetime import datetime, timezone
+from hashlib import sha256
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlencode
+
+from ._server import NotAllowed, Rejected, Unreachable, ask, state_directory
+from ._spool import deliver_meanwhile, log, send_or_keep
+
+MAX_CONTEXTS = 1_000
+"""The most denied contexts that are remembered for one model. Further denials apply to the whole model."""
+
+_unsaved: dict[Path, int] = {}
+"""The times of denials that could not be written to disk."""
+
+
+class Question:
+    """Whether a subject may act in a context."""
+
+    def __init__(self, subject: str, kind: str, context: Mapping[str, object]) -> None:
+        # Mapped here as well as in the server, so that both spellings share their remembered denials.
+        if not str(subject).lower().startswith(("did:", "urn:")):
+            subject = f"urn:{'model' if kind == 'model' else 'agent'}:{subject}"
+        self.subject, self.kind = str(subject), kind
+        pairs = sorted(("context", f"{key}={value}") for key, value in context.items())
+        self.query = urlencode([("subject", subject), *pairs])
+        self._query_with_kind = f"{urlencode({'kind': kind})}&{self.query}"
+
+    def check(self) -> dict[str, Any]:
+        """Returns the grant's limits, or raises `NotAllowed`."""
+        asked_at = time.time_ns()
+        try:
+            answer = ask("GET", f"/v1/check?{self._query_with_kind}")
+        except Rejected:
+            self._remember(for_all_contexts=True)
+            raise
+        except Unreachable as outage:
+            if any(_denied_at(marker) is not None for marker in self._markers()):
+                raise Rejected(f"{self.subject} stays denied until the server allows it: {outage}") from outage
+            raise
+        deliver_meanwhile()
+        if answer.get("allowed") is not True:
+            self._remember(for_all_contexts=answer.get("reason") not in (None, "out-of-scope"))
+            raise NotAllowed(answer.get("sentence") or answer.get("detail"))
+        self._forget(asked_at)
+        return dict(answer["obligations"])
+
+    def count_denial(self) -> None:
+        """Reports a denied attempt. The gate aggregates them, which a short-lived process can't."""
+        with suppress(Unreachable):
+            ask("GET", f"/v1/gate?{self._query_with_kind}")
+
+    def record_stop(self) -> None:
+        """Records that a running stream was cut."""
+        now = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+        event = {"event": "stopped", "at": now, "subject": self.subject, "detail": "stream cut"}
+        try:
+            send_or_keep("/v1/records/event", json.dumps(event))
+        except OSError as error:
+            log.error("The stop of %s was not recorded: %s", self.subject, error)
+
+    def _markers(self) -> list[Path]:
+        """The files for a denial in this context and in all. They are empty, so they fit on a full disk."""
+        if self.kind != "model":  # Nothing else ever runs during an outage.
+            return []
+        directory = state_directory("denied-v1") / sha256(self.subject.encode()).hexdigest()
+        return [directory / sha256(self.query.encode()).hexdigest(), directory / "all"]
+
+    def _remember(self, for_all_contexts: bool) -> None:
+        now = time.time_ns()
+        for marker in self._markers()[: 2 if for_all_contexts else 1]:
+            try:
+                marker.parent.mkdir(0o700, parents=True, exist_ok=True)
+                fits = marker.exists() or len(os.listdir(marker.parent)) < MAX_CONTEXTS
+                saved = marker if fits else marker.with_name("all")
+                saved.touch(0o600)
+                os.utime(saved, ns=(now, now))
+            except OSError as error:
+                if not _unsaved:
+                    log.warning("Only this process remembers denials; set ALTHING_STATE to a writable path: %s", error)
+                _unsaved[marker if len(_unsaved) < MAX_CONTEXTS else marker.with_name("all")] = now
+
+    def _forget(self, asked_at: int) -> None:
+        for marker in self._markers():
+            # A slow yes must not erase a denial that another process received in the meantime.
+            if (denied_at := _denied_at(marker)) is not None and denied_at < asked_at:
+                _unsaved.pop(marker, None)
+                with suppress(OSError):
+                    marker.unlink()
+
+
+def _denied_at(marker: Path) -> int | None:
+    try:
+        return _unsaved.get(marker) or marker.stat().st_mtime_ns
+    except OSError:
+        return None

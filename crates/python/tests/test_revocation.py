@@ -1,0 +1,182 @@
+"""A revoked model stays stopped, in outages and in running streams."""
+
+import asyncio
+import inspect
+import io
+import itertools
+import json
+import signal
+import subprocess
+import sys
+import time
+from hashlib import sha256
+from uuid import uuid4
+
+import numpy as np
+import pytest
+
+import althing_ledger as althing
+from althing_ledger import _streams
+
+
+@pytest.fixture
+def model(ledger):
+    name = f"team/{uuid4().hex}"
+    ledger.grant("authorize-model", f"urn:model:{name}")
+    return name
+
+
+def revoke(ledger, model):
+    ledger.grant("revoke-model", f"urn:model:{model}")
+
+
+def assert_denied(model, **context):
+    with pytest.raises(althing.NotAllowed):
+        althing.audited(model, **context)(pytest.fail)("it ran")
+
+
+def outputs(ledger, model):
+    records = ledger.records("--subject", f"urn:model:{model}")
+    return [json.loads(record["output"]) for record in records if record["kind"] == "prediction"]
+
+
+def test_a_denial_outlasts_outages_and_processes_until_the_server_allows(ledger, model, caplog):
+    revoke(ledger, model)
+    assert_denied(model)
+    ledger.server.send_signal(signal.SIGSTOP)
+    assert_denied(model)
+    ledger.kill()
+    assert_denied(f"urn:model:{model}", ward="7")
+    program = f"import althing_ledger; althing_ledger.audited({model!r})(print)('ran')"
+    other = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    assert other.stdout == "" and "stays denied" in other.stderr
+
+    ledger.grant("authorize-model", f"urn:model:{model}")
+    ledger.start()
+    predict = althing.audited(model)(lambda: 1)
+    assert predict() == 1
+    ledger.kill()
+    assert predict() == 1
+    assert "runs unchecked" in caplog.text
+
+
+def test_allowing_a_new_version_does_not_revive_the_old_one(ledger, model):
+    revoke(ledger, model)
+    assert_denied(model, version="1")
+    ledger.grant("authorize-model", f"urn:model:{model}", "--version", "2")
+    predict = althing.audited(model, version="2")(lambda: 1)
+    assert predict() == 1
+    assert_denied(model, version="3")
+    ledger.kill()
+    assert predict() == 1
+    assert_denied(model, version="1")
+    assert_denied(model, version="3")
+
+
+def test_a_denial_is_remembered_without_a_writable_disk(ledger, model, monkeypatch, tmp_path):
+    (tmp_path / "file").touch()
+    monkeypatch.setenv("ALTHING_STATE", str(tmp_path / "file"))
+    revoke(ledger, model)
+    assert_denied(model)
+    ledger.kill()
+    assert_denied(model)
+
+
+def test_a_rejected_token_never_runs_the_model(ledger, model, monkeypatch):
+    wrong_scope = json.loads(ledger.run("token", "create", "submitter", "--scope", "submit"))["secret"]
+    for token, status in (("unknown", "401"), (wrong_scope, "403")):
+        monkeypatch.setenv("ALTHING_TOKEN", token)
+        with pytest.raises(althing.Unreachable, match=f"status {status}"):
+            althing.audited(model)(pytest.fail)("it ran")
+
+
+def test_a_denial_delivers_the_spool(ledger, model):
+    ledger.kill()
+    althing.audited(model)(lambda: 7)()
+    revoke(ledger, model)
+    ledger.start()
+    assert_denied(model)
+    deadline = time.monotonic() + 60
+    while outputs(ledger, model) != [7]:
+        assert time.monotonic() < deadline
+
+
+def generator(chunks, closed):
+    try:
+        yield from chunks
+    finally:
+        closed.append(True)
+
+
+async def async_generator(chunks, closed):
+    try:
+        for chunk in chunks:
+            yield chunk
+    finally:
+        closed.append(True)
+
+
+def returned(chunks, closed):
+    return generator(chunks, closed)
+
+
+async def async_returned(chunks, closed):
+    return async_generator(chunks, closed)
+
+
+async def consume(stream, receive):
+    stream = await stream if inspect.iscoroutine(stream) else stream
+    if inspect.isasyncgen(stream):
+        async for chunk in stream:
+            receive(chunk)
+    else:
+        for chunk in stream:
+            receive(chunk)
+
+
+@pytest.mark.parametrize("function", [generator, async_generator, returned, async_returned])
+def test_a_stream_is_recorded_and_cut_by_a_revocation(ledger, model, function):
+    stream, received, closed = althing.audited(model, on_failure="raise")(function), [], []
+    assert inspect.isgeneratorfunction(stream) == inspect.isgeneratorfunction(function)
+    asyncio.run(consume(stream("ab", []), received.append))
+    assert received == ["a", "b"]
+
+    def receive(chunk):
+        if chunk == 1:
+            revoke(ledger, model)
+            time.sleep(2 * _streams.INTERVAL)
+
+    with pytest.raises(althing.NotAllowed):
+        asyncio.run(consume(stream(range(9), closed), receive))
+    assert closed
+    assert outputs(ledger, model) == [["a", "b"], {"output": [0, 1], "error": "NotAllowed"}]
+
+
+def test_a_stream_survives_only_a_short_outage(ledger, model, monkeypatch):
+    monkeypatch.setattr(_streams, "INTERVAL", 0)
+    count = althing.audited(model, on_failure="raise")(lambda: itertools.count())
+    tolerant = count()
+    monkeypatch.setattr(althing, "TOLERANCE", 0)
+    strict = count()
+    ledger.kill()
+    assert next(tolerant) == 0
+    with pytest.raises(althing.Unreachable):
+        next(strict)
+
+
+def test_abandoned_and_long_streams_are_recorded_and_files_stay_files(ledger, model):
+    assert next(althing.audited(model)(returned)("ab", [])) == "a"
+    chunks = list(althing.audited(model)(lambda: iter(["x" * 300_000] * 2))())
+    assert outputs(ledger, model) == [["a"], {"output_sha256": sha256(json.dumps(chunks).encode()).hexdigest()}]
+    image = io.BytesIO(b"png")
+    assert althing.audited(model)(lambda: image)() is image
+
+
+def test_an_array_is_returned_whole_and_recorded_as_a_summary(ledger, model):
+    mask = np.array([[0.0, 0.5], [0.5, 1.0]], dtype=np.float32)
+    assert althing.audited(model, record_as=althing.summarize_array)(lambda: mask)() is mask
+    identity = {"shape": [2, 2], "dtype": "float32", "sha256": sha256(mask.tobytes()).hexdigest()}
+    assert outputs(ledger, model) == [identity | {"mean_confidence": 0.5, "positive_fraction": 0.25, "threshold": 0.5}]
+    assert althing.summarize_array(mask, threshold=0.1)["positive_fraction"] == 0.75
+    assert althing.summarize_array(np.array([]))["mean_confidence"] is None
+    assert althing.summarize_array({"tonnes": 12}) == {"tonnes": 12}
