@@ -8,6 +8,9 @@
 use std::fmt;
 use std::str::FromStr;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+
 use crate::values::MAX_INTEGER;
 use crate::values::digest::Digest;
 use crate::values::id::{LedgerId, NodeId};
@@ -128,6 +131,14 @@ pub fn key_id(node: NodeId, key: &PublicKey) -> [u8; 4] {
     let digest = Digest::of(&[name.as_bytes(), b"\n", kind, key.as_bytes()].concat());
     let [a, b, c, d, ..] = *digest.as_bytes();
     [a, b, c, d]
+}
+
+/// A member's checkpoint key as a C2SP signed-note verifier key (vkey), the form in which witnesses are configured.
+#[must_use]
+pub fn verifier_key(node: NodeId, key: &PublicKey) -> String {
+    let id = u32::from_be_bytes(key_id(node, key));
+    let material = [signature_type(key.algorithm()), key.as_bytes()].concat();
+    format!("{node}+{id:08x}+{}", BASE64.encode(material))
 }
 
 /// The signature type of C2SP signed-note. ML-DSA-44 has one assigned; the others get the private

@@ -1,5 +1,7 @@
 //! `althing checkpoint`: sign how far the ledger has grown, and hold it to that.
 
+mod witness;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -16,12 +18,11 @@ use althing::chain::note::NoteError;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
 use althing::ledger::past::HistoryPoint;
-use althing::ledger::proofs::{consistency, root_at};
+use althing::ledger::proofs::root_at;
 use althing::ledger::signing::JournaledKey;
 use althing::rules::tree_head::TreeHead;
 use althing::rules::{Command, State};
 use althing::values::merkle::TreeRoot;
-use althing_hosting::{CopyError, HttpHost};
 use althing_views::View;
 use althing_views::checkpoint::CheckpointView;
 
@@ -38,9 +39,13 @@ pub enum CheckpointCommand {
     #[command(after_long_help = help!(
         "  althing checkpoint witness checkpoint.txt https://witness.example
 
-Witnesses follow c2sp.org/tlog-witness, and need the host's machine key beforehand. No rule here counts them: they are for readers who trust them more than members."
+The witness must implement c2sp.org/tlog-witness and know the key from `althing checkpoint vkey`.
+Exits 12 if it has seen a conflicting or longer history. Cosignatures carry no voting weight."
     ))]
     Witness(WitnessArgs),
+    /// Print the origin and the host's verifier key, for a witness's configuration.
+    #[command(after_long_help = help!("  althing checkpoint vkey"))]
+    Vkey,
     /// Show what a checkpoint says, who signed it, and whether the ledger still holds it. Succeeds if members with more
     /// than half of the weight have signed.
     #[command(after_long_help = help!("  althing checkpoint verify checkpoint.txt --ledger ./copy"))]
@@ -126,15 +131,8 @@ pub fn run(
             add_signature(&mut checkpoint, &mut signer, &view.state, session)?;
             write_text(&options.file, &checkpoint.to_string(), output)?;
         }
-        CheckpointCommand::Witness(options) => {
-            let checkpoint = read(&options.file)?;
-            check_head(checkpoint.head(), &session.view()?, session)?;
-            let (files, size) = (session.files()?, checkpoint.head().tree.size);
-            let witness = HttpHost::new(&options.url, Vec::new()).map_err(CopyError::from)?;
-            let signed = witness.witness(&checkpoint, |from| consistency(&files, from, size));
-            let signed = signed.map_err(CopyError::from)?;
-            write_text(&options.file, &signed.to_string(), output)?;
-        }
+        CheckpointCommand::Witness(options) => witness::submit(options, session, output)?,
+        CheckpointCommand::Vkey => witness::print_vkey(session, output)?,
         CheckpointCommand::Verify(verify) => {
             let held = held(&verify.file, &session.view()?, session)?;
             output.report(&held);
