@@ -75,10 +75,11 @@ impl PublicKeyExport {
             return Err(ExportError::TooLong);
         }
         let malformed = |problem: String| ExportError::Malformed(problem);
-        let export: Self =
-            serde_json::from_slice(&text).map_err(|error| malformed(error.to_string()))?;
+        let export: Self = serde_json::from_slice(&text)
+            .or_else(|error| super::first_release::public_key(&text).ok_or(error))
+            .map_err(|error| malformed(error.to_string()))?;
         if export.node != NodeId::of_first_key(&export.key) {
-            return Err(malformed("its id is not that of its key".to_owned()));
+            return Err(malformed("the id does not match the key".to_owned()));
         }
         Ok(export)
     }

@@ -11,7 +11,7 @@ use crate::values::key::{KeyAlgorithm, PublicKey};
 use super::export::{ExportError, PublicKeyExport};
 use super::pem::{self, PemError, PrivateKeyPem};
 use super::private_files::{self, NewFiles, PrivateFileError};
-use super::{SigningKey, SigningKeyError};
+use super::{JournalError, SigningJournal, SigningKey, SigningKeyError};
 
 /// The ending of private key files.
 const SECRET_SUFFIX: &str = ".pem";
@@ -27,6 +27,7 @@ const MAX_SECRET_BYTES: usize = 16 * 1024;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyStore {
     dir: PathBuf,
+    journal_dir: Option<PathBuf>,
 }
 
 /// Public facts about a key.
@@ -61,12 +62,12 @@ pub enum KeyStoreError {
     )]
     Name(String),
     /// There is such a key already; keys are never overwritten.
-    #[error("the key {0} exists already")]
+    #[error("the key {0} already exists")]
     Exists(String),
     /// There is no such key.
     #[error("there is no key {0}")]
     NotFound(String),
-    /// A private file or directory is open to other users.
+    /// A private file or directory is accessible to other users.
     #[error("{} is open to other users; run: chmod {mode:o} {}", path.display(), path.display())]
     Permissions {
         /// The file or directory.
@@ -147,7 +148,30 @@ impl KeyStore {
     #[must_use]
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         let dir = files::resolve(&dir.into());
-        Self { dir }
+        Self {
+            dir,
+            journal_dir: None,
+        }
+    }
+
+    /// Keeps the signing journals under `dir` instead of the key directory, which may then be read-only.
+    ///
+    /// Every process that signs with these keys must use the same directory, and it must survive restarts.
+    #[must_use]
+    pub fn with_journal_dir(mut self, dir: impl Into<PathBuf>) -> Self {
+        self.journal_dir = Some(dir.into());
+        self
+    }
+
+    /// Opens a key's signing journal. One in a separate directory starts as a copy of the one beside the keys.
+    ///
+    /// # Errors
+    /// As [`SigningJournal::open`].
+    pub fn open_journal(&self, key: &PublicKey) -> Result<SigningJournal, JournalError> {
+        match &self.journal_dir {
+            Some(dir) => SigningJournal::open_elsewhere(dir, &self.dir, key),
+            None => SigningJournal::open(&self.dir, key),
+        }
     }
 
     /// The directory, where [signing journals](super::SigningJournal) live too.
@@ -162,6 +186,7 @@ impl KeyStore {
     pub fn machine_keys(&self) -> Self {
         Self {
             dir: self.dir.join("machines"),
+            journal_dir: self.journal_dir.clone(),
         }
     }
 
@@ -197,6 +222,20 @@ impl KeyStore {
         passphrase: Option<&str>,
     ) -> Result<PublicKeyExport, KeyStoreError> {
         self.store(name, key, None, passphrase)
+    }
+
+    /// Reads a PEM private key from outside any store, whatever the file's mode, for [`import`](Self::import).
+    ///
+    /// # Errors
+    /// `key.io`, `key.malformed` or `key.passphrase`.
+    pub fn read_pem(
+        path: &Path,
+        passphrase: impl FnOnce() -> io::Result<Option<Zeroizing<String>>>,
+    ) -> Result<SigningKey, KeyStoreError> {
+        let file = files::open(&files::resolve(path)).map_err(private_files::io_error(path))?;
+        let text = read_secret(file, path)?;
+        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
+        decode(&path.to_string_lossy(), path, text.trim_ascii(), passphrase)
     }
 
     fn store(
@@ -265,8 +304,8 @@ impl KeyStore {
     /// `key.name`, `key.not-found`, `key.malformed`, `key.permissions`, `key.io`.
     pub fn public(&self, name: &str) -> Result<PublicKeyExport, KeyStoreError> {
         let path = self.public_path(name)?;
-        private_files::check_dir(&self.dir)?;
-        let file = files::open(&path)
+        private_files::check_key_dir(&files::resolve(&self.dir))?;
+        let file = files::open(&files::resolve(&path))
             .map_err(private_files::io_error(&path))
             .map_err(|error| not_found_error(name, error))?;
         PublicKeyExport::read(file).map_err(|error| match error {
@@ -291,12 +330,40 @@ impl KeyStore {
     ) -> Result<SigningKey, KeyStoreError> {
         let export = self.public(name)?;
         let path = self.secret_path(name)?;
-        let text = read_secret(&path).map_err(|error| not_found_error(name, error))?;
+        let file = private_files::open_key(&path).map_err(|error| not_found_error(name, error))?;
+        let text = read_secret(file, &path)?;
         let key = decode(name, &path, &text, passphrase)?;
         if *key.public_key() != export.key {
             return Err(KeyStoreError::Mismatch(name.to_owned()));
         }
         Ok(key)
+    }
+
+    /// Atomically rewrites a [loaded](Self::load) key's file with a new passphrase, or with none.
+    ///
+    /// # Errors
+    /// As [`public`](Self::public); `key.passphrase` for an empty one; `key.mismatch` if `name` is another key.
+    pub fn set_passphrase(
+        &self,
+        name: &str,
+        key: &SigningKey,
+        passphrase: Option<&str>,
+    ) -> Result<(), KeyStoreError> {
+        if passphrase.is_some_and(str::is_empty) {
+            return Err(KeyStoreError::EmptyPassphrase);
+        }
+        if self.public(name)?.key != *key.public_key() {
+            return Err(KeyStoreError::Mismatch(name.to_owned()));
+        }
+        let secret = pem::encode(key, passphrase)
+            .map_err(|error| KeyStoreError::Crypto(error.to_string()))?;
+        let path = files::resolve(&self.secret_path(name)?);
+        let replace = || {
+            // Two changes at once would share a temporary file and could destroy the key.
+            let _lock = files::lock_dir(files::parent_of(&path))?;
+            files::replace(&path, private_files::FILE_MODE, secret.as_bytes())
+        };
+        Ok(replace().map_err(private_files::io_error(&path))?)
     }
 
     /// The name of a public key, where the store has it; the first in order of several.
@@ -322,8 +389,10 @@ impl KeyStore {
 
     /// The names of all public files in order. Files with other names are not ours.
     fn names(&self) -> Result<Vec<String>, KeyStoreError> {
-        private_files::check_dir(&self.dir)?;
-        let files = match files::list(&self.dir) {
+        // Resolved on every use: a secret mount is updated by pointing its links at a new directory.
+        let dir = files::resolve(&self.dir);
+        private_files::check_key_dir(&dir)?;
+        let files = match files::list(&dir) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             files => files.map_err(private_files::io_error(&self.dir))?,
         };
@@ -382,8 +451,7 @@ fn not_found_error(name: &str, error: PrivateFileError) -> KeyStoreError {
     }
 }
 
-fn read_secret(path: &Path) -> Result<Zeroizing<Vec<u8>>, PrivateFileError> {
-    let file = private_files::open(path)?;
+fn read_secret(file: std::fs::File, path: &Path) -> Result<Zeroizing<Vec<u8>>, PrivateFileError> {
     // Room for everything from the start: growing would leave copies of the secret behind.
     let mut text = Zeroizing::new(Vec::with_capacity(MAX_SECRET_BYTES + 1));
     file.take(MAX_SECRET_BYTES as u64)
@@ -395,7 +463,7 @@ fn read_secret(path: &Path) -> Result<Zeroizing<Vec<u8>>, PrivateFileError> {
 fn secret_status(path: &Path) -> Result<StoredSecret, KeyStoreError> {
     const FIRST_LINE_BYTES: u64 = 64;
     let mut start = Vec::new();
-    let read = match files::open(path) {
+    let read = match files::open(&files::resolve(path)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(StoredSecret::Missing),
         file => file.and_then(|file| file.take(FIRST_LINE_BYTES).read_to_end(&mut start)),
     };

@@ -12,6 +12,7 @@
 )]
 
 mod export;
+mod first_release;
 mod journal;
 mod keystore;
 mod pem;

@@ -25,7 +25,7 @@ pub(super) enum PemError {
     #[error("expected PBES2 encryption with AES-256-CBC and scrypt (N = 16384, r = 8, p = 5)")]
     Scheme,
     #[cfg(feature = "passphrases")]
-    #[error("the system gives no randomness")]
+    #[error("the system random number generator failed")]
     Random,
     #[cfg(not(feature = "passphrases"))]
     #[error("this program was built without the feature `passphrases`")]

@@ -5,6 +5,8 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{StatVfsMountFlags, statvfs};
+
 use crate::storage::files;
 
 /// The mode of a private directory.
@@ -13,6 +15,8 @@ const DIR_MODE: u32 = 0o700;
 pub(crate) const FILE_MODE: u32 = 0o600;
 /// The mode bits of group and others.
 const FOREIGN_BITS: u32 = 0o077;
+const FOREIGN_WRITE_BITS: u32 = 0o022;
+const GROUP_READ_BIT: u32 = 0o040;
 
 /// A private file or directory can't be used.
 ///
@@ -92,14 +96,29 @@ pub(crate) fn checked(path: &Path, opened: io::Result<File>) -> Result<File, Pri
     Ok(file)
 }
 
-/// Returns whether `path` still names the open `file`.
-pub(super) fn is_same_file(file: &File, path: &Path) -> io::Result<bool> {
-    let named = match fs::symlink_metadata(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
-        named => named?,
+/// Checks that no other user can replace the keys in a directory; a missing one has none.
+pub(super) fn check_key_dir(path: &Path) -> Result<(), PrivateFileError> {
+    let metadata = match files::examine_dir(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        metadata => metadata.map_err(io_error(path))?,
     };
-    let open = file.metadata()?;
-    Ok((open.dev(), open.ino()) == (named.dev(), named.ino()))
+    // The root of a Kubernetes secret volume has mode 1777, on a read-only mount.
+    let is_read_only =
+        || statvfs(path).is_ok_and(|mount| mount.f_flag.contains(StatVfsMountFlags::RDONLY));
+    if metadata.mode() & FOREIGN_WRITE_BITS == 0 || is_read_only() {
+        return Ok(());
+    }
+    check_mode(path, &metadata, DIR_MODE)
+}
+
+/// Opens a private key. Its group may read it, which is how secret mounts give a service access.
+pub(super) fn open_key(path: &Path) -> Result<File, PrivateFileError> {
+    let file = files::open(&files::resolve(path)).map_err(io_error(path))?;
+    let metadata = file.metadata().map_err(io_error(path))?;
+    if metadata.mode() & FOREIGN_BITS != GROUP_READ_BIT {
+        check_mode(path, &metadata, FILE_MODE)?;
+    }
+    Ok(file)
 }
 
 /// New files that are removed again unless all of them could be written.

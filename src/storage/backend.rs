@@ -108,6 +108,14 @@ pub trait StorageFile: Read + Seek + Debug {
     /// # Errors
     /// If it can't be examined.
     fn file_len(&self) -> io::Result<u64>;
+
+    /// Whether the file has another name, so that it has to be reopened with [`Storage::open_append`] before a write.
+    ///
+    /// # Errors
+    /// If it can't be examined.
+    fn has_hard_link(&self) -> io::Result<bool> {
+        Ok(false)
+    }
 }
 
 /// The mode of new files: nobody but the owner may write to them, whatever the umask.
@@ -182,6 +190,10 @@ impl StorageFile for File {
 
     fn file_len(&self) -> io::Result<u64> {
         self.metadata().map(|metadata| metadata.len())
+    }
+
+    fn has_hard_link(&self) -> io::Result<bool> {
+        super::hard_links::is_shared(self)
     }
 }
 

@@ -418,6 +418,10 @@ impl<S: Storage> FileStore<S> {
 
     /// Starts another segment where a batch would make this one too long (FILE-2).
     pub(super) fn make_room(&mut self, batch_bytes: u64) -> io::Result<()> {
+        if self.contents.file.has_hard_link()? {
+            // A backup was made since the file was opened.
+            self.contents.file = self.storage.open_append(&self.contents.active.path)?;
+        }
         let bytes = self.contents.active.bytes;
         if bytes == 0 || bytes.saturating_add(batch_bytes) <= self.segment_bytes {
             return Ok(());

@@ -3,17 +3,19 @@
 //! Such a directory may come from somebody else, who decided what stands in it: links to files of the reader's,
 //! pipes that nobody writes to, devices. So below it no link is followed, nothing is waited for, and what is no
 //! regular file is refused before anything is read or written. The directory itself may be reached through links:
-//! that is the user's choice, which [`resolve`] takes up.
+//! that is the user's choice, which [`resolve`] takes up. A file with a hard link elsewhere is copied before it is written.
 
 use std::borrow::Cow;
 use std::ffi::OsStr;
 use std::fs::{self, File, FileType, Metadata};
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, RawMode, mkdirat, openat, renameat, unlinkat};
+
+use super::hard_links::open_unshared;
 
 /// The most names that a directory may hold to be listed.
 pub const MAX_NAMES: usize = 100_000;
@@ -116,6 +118,13 @@ pub fn examine_dir(path: &Path) -> io::Result<Metadata> {
     File::from(open_dir(path)?).metadata()
 }
 
+/// Waits for an exclusive lock on a directory, which lasts until the result is dropped.
+pub(crate) fn lock_dir(path: &Path) -> io::Result<File> {
+    let dir = File::from(open_dir(path)?);
+    dir.lock()?;
+    Ok(dir)
+}
+
 /// The directory that holds `path`, open, and the name of `path` in it.
 fn place(path: &Path) -> io::Result<(OwnedFd, &OsStr)> {
     let dir = open_dir(parent_of(path))?;
@@ -143,50 +152,51 @@ pub fn read_if_there(path: &Path, most: u64) -> io::Result<Option<String>> {
 
 /// Opens an existing file for reading and for writing at its end.
 pub fn open_append(path: &Path) -> io::Result<File> {
-    open_with(path, OFlags::RDWR | OFlags::APPEND, 0)
+    open_to_write(path, OFlags::APPEND, 0)
 }
 
 /// Opens a file for reading and for writing at its end, and makes it where it is missing.
 pub fn open_append_or_create(path: &Path, mode: u32) -> io::Result<File> {
-    open_with(path, OFlags::RDWR | OFlags::APPEND | OFlags::CREATE, mode)
+    open_to_write(path, OFlags::APPEND | OFlags::CREATE, mode)
 }
 
 /// Opens an existing file for reading and for writing anywhere in it.
 pub(crate) fn open_in_place(path: &Path) -> io::Result<File> {
-    open_with(path, OFlags::RDWR, 0)
+    open_to_write(path, OFlags::empty(), 0)
 }
 
 /// Opens a file that is there to be locked, for reading and writing, and makes it where it is missing.
+///
+/// A hard link is kept, because a copy would be a second lock. Do not write to a file that has one.
 pub fn open_lock(path: &Path, mode: u32) -> io::Result<File> {
     open_with(path, OFlags::RDWR | OFlags::CREATE, mode)
 }
 
+fn open_to_write(path: &Path, flags: OFlags, mode: u32) -> io::Result<File> {
+    open_unshared(path, || open_with(path, OFlags::RDWR | flags, mode))
+}
+
 fn open_with(path: &Path, access: OFlags, mode: u32) -> io::Result<File> {
-    let writes = access.contains(OFlags::RDWR);
     // Merely opening a device can do something.
     if let Ok(found) = fs::symlink_metadata(path) {
-        check(path, &found, writes)?;
+        check(path, &found)?;
     }
     let (dir, name) = place(path)?;
     let flags = access | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
     let file = File::from(openat(dir, name, flags, permissions(mode))?);
     // What was opened, not what the path named before.
-    check(path, &file.metadata()?, writes)?;
+    check(path, &file.metadata()?)?;
     Ok(file)
 }
 
-/// Refuses what is no regular file of a plausible length, and to write to one that has another name elsewhere.
-fn check(path: &Path, found: &Metadata, writes: bool) -> io::Result<()> {
+/// Refuses what is no regular file of a plausible length.
+fn check(path: &Path, found: &Metadata) -> io::Result<()> {
     if !found.is_file() {
         return Err(unexpected(path, "a regular file", kind(found.file_type())));
     }
     if found.len() > MAX_BYTES {
         let expected = format!("at most {MAX_BYTES} bytes");
         return Err(unexpected(path, expected, found.len().to_string()));
-    }
-    if writes && found.nlink() > 1 {
-        let found = format!("one with {} names", found.nlink());
-        return Err(unexpected(path, "a file with one name", found));
     }
     Ok(())
 }
@@ -197,7 +207,7 @@ fn check(path: &Path, found: &Metadata, writes: bool) -> io::Result<()> {
 /// If it does not exist, or is something else.
 pub fn len(path: &Path) -> io::Result<u64> {
     let found = fs::symlink_metadata(path)?;
-    check(path, &found, false)?;
+    check(path, &found)?;
     Ok(found.len())
 }
 
@@ -314,7 +324,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_regular_file_is_opened_and_a_second_name_keeps_it_from_being_written() {
+    fn only_a_regular_file_is_opened() {
         let dir = tempfile::tempdir().unwrap();
         let path = |name: &str| dir.path().join(name);
         fs::write(path("file"), "content").unwrap();
@@ -333,7 +343,7 @@ mod tests {
             ("file", "", ""),
             ("longest", "", ""),
             ("too long", "4398046511105", "4398046511105"),
-            ("shared", "", "one with 2 names"),
+            ("shared", "", ""),
             ("directory", "a directory", "a directory"),
             ("link", "a symbolic link", "a symbolic link"),
             ("dangling", "a symbolic link", "a symbolic link"),

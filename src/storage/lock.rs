@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::backend::FILE_MODE;
-use crate::storage::files;
+use crate::storage::{files, hard_links};
 
 /// Patience with another process that writes to the ledger.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,12 +96,20 @@ impl WriterLock {
             LockTimeout::No => None,
             LockTimeout::For(duration) => Instant::now().checked_add(duration),
         };
-        let mut file = files::open_lock(path, FILE_MODE).map_err(LockError::Io)?;
         let queue = files::open_lock(&queue_path(path), FILE_MODE).map_err(LockError::Io)?;
-        if !take(&queue, deadline)? || !take(&file, deadline)? {
-            let pid = holder(&mut file);
-            return Err(LockError::InUse { pid });
-        }
+        let is_first = take(&queue, deadline).map_err(LockError::Io)?;
+        // Only the process at the front of the queue opens the file to lock it, so that one may safely replace it.
+        let mut file = loop {
+            let mut file = files::open_lock(path, FILE_MODE).map_err(LockError::Io)?;
+            if !is_first || !take(&file, deadline).map_err(LockError::Io)? {
+                let pid = holder(&mut file);
+                return Err(LockError::InUse { pid });
+            }
+            if !hard_links::is_shared(&file).map_err(LockError::Io)? {
+                break file;
+            }
+            hard_links::replace_with_copy(&file, path).map_err(LockError::Io)?;
+        };
         queue.unlock().map_err(LockError::Io)?;
         let was_left_in_order = file.metadata().map_err(LockError::Io)?.len() == 0;
         write_pid(&mut file).map_err(LockError::Io)?;
@@ -113,12 +121,12 @@ impl WriterLock {
 }
 
 /// Tries until the deadline, or once.
-fn take(file: &File, deadline: Option<Instant>) -> Result<bool, LockError> {
+pub(super) fn take(file: &File, deadline: Option<Instant>) -> io::Result<bool> {
     let mut pause = SHORTEST_PAUSE;
     loop {
         match file.try_lock() {
             Ok(()) => return Ok(true),
-            Err(TryLockError::Error(error)) => return Err(LockError::Io(error)),
+            Err(TryLockError::Error(error)) => return Err(error),
             Err(TryLockError::WouldBlock) => {}
         }
         if deadline.is_none_or(|deadline| Instant::now() >= deadline) {

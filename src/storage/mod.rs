@@ -18,6 +18,7 @@ pub(crate) mod diagnosis;
 pub(crate) mod entries;
 pub(crate) mod file;
 pub mod files;
+pub(crate) mod hard_links;
 mod layout;
 pub mod lock;
 pub(crate) mod memory;
@@ -151,13 +152,13 @@ pub enum AppendError {
         found: u64,
     },
     /// An earlier append failed and nothing has been repaired since. Nothing was written.
-    #[error("an earlier append failed; the ledger must be recovered before it takes more")]
+    #[error("an earlier append failed; the ledger must be recovered before the next one")]
     Poisoned,
     /// The ledger was released to other writers and not taken up again. Nothing was written.
-    #[error("the ledger was released and not taken up again")]
+    #[error("the ledger was released and has not been resumed")]
     Released,
     /// There is no room. The batch is incomplete on disk and will not survive recovery.
-    #[error("no room left to append: {0}")]
+    #[error("no space left to append: {0}")]
     Full(#[source] io::Error),
     /// Writing or syncing failed: whether the batch survives a crash is unknown.
     #[error("the append failed and may or may not have reached the disk: {0}")]

@@ -35,7 +35,7 @@ pub(super) fn settle_between<S: Storage>(
     lock: &S::Lock,
     examine: impl Fn() -> io::Result<ExaminedSegments>,
 ) -> io::Result<ExaminedSegments> {
-    if !lock.was_left_in_order() {
+    if !lock.was_left_in_order() || ends_in_hard_link(storage, layout)? {
         let found = examine()?;
         if matches!(found.diagnosis, SegmentDiagnosis::Refused(_)) {
             return Ok(found);
@@ -43,6 +43,14 @@ pub(super) fn settle_between<S: Storage>(
     }
     settle(storage, layout, lock)?;
     examine()
+}
+
+/// Whether opening the last segment for writing would copy it.
+fn ends_in_hard_link<S: Storage>(storage: &S, layout: &Layout) -> io::Result<bool> {
+    match layout.segments(storage)?.last() {
+        Some(last) => storage.open(&layout.segment(*last))?.has_hard_link(),
+        None => Ok(false),
+    }
 }
 
 /// Makes durable what only the page cache may hold (WRITE-2).

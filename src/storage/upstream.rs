@@ -160,7 +160,7 @@ pub enum UpstreamError {
         source: io::Error,
     },
     /// It holds something else than what it once gave.
-    #[error("{name}: entry {seq} is no longer the one that this copy was given")]
+    #[error("{name}: entry {seq} has changed since it was cached here")]
     Changed {
         /// The upstream.
         name: String,
@@ -168,7 +168,7 @@ pub enum UpstreamError {
         seq: u64,
     },
     /// It lacks what it once gave.
-    #[error("{name}: entry {seq}, which this copy was given, is no longer there")]
+    #[error("{name}: entry {seq} is cached here but is no longer there")]
     Gone {
         /// The upstream.
         name: String,
@@ -186,7 +186,7 @@ pub enum UpstreamError {
         error: VerifyError,
     },
     /// A batch is kept under something that its lines do not say.
-    #[error("{name}: the {column} that entry {seq} is kept under is not what its line says")]
+    #[error("{name}: the {column} stored with entry {seq} does not match its line")]
     Column {
         /// The upstream.
         name: String,
@@ -196,7 +196,7 @@ pub enum UpstreamError {
         column: &'static str,
     },
     /// The last batch is not whole.
-    #[error("{name}: the batch behind entry {seq} is not whole")]
+    #[error("{name}: the batch after entry {seq} is incomplete")]
     HalfABatch {
         /// The upstream.
         name: String,

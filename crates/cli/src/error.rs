@@ -361,6 +361,9 @@ impl From<JournalError> for CliError {
         };
         let failure = Self::caused(exit, error.code(), &error);
         match &error {
+            JournalError::Io { .. } => failure.hint(
+                "if the keys are read-only, name a writable, persistent directory with --journal DIR or ALTHING_JOURNAL",
+            ),
             JournalError::CheckpointSigned { .. } => failure.hint(
                 "two checkpoints that contradict each other would be evidence against this node: \
                  find out which of the two ledgers was changed",

@@ -68,13 +68,20 @@ impl MachineKey {
         Ok(None)
     }
 
+    /// The store that the key belongs to.
+    #[must_use]
+    pub const fn key_store(&self) -> &KeyStore {
+        &self.keys
+    }
+
     /// Opens the key, and its journal.
     ///
     /// # Errors
     /// [`CopyError`] where it can't be used, or has a passphrase.
     pub fn open(&self) -> Result<JournaledKey, CopyError> {
         let key = self.store.load(&self.name, || Ok(None))?;
-        let opened = JournaledKey::open(key, self.keys.dir());
-        opened.map_err(|error| CopyError::Sign(error.into()))
+        let journal = self.keys.open_journal(key.public_key());
+        let journal = journal.map_err(|error| CopyError::Sign(error.into()))?;
+        Ok(JournaledKey { key, journal })
     }
 }

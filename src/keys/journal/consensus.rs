@@ -16,7 +16,7 @@ use super::{JournalError, dir_of};
 use crate::keys::SigningKey;
 use crate::keys::private_files;
 use crate::rules::consensus::{self, ConsensusStep};
-use crate::storage::files;
+use crate::storage::{files, hard_links};
 use crate::values::id::LedgerId;
 use crate::values::key::Signature;
 
@@ -70,7 +70,9 @@ impl ConsensusJournal {
     /// has it.
     pub fn open(key_dir: &Path, ledger: LedgerId) -> Result<Self, JournalError> {
         let path = dir_of(key_dir)?.join(format!("consensus-{ledger}.jsonl"));
-        let lock = private_files::open_append(&path.with_extension("lock"))?;
+        let lock = path.with_extension("lock");
+        let lock =
+            private_files::checked(&lock, files::open_lock(&lock, private_files::FILE_MODE))?;
         lock.try_lock()
             .map_err(|error| io_error(&path)(io::Error::other(error)))?;
         let file = private_files::open_append(&path)?;
@@ -141,6 +143,9 @@ impl ConsensusJournal {
         let mut line = serde_json::to_string(&record)?;
         line.push('\n');
         if self.height() == Some(record.height) {
+            if hard_links::is_shared(&self.file)? {
+                self.file = files::open_append(&self.path)?;
+            }
             let end = self.file.metadata()?.len();
             append_or_leave(&self.file, end, &line)?;
         } else {

@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+use crate::keys::first_release;
 use crate::keys::private_files;
+use crate::storage::{files, hard_links};
 use crate::values::key::Signature;
 
 use super::JournalError;
@@ -60,8 +63,34 @@ impl JournalFile {
 
     /// Waits for its other users, and takes in what they wrote.
     pub(super) fn lock(&mut self) -> Result<(), JournalError> {
-        self.file.lock().map_err(|error| self.io_error(error))?;
-        self.catch_up()
+        loop {
+            self.file.lock().map_err(|error| self.io_error(error))?;
+            if self.is_current().map_err(|error| self.io_error(error))? {
+                return self.catch_up();
+            }
+            self.reopen()?;
+        }
+    }
+
+    /// Moves to the copy that replaces the file after a hard-link backup, unless it lacks any of the file's entries.
+    fn reopen(&mut self) -> Result<(), JournalError> {
+        self.read_new_lines()?;
+        self.unlock()?;
+        let copy = match files::open_append(&self.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(self.replaced()),
+            opened => private_files::checked(&self.path, opened)?,
+        };
+        if !have_same_start(&self.file, &copy, self.end) {
+            return Err(self.replaced());
+        }
+        copy.sync_data().map_err(|error| self.io_error(error))?;
+        self.file = copy;
+        Ok(())
+    }
+
+    fn replaced(&self) -> JournalError {
+        let path = self.path.clone();
+        JournalError::Replaced { path }
     }
 
     pub(super) fn unlock(&self) -> Result<(), JournalError> {
@@ -71,15 +100,10 @@ impl JournalFile {
     /// Reads what other processes have appended, and drops the line that one of them, or the
     /// machine, died over: its signature never left (KEY-5).
     fn catch_up(&mut self) -> Result<(), JournalError> {
-        let (length, same) = self
-            .file
-            .metadata()
-            .and_then(|metadata| Ok((metadata.len(), self.is_current()?)))
-            .map_err(|error| self.io_error(error))?;
-        if !same || length < self.end {
-            return Err(JournalError::Replaced {
-                path: self.path.clone(),
-            });
+        let metadata = self.file.metadata();
+        let length = metadata.map_err(|error| self.io_error(error))?.len();
+        if length < self.end {
+            return Err(self.replaced());
         }
         if length == self.end {
             return Ok(());
@@ -92,7 +116,10 @@ impl JournalFile {
     }
 
     fn is_current(&self) -> io::Result<bool> {
-        private_files::is_same_file(&self.file, &self.path)
+        Ok(
+            hard_links::is_same_file(&self.file, &self.path)?
+                && !hard_links::is_shared(&self.file)?,
+        )
     }
 
     fn read_new_lines(&mut self) -> Result<(), JournalError> {
@@ -104,13 +131,15 @@ impl JournalFile {
         reader.seek(SeekFrom::Start(self.end)).map_err(io_error)?;
         let mut line = Vec::new();
         while next_line(&mut reader, &mut line).map_err(io_error)? {
-            let entry: ReadEntry = serde_json::from_slice(&line)
+            let scope = serde_json::from_slice::<ReadEntry>(&line)
+                .map(|entry| entry.scope)
+                .or_else(|error| first_release::journal_scope(&line).ok_or(error))
                 .map_err(|error| self.malformed(self.lines + 1, error))?;
             note(
                 &mut self.last,
                 &mut self.lines,
                 &mut self.end,
-                entry.scope,
+                scope,
                 line.len(),
             );
         }
@@ -189,6 +218,18 @@ impl JournalFile {
             source,
         }
     }
+}
+
+/// Whether the first `length` bytes of both files can be read and are equal.
+fn have_same_start(one: &File, other: &File, length: u64) -> bool {
+    const CHUNK: usize = 64 << 10;
+    (0..length).step_by(CHUNK).all(|offset| {
+        let [one, other] = [one, other].map(|file| {
+            let mut bytes = vec![0; (length - offset).min(CHUNK as u64) as usize];
+            file.read_exact_at(&mut bytes, offset).ok().map(|()| bytes)
+        });
+        one.is_some() && one == other
+    })
 }
 
 fn note(

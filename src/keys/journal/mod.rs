@@ -16,6 +16,7 @@ mod error;
 mod file;
 mod tree_heads;
 
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use crate::rules::statement::{Signed, Statement, StatementContent};
@@ -46,13 +47,34 @@ impl SigningJournal {
     /// # Errors
     /// `journal.permissions`, `journal.malformed`, `journal.io`.
     pub fn open(key_dir: &Path, public_key: &PublicKey) -> Result<Self, JournalError> {
-        let path = dir_of(key_dir)?.join(format!("{}.jsonl", public_key.fingerprint()));
+        let path = dir_of(key_dir)?.join(file_name(public_key));
         let mut journal = Self {
             file: JournalFile::open(path)?,
             public_key: public_key.clone(),
         };
         journal.exclusively(|_| Ok(()))?;
         Ok(journal)
+    }
+
+    /// Opens the journal under `dir`. A new one inherits the entries under `key_dir`, so that the key forgets nothing.
+    pub(super) fn open_elsewhere(
+        dir: &Path,
+        key_dir: &Path,
+        public_key: &PublicKey,
+    ) -> Result<Self, JournalError> {
+        let path = dir_of(dir)?.join(file_name(public_key));
+        let earlier = files::resolve(&key_dir.join(JOURNAL_DIR).join(file_name(public_key)));
+        let inherit = || {
+            let _lock = files::lock_dir(files::parent_of(&path))?;
+            if files::exists(&path)? || !files::exists(&earlier)? {
+                return Ok(());
+            }
+            let mut lines = Vec::new();
+            files::open(&earlier)?.read_to_end(&mut lines)?;
+            files::replace(&path, private_files::FILE_MODE, &lines)
+        };
+        inherit().map_err(private_files::io_error(&earlier))?;
+        Self::open(dir, public_key)
     }
 
     /// Signs the statement that `next` makes of the last one that this key has signed in the same scope, such as
@@ -106,11 +128,18 @@ impl SigningJournal {
 
 const NOT_THE_KEYS: &str = "the signature is not the key's";
 
+fn file_name(public_key: &PublicKey) -> String {
+    format!("{}.jsonl", public_key.fingerprint())
+}
+
 /// The directory of the journals, which is made where it is missing.
 fn dir_of(key_dir: &Path) -> Result<PathBuf, JournalError> {
     let key_dir = files::resolve(key_dir);
-    let dir = key_dir.join(JOURNAL_DIR);
-    private_files::ensure_dir(&key_dir)?;
+    if !key_dir.exists() {
+        private_files::ensure_dir(&key_dir)?;
+    }
+    private_files::check_key_dir(&key_dir)?;
+    let dir = files::resolve(&key_dir.join(JOURNAL_DIR));
     private_files::ensure_dir(&dir)?;
     Ok(dir)
 }

@@ -184,6 +184,8 @@ fn a_journal_that_is_swapped_under_us_is_refused() {
         ("replaced", |path| {
             let copy = path.with_extension("copy");
             fs::copy(path, &copy).unwrap();
+            let text = fs::read_to_string(path).unwrap();
+            fs::write(&copy, text.replace("\"p\"", "\"q\"")).unwrap();
             fs::rename(&copy, path).unwrap();
         }),
     ];
@@ -197,6 +199,21 @@ fn a_journal_that_is_swapped_under_us_is_refused() {
 }
 
 #[test]
+fn open_journals_stay_in_step_across_a_hard_link_backup() {
+    let dir = tempfile::tempdir().unwrap();
+    let [mut one, mut other] = [(); 2].map(|()| open(&dir).unwrap());
+    assert_eq!(number(&mut one, "p"), Ok(1));
+    let backup = dir.path().join("backup");
+    fs::hard_link(journal_path(&dir), &backup).unwrap();
+    let saved = fs::read(&backup).unwrap();
+    assert_eq!(number(&mut other, "p"), Ok(2));
+    assert_eq!(number(&mut one, "p"), Ok(3));
+    assert_eq!(fs::read(&backup).unwrap(), saved);
+    fs::rename(&backup, journal_path(&dir)).unwrap();
+    assert_eq!(number(&mut other, "p"), Err("journal.replaced"));
+}
+
+#[test]
 fn whatever_is_open_to_others_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     drop(open(&dir).unwrap());
@@ -206,7 +223,7 @@ fn whatever_is_open_to_others_is_refused() {
     for (path, private, public) in [
         (&file, 0o600, 0o640),
         (&journal_dir, 0o700, 0o750),
-        (&key_dir, 0o700, 0o705),
+        (&key_dir, 0o700, 0o707),
     ] {
         let mode = fs::metadata(path).unwrap().permissions().mode();
         assert_eq!(mode & 0o7777, private);

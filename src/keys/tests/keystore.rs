@@ -199,11 +199,11 @@ fn whatever_is_open_to_others_is_refused() {
     for (dir_mode, file_mode, expected) in [
         (0o700, 0o600, "ok"),
         (0o700, 0o400, "ok"),
-        (0o700, 0o640, "key.permissions"),
+        (0o700, 0o640, "ok"),
         (0o700, 0o604, "key.permissions"),
         (0o700, 0o620, "key.permissions"),
-        (0o750, 0o600, "key.permissions"),
-        (0o701, 0o600, "key.permissions"),
+        (0o750, 0o440, "ok"),
+        (0o1777, 0o600, "key.permissions"),
         (0o720, 0o600, "key.permissions"),
     ] {
         let (_parent, store) = store_with_alice(None);
@@ -224,7 +224,7 @@ fn whatever_is_open_to_others_is_refused() {
                     .contains("chmod 700")
             );
             assert_eq!(code(created), "key.permissions");
-            assert_eq!(code(store.list()), "key.permissions");
+            assert_eq!(code(store.list()), expected);
             assert_eq!(files(store.dir()), ["alice.pem", "alice.pub.json"]);
         }
     }

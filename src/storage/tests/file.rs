@@ -314,3 +314,26 @@ fn a_segment_is_replaced_unless_its_writer_left_in_order() {
         assert_eq!(fs::read(&lock).unwrap().is_empty(), is_in_order);
     }
 }
+
+#[test]
+fn a_hard_link_backup_keeps_its_content_and_the_writer_keeps_its_lock() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name);
+    let mut store = FileStore::create(dir.path()).unwrap();
+    fill(&mut store, &[1]);
+    fs::hard_link(segment(dir.path()), path("backup")).unwrap();
+    fs::hard_link(path("LOCK"), path("linked")).unwrap();
+    let saved = fs::read(path("backup")).unwrap();
+    let open = || FileStore::open(dir.path(), LockTimeout::No);
+    assert_eq!(open().unwrap_err().code(), "ledger.in-use");
+    fill(&mut store, &[2]);
+    drop(store);
+    assert_eq!(fs::read(path("backup")).unwrap(), saved);
+
+    fs::write(path("linked"), "somebody's file").unwrap();
+    let store = open().unwrap();
+    assert_eq!(store.tip().head.seq, 3);
+    assert_eq!(open().unwrap_err().code(), "ledger.in-use");
+    drop(store);
+    assert_eq!(fs::read(path("linked")).unwrap(), b"somebody's file");
+}

@@ -1,10 +1,13 @@
 //! `althing key`: make and show keys, and claim them for a group.
 
+mod passphrase;
+
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
+use zeroize::Zeroizing;
 
 use crate::args::parse_ledger;
 use crate::error::CliError;
@@ -14,7 +17,7 @@ use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use crate::statement_file::{read_text, write_text};
 use crate::style::{TextGrid, bold, escaped, fields};
-use althing::keys::{PublicKeyExport, StoredSecret};
+use althing::keys::{KeyStore, PublicKeyExport, StoredSecret};
 use althing::ledger::signing::{ClaimedKey, claim};
 use althing::rules::State;
 use althing::rules::preview::fingerprint;
@@ -25,7 +28,7 @@ use althing::values::slug::Slug;
 /// Make and show keys.
 #[derive(Debug, Subcommand)]
 pub enum KeyCommand {
-    /// Make a key.
+    /// Create a key.
     #[command(after_long_help = help!(
         "  althing key new clinic\n  althing key new clinic --passphrase --algorithm ML-DSA-87"
     ))]
@@ -33,15 +36,24 @@ pub enum KeyCommand {
     /// List the keys in the key directory.
     #[command(after_long_help = help!("  althing key list"))]
     List,
-    /// Print the public part of a key, for others.
+    /// Print a public key to share with others.
     #[command(after_long_help = help!("  althing key show clinic > clinic.pub.json"))]
     Show(ShowKeyArgs),
-    /// Sign that a key is yours, so that a group can register it.
+    /// Prove that you hold a key, so that a group can register it.
     #[command(after_long_help = help!(
         "  althing key claim newcomer --group c2fe1f… > newcomer.claim.json
   althing key claim clinic-2 --for clinic > clinic-2.claim.json"
     ))]
     Claim(ClaimArgs),
+    /// Add a private key from a PEM file, such as a passkey's recovery file.
+    #[command(after_long_help = help!("  althing key import clinic recovery.pem --passphrase"))]
+    Import(ImportKeyArgs),
+    /// Set, change or remove a key's passphrase.
+    #[command(after_long_help = help!(
+        "  althing key passphrase clinic
+  althing key passphrase clinic --passphrase-file old.txt --new-passphrase-file new.txt"
+    ))]
+    Passphrase(passphrase::PassphraseArgs),
 }
 
 /// Arguments of `key new`.
@@ -57,12 +69,24 @@ pub struct NewKeyArgs {
     passphrase: bool,
 }
 
+/// Arguments of `key import`.
+#[derive(Debug, Args)]
+pub struct ImportKeyArgs {
+    /// The name to store the key under.
+    name: Slug,
+    /// An ML-DSA private key: PKCS#8 in PEM form.
+    file: PathBuf,
+    /// Encrypt the stored key with a passphrase. [default: the file's passphrase, if it has one]
+    #[arg(long)]
+    passphrase: bool,
+}
+
 /// Arguments of `key show`.
 #[derive(Debug, Args)]
 pub struct ShowKeyArgs {
     /// The key's name.
     name: String,
-    /// Write it; standard output for '-'.
+    /// The output file, or '-' for standard output.
     #[arg(long, value_name = "FILE", default_value = "-")]
     out: PathBuf,
 }
@@ -72,13 +96,13 @@ pub struct ShowKeyArgs {
 pub struct ClaimArgs {
     /// The key's name.
     name: String,
-    /// The group, by the id of its ledger, where the ledger is not at hand.
+    /// The group's ledger id, if you don't have the ledger.
     #[arg(long, value_name = "LEDGER-ID", value_parser = parse_ledger)]
     group: Option<LedgerId>,
-    /// The member that takes the key in place of one that it lost: its id, or its name where the ledger is at hand.
+    /// The member whose lost key this replaces: its id, or its name if you have the ledger.
     #[arg(long = "for", value_name = "MEMBER")]
     member: Option<String>,
-    /// Write it; standard output for '-'.
+    /// The output file, or '-' for standard output.
     #[arg(long, value_name = "FILE", default_value = "-")]
     out: PathBuf,
 }
@@ -159,6 +183,8 @@ pub fn run(
 ) -> Result<ExitReason, CliError> {
     match command {
         KeyCommand::New(new) => create(new, session, output)?,
+        KeyCommand::Passphrase(args) => passphrase::run(args, session, output)?,
+        KeyCommand::Import(args) => import(args, session, output)?,
         KeyCommand::List => output.show(&list(session)?)?,
         KeyCommand::Show(show) => {
             let line = session.keys().public(&show.name)?.to_line();
@@ -169,18 +195,44 @@ pub fn run(
     Ok(ExitReason::Ok)
 }
 
+fn ask_for_passphrase(prompt: &str, session: &CliSession) -> Result<Zeroizing<String>, CliError> {
+    let given = session.passphrase(prompt)?;
+    given.filter(|text| !text.is_empty()).ok_or_else(|| {
+        let message = "expected a passphrase, found none";
+        CliError::new(ExitReason::NoAuthority, "key.passphrase", message)
+            .hint("type one, or name a file that holds it with --passphrase-file FILE")
+    })
+}
+
+fn import(args: &ImportKeyArgs, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
+    let mut passphrase = None;
+    let key = KeyStore::read_pem(&args.file, || {
+        let given = session.passphrase("Passphrase of the file: ");
+        passphrase = given.map_err(|error| std::io::Error::other(error.message.clone()))?;
+        Ok(passphrase.clone())
+    })?;
+    if args.passphrase {
+        passphrase = Some(ask_for_passphrase("New passphrase: ", session)?);
+    }
+    let (name, passphrase) = (
+        args.name.as_str(),
+        passphrase.as_ref().map(|text| text.as_str()),
+    );
+    let export = session.keys().import(name, &key, passphrase)?;
+    output.report(&KeyReport::new(
+        name,
+        &export,
+        passphrase.is_some(),
+        session,
+    ));
+    Ok(())
+}
+
 fn create(new: &NewKeyArgs, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
-    let passphrase = if new.passphrase {
-        let given = session.passphrase("New passphrase: ")?;
-        let given = given.filter(|text| !text.is_empty()).ok_or_else(|| {
-            let message = "expected a passphrase, found none";
-            CliError::new(ExitReason::NoAuthority, "key.passphrase", message)
-                .hint("type one, or name a file that holds it with --passphrase-file FILE")
-        })?;
-        Some(given)
-    } else {
-        None
-    };
+    let passphrase = new
+        .passphrase
+        .then(|| ask_for_passphrase("New passphrase: ", session))
+        .transpose()?;
     let passphrase = passphrase.as_ref().map(|text| text.as_str());
     let name = new.name.as_str();
     let export = session.keys().create(name, new.algorithm, passphrase)?;

@@ -43,18 +43,18 @@ fn exchange(rows: &mut [Row]) {
 /// The change; what a machine is told that has a copy; what one is told that has none.
 type Case = (&'static str, fn(&mut Vec<Row>), &'static str, &'static str);
 
-const HASH: &str = "the hash that entry 2 is kept under is not what its line says";
-const HEAD: &str = "the hash that entry 5 is kept under is not what its line says";
-const FIRST: &str = "the first number that entry 3 is kept under is not what its line says";
-const LAST: &str = "the last number that entry 2 is kept under is not what its line says";
-const SHORT: &str = "the last number that entry 4 is kept under is not what its line says";
-const END: &str = "the end that entry 2 is kept under is not what its line says";
-const HALF: &str = "the batch behind entry 2 is not whole";
-const GONE_2: &str = "entry 2, which this copy was given, is no longer there";
-const GONE_3: &str = "entry 3, which this copy was given, is no longer there";
-const OTHER_2: &str = "entry 2 is no longer the one that this copy was given";
-const OTHER_3: &str = "entry 3 is no longer the one that this copy was given";
-const OTHER_4: &str = "entry 4 is no longer the one that this copy was given";
+const HASH: &str = "the hash stored with entry 2 does not match its line";
+const HEAD: &str = "the hash stored with entry 5 does not match its line";
+const FIRST: &str = "the first number stored with entry 3 does not match its line";
+const LAST: &str = "the last number stored with entry 2 does not match its line";
+const SHORT: &str = "the last number stored with entry 4 does not match its line";
+const END: &str = "the end stored with entry 2 does not match its line";
+const HALF: &str = "the batch after entry 2 is incomplete";
+const GONE_2: &str = "entry 2 is cached here but is no longer there";
+const GONE_3: &str = "entry 3 is cached here but is no longer there";
+const OTHER_2: &str = "entry 2 has changed since it was cached here";
+const OTHER_3: &str = "entry 3 has changed since it was cached here";
+const OTHER_4: &str = "entry 4 has changed since it was cached here";
 
 /// The rows are of entry 1, of entry 2, and of entries 3 to 5.
 const CASES: [Case; 13] = [

@@ -1,31 +1,78 @@
 //! Routine operations: tokens, backups, mounted keys and witnesses.
 
+mod backups;
+mod keys;
 mod tokens;
+mod witnesses;
 
+use std::collections::BTreeMap;
+use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::harness::{Place, Ran, ran};
+use crate::harness::{Place, Ran, TRIAGE, copy_dir, ran};
+
+/// The default key directory, relative to the home directory.
+pub const KEYS: &str = ".local/share/althing/keys";
 
 /// Runs a command by the machine's clock, the only one that servers accept.
 pub fn run_now(place: &Place, line: &str) -> Ran {
     ran(line, place.command(line).output().unwrap())
 }
 
-/// A group founded just now, in which `ada` alone outweighs `bea`.
+/// A group of `ada` and `bea`, founded just now.
 fn recent_group() -> Place {
     let place = Place::empty();
     for line in [
         "key new ada",
         "key new bea",
-        "init --name Clinics --founder ada:9 --founder bea",
+        "init --name Clinics --founder ada --founder bea",
     ] {
         run_now(&place, line).exits(0);
     }
     place
+}
+
+/// A replica of `host`'s ledger, run by `bea`, with only her keys.
+fn replica_of(host: &Place, server: &Server) -> Place {
+    let replica = Place::empty();
+    copy_dir(&host.path(KEYS), &replica.path(KEYS));
+    for file in [
+        "ada.pem",
+        "ada.pub.json",
+        "machines/ada.pem",
+        "machines/ada.pub.json",
+    ] {
+        fs::remove_file(replica.path(KEYS).join(file)).unwrap();
+    }
+    run_now(&replica, &format!("join http://{}", server.address)).exits(0);
+    replica
+}
+
+/// Has both members approve something.
+fn decide(place: &Place, action: &str) {
+    let line = format!("propose {action} --title Test --approve --as ada --wait 60 --json");
+    let proposed = run_now(place, &line).exits(0).json();
+    let id = proposed["proposal_id"].as_str().unwrap();
+    run_now(place, &format!("vote {id} approve --as bea --wait 60")).exits(0);
+}
+
+/// Waits until `check` exits with `code`: a replica waits only briefly for a busy host.
+fn await_check(place: &Place, options: &str, code: i32) {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    loop {
+        let checked = run_now(place, &format!("check {TRIAGE} --kind model {options}"));
+        if checked.code == code {
+            return;
+        }
+        assert!(Instant::now() < deadline, "{checked:#?}");
+        std::thread::sleep(Duration::from_millis(100));
+    }
 }
 
 /// A running `althing serve`, killed on drop.
@@ -93,4 +140,18 @@ fn propose(server: &Server, token: &str, model: &str) -> (u16, Value) {
     let action = althing::testing::actions::authorize(model);
     let draft = serde_json::json!({"action": action, "title": "Test"});
     server.request("POST /v1/proposals", token, &draft.to_string())
+}
+
+/// The content of every file under a directory.
+pub fn contents(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut files = BTreeMap::new();
+    for entry in fs::read_dir(dir).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            files.append(&mut contents(&path));
+        } else if let Ok(content) = fs::read(&path) {
+            files.insert(path, content);
+        }
+    }
+    files
 }
