@@ -20,7 +20,7 @@ pub const MAX_SILENCE: Seconds = Seconds::days(90);
 pub enum ClockError {
     /// The last entry lies more than five minutes in this clock's future.
     #[error(
-        "the last entry is of {head}, more than five minutes ahead of this machine's clock ({now})"
+        "the last entry is dated {head}, more than five minutes ahead of this machine's clock ({now})"
     )]
     HeadInFuture {
         /// The last entry's timestamp.
@@ -30,8 +30,8 @@ pub enum ClockError {
     },
     /// The clock is more than a day away from where it should be.
     #[error(
-        "this machine's clock says {now}, but by the time that has passed since it was right it should \
-         be about {expected}"
+        "this machine's clock says {now}, but it has jumped: by the elapsed time it should be \
+         about {expected}"
     )]
     Jumped {
         /// The expected time.
@@ -41,8 +41,8 @@ pub enum ClockError {
     },
     /// Nothing speaks for the clock: the last entry is more than 90 days old.
     #[error(
-        "the last entry is of {head}, and this machine's clock says {now}, more than 90 days later: a \
-         person has to confirm that time"
+        "the last entry is dated {head}, and this machine's clock says {now}, more than 90 days later: \
+         the time has to be confirmed"
     )]
     Unconfirmed {
         /// The last entry's timestamp.
@@ -68,12 +68,12 @@ impl ClockError {
     pub fn hint(&self) -> String {
         match self {
             Self::HeadInFuture { head, .. } => format!(
-                "set this machine's clock if it is wrong. If it is right, that entry was recorded by a \
-                 clock that was wrong, and nothing can be recorded before its time any more: go on with \
-                 --now {head}, or with a backup from before that entry"
+                "correct this machine's clock. If it is right, that entry was recorded with a wrong clock, and \
+                 nothing can be dated before it: continue with --now {head}, or from a backup taken before that entry"
             ),
             Self::Jumped { .. } => {
-                "set this machine's clock; if it is right, start the program again".to_owned()
+                "correct this machine's clock; if it is right, restart the program (for an injected clock, call \
+                 `Ledger::trust_clock`)".to_owned()
             }
             Self::Unconfirmed { now, .. } => {
                 format!("if that is the time, say so with --now {now}")

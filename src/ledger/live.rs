@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::time_control::TimeControl;
 use super::trouble::WriteTrouble;
 use super::{LedgerError, LedgerOptions, LedgerView, LedgerWriter};
 use crate::authorization::Monitor;
@@ -35,6 +36,7 @@ pub(super) struct LiveView<S: Storage> {
     pub(super) files: LedgerFiles<S>,
     pub(super) options: LedgerOptions,
     pub(super) monitor: Monitor,
+    pub(super) time: TimeControl,
     /// The inode of the last history that was found to be of no later term.
     examined: Mutex<Option<u64>>,
     view: Mutex<Option<Arc<LedgerView>>>,
@@ -61,6 +63,7 @@ impl<S: Storage> LiveView<S> {
     pub(super) fn new(files: LedgerFiles<S>, options: LedgerOptions) -> Self {
         Self {
             monitor: Monitor::new(files.dir(), options.checked),
+            time: TimeControl::default(),
             examined: Mutex::default(),
             files,
             options,

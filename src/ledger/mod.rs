@@ -12,6 +12,7 @@ pub mod repair;
 pub mod signing;
 mod subscription;
 mod thread;
+mod time_control;
 mod trouble;
 mod view;
 mod writer;

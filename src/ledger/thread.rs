@@ -22,6 +22,7 @@ use crate::chain::entry::Entry;
 use crate::rules::{Command, due};
 use crate::storage::backend::Storage;
 use crate::storage::{EntryStore as _, FileStore, LockTimeout};
+use crate::values::time::Timestamp;
 
 /// Interval at which the writer looks whether there is something to do, while nobody asks it for anything.
 const LOOK: Duration = Duration::from_millis(200);
@@ -92,9 +93,10 @@ impl<S: Storage> WriterThread<S> {
     /// Takes up what other processes wrote, if there is something, and nobody is just at it; and a ledger
     /// that failed, when it is time.
     fn look(&mut self) {
+        let is_clock_wrong = self.check_clock().is_err();
         let ledger = self.writer.store();
         let is_due = (self.failures.is_due(Instant::now())).unwrap_or_else(|| {
-            ledger.may_have_grown() || self.is_something_due() || self.check_clock().is_err()
+            ledger.may_have_grown() || self.is_something_due() || is_clock_wrong
         });
         if is_due {
             // Nobody but the writer can fetch what a copy lacks.
@@ -121,7 +123,9 @@ impl<S: Storage> WriterThread<S> {
 
     /// Returns whether a vote has ended that nobody has recorded the end of.
     fn is_something_due(&self) -> bool {
-        due(self.writer.state(), (self.live.options.clock)()).is_some()
+        !self.live.time.is_paused()
+            && due(self.writer.state(), (self.live.options.clock)()).is_some()
+            && self.live.check_writable().is_ok()
     }
 
     /// Records what is due (CON-13).
@@ -129,7 +133,7 @@ impl<S: Storage> WriterThread<S> {
         if !self.is_something_due() {
             return;
         }
-        let now = WriteTime::Clock((self.live.options.clock)());
+        let now = WriteTime::Clock(self.now());
         match self.writer.submit_each(&[], now) {
             Ok(_) => self.has_written(),
             Err(error) => self.note(&error, Instant::now()),
@@ -182,9 +186,19 @@ impl<S: Storage> WriterThread<S> {
     }
 
     /// Returns whether new entries could be dated now.
-    fn check_clock(&self) -> Result<(), LedgerError> {
-        self.writer.timestamp((self.live.options.clock)())?;
+    fn check_clock(&mut self) -> Result<(), LedgerError> {
+        let now = self.now();
+        self.writer.timestamp(now)?;
         Ok(())
+    }
+
+    fn now(&mut self) -> Timestamp {
+        let is_confirmed = self.live.time.take_confirmation();
+        let now = (self.live.options.clock)();
+        if is_confirmed {
+            self.writer.reset_clock(now);
+        }
+        now
     }
 
     /// Shows what is acknowledged, and lets others write.
@@ -204,6 +218,9 @@ impl<S: Storage> WriterThread<S> {
         let results = match self.reacquire(self.live.options.wait) {
             Ok(()) => {
                 let results = self.submit(&commands);
+                if commands.is_empty() {
+                    self.settle();
+                }
                 if commands.is_empty() && self.tried.is_none_or(|tried| tried.elapsed() > TRIAL) {
                     self.try_out();
                 }
@@ -228,7 +245,7 @@ impl<S: Storage> WriterThread<S> {
     fn submit(&mut self, commands: &[Command]) -> Vec<SharedResult> {
         let mut results = Vec::with_capacity(commands.len());
         while let Some(rest) = commands.get(results.len()..).filter(|it| !it.is_empty()) {
-            let now = WriteTime::Clock((self.live.options.clock)());
+            let now = WriteTime::Clock(self.now());
             match self.writer.submit_each(rest, now) {
                 Ok(answers) => {
                     self.has_written();

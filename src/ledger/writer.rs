@@ -281,6 +281,12 @@ impl<L: EntryStore> LedgerWriter<L> {
         self.clock.note(now);
     }
 
+    /// As [`confirm_time`](Self::confirm_time), whatever the clock said before.
+    pub(super) fn reset_clock(&mut self, now: Timestamp) {
+        self.clock = FirstBelieved::default();
+        self.clock.note(now);
+    }
+
     /// Decides commands one after the other, each on the state that those before it lead to, without recording anything.
     /// What is due by then comes first. One that is refused does not affect the others.
     ///

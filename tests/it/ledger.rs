@@ -129,6 +129,30 @@ fn g15_nothing_is_recorded_by_a_clock_that_jumps() {
 }
 
 #[test]
+fn a_trusted_clock_can_pass_a_deadline_and_a_paused_writer_leaves_it_unrecorded() {
+    let dir = tempfile::tempdir().unwrap();
+    let group = almost_decided();
+    let clock = Clock::at(group.now);
+    let ledger = Ledger::with_writer(group.writer_in(dir.path()), clock.options()).unwrap();
+    let open_after_a_turn = || {
+        let (done, turn) = std::sync::mpsc::channel();
+        ledger
+            .submit_then(Vec::new(), move |_| done.send(()).unwrap())
+            .unwrap();
+        turn.recv().unwrap();
+        ledger.view().unwrap().state.proposals.open().count()
+    };
+    assert_eq!(open_after_a_turn(), 1);
+    ledger.trust_clock();
+    ledger.pause_deadlines(true);
+    clock.shift(24 * 200);
+    assert_eq!(open_after_a_turn(), 1);
+    ledger.pause_deadlines(false);
+    assert_eq!(open_after_a_turn(), 0);
+    assert!(may_run(&ledger, "triage"));
+}
+
+#[test]
 fn a_statement_waits_until_it_is_of_the_present_if_that_is_soon() {
     let dir = tempfile::tempdir().unwrap();
     let mut group = TestGroup::of(&[1, 1, 1]);
