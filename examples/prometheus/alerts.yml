@@ -1,0 +1,50 @@
+# Alerts for `althing serve`, scraped as the job "althing". The gauges are described in docs/authorization.md.
+groups:
+  - name: althing
+    rules:
+      - alert: AlthingDown
+        expr: up{job="althing"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is not responding."
+      - alert: AlthingNotReady
+        expr: althing_authorization_ready == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} can't follow the group. `althing status` names the cause."
+      - alert: AlthingHostSilent
+        expr: althing_host_signature_age_seconds > 300
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} may be missing {{ $value | humanizeDuration }} of revocations."
+      - alert: AlthingReplicaUnhealthy
+        expr: althing_replica_state{state!="ok"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is in the state {{ $labels.state }}."
+      - alert: AlthingReplicaLag
+        expr: althing_replica_lag_entries > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lacks {{ $value }} entries that the host signed."
+      - alert: AlthingStatementsWaiting
+        expr: althing_outbox_statements > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} signed statements on {{ $labels.instance }} have not been recorded."
+      - alert: AlthingDecisionDropped
+        expr: althing_dropped_decisions > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A failover dropped a revocation or freeze. Other members may be allowing the subject."
+      - alert: AlthingOverrideActive
+        expr: althing_override_active == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "An operator's override is in force on {{ $labels.instance }}."
