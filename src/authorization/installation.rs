@@ -139,8 +139,13 @@ impl Installation {
                 return Ok(false);
             }
         }
-        self.discard(|marker| matches!(marker, Marker::Copy | Marker::Export(_)));
+        self.mark_host();
         Ok(true)
+    }
+
+    /// Stops treating the ledger as a copy or an export, because this installation has become its host.
+    pub fn mark_host(&self) {
+        self.discard(|marker| matches!(marker, Marker::Copy | Marker::Export(_)));
     }
 
     /// Reports a fault. `head` is the verified head that the host signed, or the local head if the fault doesn't
@@ -253,6 +258,15 @@ impl Installation {
     /// Ends the override. Returns `false` if there was none.
     pub fn end_override(&self) -> io::Result<bool> {
         self.remove(|marker| matches!(marker, Marker::Override { .. }))
+    }
+
+    /// Takes on the local facts of the installation that this one replaces.
+    pub(crate) fn inherit(&self, original: &Self) -> io::Result<()> {
+        if original.role() != Role::Host {
+            self.mark_copy()?;
+        }
+        let mut markers = original.markers()?.into_iter();
+        markers.try_for_each(|marker| marker.create(&self.dir, &marker.note(&original.dir)))
     }
 
     fn markers(&self) -> io::Result<Vec<Marker>> {

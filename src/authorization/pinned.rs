@@ -199,6 +199,8 @@ impl PinnedHeads {
     /// If a file can't be removed.
     pub fn forget(&self, path: &Path, ledger: Option<LedgerId>) -> io::Result<()> {
         files::remove_if_there(&self.path_file(path))?;
+        // An open ledger knows its directory by the resolved path.
+        files::remove_if_there(&self.path_file(&files::resolve(path)))?;
         ledger.map_or(Ok(()), |ledger| {
             files::remove_if_there(&self.ledger_file(ledger))
         })

@@ -3,6 +3,7 @@
 use std::io::{self, Read};
 use std::path::Path;
 
+use crate::authorization::Installation;
 use crate::chain::line::{Head, Line};
 use crate::chain::lines::{LineEnding, LineReader, ReadLineError};
 use crate::replay::Replay;
@@ -93,6 +94,7 @@ pub fn repair(
         return Err(RepairError::Nothing(Box::new(nothing)));
     }
     make_copy(&Disk, out, reader.reader(), &repair.pieces)?;
+    Installation::at(out).inherit(&Installation::at(dir))?;
     Ok(repair)
 }
 

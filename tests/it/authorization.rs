@@ -10,7 +10,10 @@ use althing::rules::tree_head::{Cosignature, TreeHead};
 use althing::storage::{EntryStore as _, FileStore, LockTimeout};
 use althing::testing::{SignatureMode, StandInVerifier, TestGroup, actions, genesis, options_at};
 use althing::values::time::Seconds;
-use althing::{Action, Checkpoint, Command, Context, Decision, Event, GrantKind, GrantTerms, Ledger, Policy, Subject, Timestamp};
+use althing::{
+    Action, Checkpoint, Command, Context, Decision, Event, GrantKind, GrantTerms, Ledger, Policy,
+    Subject, Timestamp,
+};
 use tempfile::TempDir;
 
 const ALL: &[usize] = &[0, 1, 2, 3];
@@ -69,7 +72,16 @@ impl Site {
         let (signer, posix_seconds) = (group.id(0), at.as_micros() / 1_000_000);
         let signature = group.signers[by].sign_message(&head.message(signer, posix_seconds));
         let mut checkpoint = Checkpoint::unsigned(head).unwrap();
-        checkpoint.sign(&Cosignature { signer, posix_seconds, signature }, group.signers[0].key()).unwrap();
+        checkpoint
+            .sign(
+                &Cosignature {
+                    signer,
+                    posix_seconds,
+                    signature,
+                },
+                group.signers[0].key(),
+            )
+            .unwrap();
         let file = self.dir().join("checkpoint.txt");
         althing::storage::files::replace(&file, 0o600, checkpoint.to_string().as_bytes()).unwrap();
     }
@@ -84,13 +96,19 @@ impl Site {
     /// Elects a new host in `new`, and replaces the history here with that one.
     fn fail_over(&self, new: &mut TestGroup) {
         new.submit(&new.election(new.host_change(1), ALL)).unwrap();
-        self.local().keep_dropped(&self.view().state, &new.state).unwrap();
+        self.local()
+            .keep_dropped(&self.view().state, &new.state)
+            .unwrap();
         self.replace_history(new, "ledger-of-term-0");
     }
 
     fn replace_history(&self, new: &TestGroup, aside: &str) {
         fs::rename(self.dir().join("ledger"), self.dir().join(aside)).unwrap();
-        fs::rename(Self::host(new).dir().join("ledger"), self.dir().join("ledger")).unwrap();
+        fs::rename(
+            Self::host(new).dir().join("ledger"),
+            self.dir().join("ledger"),
+        )
+        .unwrap();
     }
 
     /// Empties the marker files, which is how a full disk leaves them.
@@ -112,7 +130,10 @@ fn ask_as(ledger: &Ledger, kind: GrantKind, subject: &Subject) -> &'static str {
     let context = Context::default();
     let answer = ledger.authorize(Question::new(kind, subject, &context));
     let verdict = ledger.check(kind, subject, &context).ok();
-    assert_eq!(verdict.as_ref(), answer.as_ref().ok().map(|answer| answer.verdict()));
+    assert_eq!(
+        verdict.as_ref(),
+        answer.as_ref().ok().map(|answer| answer.verdict())
+    );
     answer.map_or_else(|unavailable| unavailable.code(), |answer| answer.reason())
 }
 
@@ -133,14 +154,26 @@ fn both_freshness_limits_run_from_the_hosts_last_valid_signature() {
         let ledger = site.at(after(group.now, age));
         ledger.set_max_staleness(Some(Seconds::HOUR));
         let health = ledger.authorizer().unwrap().health();
-        assert_eq!((ask(&ledger, "plain"), ask(&ledger, "fresh"), health.state()), (plain, fresh, state));
+        assert_eq!(
+            (ask(&ledger, "plain"), ask(&ledger, "fresh"), health.state()),
+            (plain, fresh, state)
+        );
         assert_eq!(health.host_age(), Seconds::new(age));
     }
     let now = after(group.now, DAY);
     let ledger = site.at(now);
-    for (by, lead, expected) in [(0, 0, "granted"), (1, 0, "host.silent"), (0, 60, "granted"), (0, 61, "host.silent")] {
+    for (by, lead, expected) in [
+        (0, 0, "granted"),
+        (1, 0, "host.silent"),
+        (0, 60, "granted"),
+        (0, 61, "host.silent"),
+    ] {
         site.sign(&group, by, site.head(), after(now, lead));
-        assert_eq!(ask(&ledger, "fresh"), expected, "member {by}, {lead} s ahead");
+        assert_eq!(
+            ask(&ledger, "fresh"),
+            expected,
+            "member {by}, {lead} s ahead"
+        );
     }
 }
 
@@ -178,15 +211,32 @@ fn entries_from_the_future_only_ever_deny() {
     group.pass(ALL, actions::revoke("revoked"));
     group.pass(ALL, actions::authorize("new"));
     let (host, replica) = (Site::host(&group), Site::replica(&group));
-    let models = ["plain", "frozen", "lifted", "frozen-later", "revoked", "new"];
+    let models = [
+        "plain",
+        "frozen",
+        "lifted",
+        "frozen-later",
+        "revoked",
+        "new",
+    ];
     for ledger in [host.at(now), replica.at(now)] {
-        let expected = ["granted", "frozen", "frozen", "frozen", "revoked", "not-yet-valid"];
+        let expected = [
+            "granted",
+            "frozen",
+            "frozen",
+            "frozen",
+            "revoked",
+            "not-yet-valid",
+        ];
         assert_eq!(models.map(|model| ask(&ledger, model)), expected);
         assert_eq!(ledger.authorizer().unwrap().health().state(), "clock-skew");
     }
     assert_eq!(ask(&replica.at(now), "fresh"), "host.silent");
     let slightly_slow = replica.at(after(now, 31 * DAY - 59));
-    assert_eq!(["new", "revoked"].map(|model| ask(&slightly_slow, model)), ["granted", "revoked"]);
+    assert_eq!(
+        ["new", "revoked"].map(|model| ask(&slightly_slow, model)),
+        ["granted", "revoked"]
+    );
 }
 
 #[test]
@@ -214,11 +264,16 @@ fn missing_entries_make_grants_unavailable_across_restarts_until_they_arrive() {
         let mut group = group();
         let site = Site::replica(&group);
         group.propose(0, actions::revoke("plain"));
-        site.local().report(fault, &Site::host(&group).head(), "detail");
-        site.local().report(fault, &site.head(), "an older head, replayed");
+        site.local()
+            .report(fault, &Site::host(&group).head(), "detail");
+        site.local()
+            .report(fault, &site.head(), "an older head, replayed");
         site.lose_notes();
         let ledger = site.at(group.now);
-        assert_eq!((ask(&ledger, "plain"), ask(&ledger, "unknown")), (code, "no-grant"));
+        assert_eq!(
+            (ask(&ledger, "plain"), ask(&ledger, "unknown")),
+            (code, "no-grant")
+        );
         let health = ledger.authorizer().unwrap().health();
         assert_eq!((health.is_ready(), health.lag()), (false, 1));
         site.catch_up(&group);
@@ -244,7 +299,10 @@ fn the_override_is_time_limited_and_lifts_no_denial_block_or_freshness_term() {
     local.report(Fault::Fork, &site.head(), "");
     assert!(local.start_override(Seconds::days(8), "", "", now).is_err());
     let until = local.start_override(Seconds::HOUR, "", "", now).unwrap();
-    assert_eq!(["plain", "fresh", "unknown"].map(|model| ask(&ledger, model)), ["granted", "host.silent", "no-grant"]);
+    assert_eq!(
+        ["plain", "fresh", "unknown"].map(|model| ask(&ledger, model)),
+        ["granted", "host.silent", "no-grant"]
+    );
     assert_eq!(ask(&site.at(until), "plain"), "host.two-histories");
     local.block(&actions::model("plain"), "", "", now).unwrap();
     assert_eq!(ask(&ledger, "plain"), "blocked");
@@ -274,7 +332,10 @@ fn a_block_counts_from_the_next_answer_and_covers_delegations() {
     }
     site.lose_notes();
     let restarted = site.at(group.now);
-    assert_eq!(restarted.authorizer().unwrap().blocks()[0].subject.as_ref(), Some(&second));
+    assert_eq!(
+        restarted.authorizer().unwrap().blocks()[0].subject.as_ref(),
+        Some(&second)
+    );
     fs::remove_dir_all(site.dir().join("ledger")).unwrap();
     assert_eq!(ask_as(&restarted, GrantKind::Agent, &second), "blocked");
     assert_eq!(ask_as(&restarted, GrantKind::Agent, &first), "ledger.io");
@@ -284,11 +345,16 @@ fn a_block_counts_from_the_next_answer_and_covers_delegations() {
 fn repairing_a_replica_keeps_its_blocks_and_does_not_make_it_a_host() {
     let group = group();
     let site = Site::replica(&group);
-    site.local().block(&actions::model("plain"), "", "", group.now).unwrap();
+    site.local()
+        .block(&actions::model("plain"), "", "", group.now)
+        .unwrap();
     let out = site.dir().join("repaired");
     althing::ledger::repair::repair(site.dir(), &out, &StandInVerifier).unwrap();
     let ledger = Ledger::open_with(out, options_at(after(group.now, DAY))).unwrap();
-    assert_eq!((ask(&ledger, "plain"), ask(&ledger, "fresh")), ("blocked", "host.silent"));
+    assert_eq!(
+        (ask(&ledger, "plain"), ask(&ledger, "fresh")),
+        ("blocked", "host.silent")
+    );
 }
 
 #[test]
@@ -302,15 +368,27 @@ fn a_restored_backup_allows_nothing_and_takes_nothing_until_it_has_caught_up() {
 
     let pinned = backup.at(group.now);
     assert!(pinned.pin(&heads).unwrap_err().is_mismatch());
-    let options = LedgerOptions { checked: Some(current.view().head), ..options_at(group.now) };
+    let options = LedgerOptions {
+        checked: Some(current.view().head),
+        ..options_at(group.now)
+    };
     let checked = Ledger::open_with(backup.dir(), options).unwrap();
-    backup.local().start_override(Seconds::HOUR, "", "", group.now).unwrap();
+    backup
+        .local()
+        .start_override(Seconds::HOUR, "", "", group.now)
+        .unwrap();
     for ledger in [&pinned, &checked] {
         assert_eq!(ask(ledger, "plain"), "checkpoint.truncated");
-        assert_eq!(ledger.submit(Command::RecordState).unwrap_err().code(), "ledger.other-history");
+        assert_eq!(
+            ledger.submit(Command::RecordState).unwrap_err().code(),
+            "ledger.other-history"
+        );
     }
     backup.catch_up(&group);
-    assert_eq!([&pinned, &checked].map(|ledger| ask(ledger, "plain")), ["granted"; 2]);
+    assert_eq!(
+        [&pinned, &checked].map(|ledger| ask(ledger, "plain")),
+        ["granted"; 2]
+    );
 
     replica.sign(&group, 0, current.head(), group.now);
     assert_eq!(ask(&replica.at(group.now), "plain"), "checkpoint.truncated");
@@ -324,7 +402,10 @@ fn a_failover_clears_a_fork_and_moves_the_pinned_head_but_a_swapped_history_does
     let site = Site::replica(&old);
     let (running, heads) = (site.at(old.now), PinnedHeads::new(site.dir().join("state")));
     running.pin(&heads).unwrap();
-    let options = LedgerOptions { checked: Some(site.view().head), ..options_at(old.now) };
+    let options = LedgerOptions {
+        checked: Some(site.view().head),
+        ..options_at(old.now)
+    };
     site.local().report(Fault::Fork, &site.head(), "");
 
     let swapped = Site::host(&old);
@@ -334,7 +415,10 @@ fn a_failover_clears_a_fork_and_moves_the_pinned_head_but_a_swapped_history_does
 
     site.fail_over(&mut new);
     for ledger in [running, Ledger::open_with(site.dir(), options).unwrap()] {
-        assert_eq!((ask(&ledger, "plain"), ask(&ledger, "lost")), ("granted", "no-grant"));
+        assert_eq!(
+            (ask(&ledger, "plain"), ask(&ledger, "lost")),
+            ("granted", "no-grant")
+        );
         ledger.pin(&heads).unwrap();
     }
     assert_eq!(heads.of_ledger(new.state.ledger).unwrap().unwrap().term, 1);
@@ -354,7 +438,11 @@ fn a_dropped_decision_denies_until_it_is_decided_again_ends_or_is_dismissed() {
         old.vote(*member, contested, Decision::Approve).unwrap();
         old.vote(*member, unvoted, Decision::Approve).unwrap();
     }
-    for action in [actions::revoke("again"), actions::freeze("ends", 3), actions::freeze("lifted", 3)] {
+    for action in [
+        actions::revoke("again"),
+        actions::freeze("ends", 3),
+        actions::freeze("lifted", 3),
+    ] {
         old.pass(ALL, action);
     }
     let site = Site::replica(&old);
@@ -366,18 +454,32 @@ fn a_dropped_decision_denies_until_it_is_decided_again_ends_or_is_dismissed() {
         let ledger = site.at(group.now);
         models.map(|model| ask(&ledger, model))
     };
-    assert_eq!(answers(&new), ["revoked", "revoked", "revoked", "frozen", "frozen"]);
+    assert_eq!(
+        answers(&new),
+        ["revoked", "revoked", "revoked", "frozen", "frozen"]
+    );
 
     let target = FreezeTarget::Subject(actions::model("lifted"));
-    for action in [actions::revoke("again"), actions::authorize("again"), actions::freeze("lifted", 1), Action::LiftFreeze { target }] {
+    for action in [
+        actions::revoke("again"),
+        actions::authorize("again"),
+        actions::freeze("lifted", 1),
+        Action::LiftFreeze { target },
+    ] {
         new.pass(ALL, action);
     }
-    assert_eq!(answers(&new), ["granted", "revoked", "revoked", "frozen", "granted"]);
+    assert_eq!(
+        answers(&new),
+        ["granted", "revoked", "revoked", "frozen", "granted"]
+    );
     for member in ALL {
         new.vote(*member, contested, Decision::Reject).unwrap();
     }
     new.wait_days(8);
-    assert_eq!(answers(&new), ["granted", "revoked", "granted", "granted", "granted"]);
+    assert_eq!(
+        answers(&new),
+        ["granted", "revoked", "granted", "granted", "granted"]
+    );
     let dropped = site.at(new.now).authorizer().unwrap().dropped();
     assert_eq!(dropped.len(), 1);
     site.local().dismiss(&dropped[0]).unwrap();
@@ -398,7 +500,10 @@ fn only_the_host_appends() {
     let restored = export.at(after(group.now, DAY));
     assert_eq!(ask(&restored, "fresh"), "host.silent");
     restored.submit(Command::RecordState).unwrap();
-    assert_eq!(ask(&export.at(after(group.now, 2 * DAY)), "fresh"), "granted");
+    assert_eq!(
+        ask(&export.at(after(group.now, 2 * DAY)), "fresh"),
+        "granted"
+    );
 }
 
 #[test]
@@ -409,11 +514,17 @@ fn data_from_a_newer_version_requires_an_upgrade() {
     let unknown = read("authorize-model", "authorize-robot");
     assert_eq!(unknown.code(), "event.unknown");
     assert!(unknown.to_string().starts_with("upgrade required"));
-    assert_eq!(read("urn:model:plain", "not a subject").code(), "event.data");
+    assert_eq!(
+        read("urn:model:plain", "not a subject").code(),
+        "event.data"
+    );
 
     let site = Site::host(&group);
     fs::write(site.dir().join("local.v2.block"), "").unwrap();
-    assert_eq!(ask(&site.at(group.now), "plain"), "replica.upgrade-required");
+    assert_eq!(
+        ask(&site.at(group.now), "plain"),
+        "replica.upgrade-required"
+    );
 }
 
 #[test]

@@ -13,6 +13,7 @@
 )]
 
 mod architecture;
+mod authorization;
 mod bytes;
 mod checkpoint;
 mod counterfactual;

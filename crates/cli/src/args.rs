@@ -80,6 +80,14 @@ pub struct GlobalArgs {
     /// The timeout for the write lock, in seconds.
     #[arg(long, global = true, value_name = "SECONDS")]
     pub wait: Option<u64>,
+    /// Allow nothing once the host's last signature is older than this: 10m, 4h. [default: no limit]
+    #[arg(
+        long,
+        global = true,
+        env = "ALTHING_MAX_STALENESS",
+        value_name = "DURATION"
+    )]
+    pub max_staleness: Option<althing::values::time::Seconds>,
 }
 
 /// When to color text.
@@ -132,6 +140,12 @@ pub enum CliCommand {
     Node(commands::node::NodeCommand),
     /// Check a model or agent: exit code 0 means allowed, 3 denied.
     Check(commands::check::CheckArgs),
+    /// Stop a model or agent on this installation at once, without a vote.
+    Block(commands::operator::BlockArgs),
+    /// Remove a block.
+    Unblock(commands::operator::UnblockArgs),
+    /// Keep existing grants usable for a limited time while this installation can't follow the host.
+    Override(commands::operator::OverrideArgs),
     /// Print the digest of a model's files, for use in a grant.
     Artifact(artifact::ArtifactArgs),
     /// List grants.

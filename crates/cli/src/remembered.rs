@@ -1,57 +1,22 @@
-//! Memory of each ledger that this user saw: its last entry (CKPT-5).
-//!
-//! A ledger can't show that its end was cut off, or that it was put back to an older state. Whoever has
-//! seen more of it can. An entry's hash stands for all that came before it, so one entry is all there is to
-//! remember. There is one small file for each ledger id and one for each path, below the user's state
-//! directory:
-//!
-//! ```text
-//! ledgers/<ledger id>.json
-//! paths/<SHA-256 of the directory's path>.json
-//! looks/<ledger id>.json      the last entry that `althing status` showed
-//! ```
+//! The user's state directory: pinned heads, and the last entry that `althing status` showed.
 
 use std::fs::{self, DirBuilder};
-use std::io::{self, Write as _};
-use std::os::unix::ffi::OsStrExt as _;
+use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
-use std::path::{self, Path, PathBuf};
-
-use serde::{Deserialize, Serialize};
-use tempfile::NamedTempFile;
+use std::path::{Path, PathBuf};
 
 use super::error::CliError;
 use super::exit::ExitReason;
-use althing::chain::line::{Head, Line};
+use althing::authorization::{HeadError, PinnedHead, PinnedHeads};
+use althing::chain::line::Head;
 use althing::rules::State;
 use althing::storage::LedgerFiles;
 use althing::storage::files;
-use althing::values::digest::Digest;
 use althing::values::id::LedgerId;
 use althing::values::time::Timestamp;
 
-/// The user's memory: the directory where it is kept, or the reason why there is none.
+/// The state directory, or the reason why there is none.
 pub struct LedgerMemory(Result<PathBuf, String>);
-
-/// The last entry that was seen of a ledger.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct LastSeen {
-    /// The ledger.
-    pub ledger: LedgerId,
-    /// The number of the entry.
-    pub seq: u64,
-    /// The hash of the entry.
-    pub hash: Digest,
-    /// The term of the host that wrote it.
-    #[serde(default)]
-    pub term: u64,
-    /// This machine's time when it was seen.
-    pub at: Timestamp,
-    /// The version that checked all signatures up to there.
-    #[serde(default)]
-    pub checked_by: String,
-}
 
 /// A ledger as it was just read: every link from its first entry to its head holds.
 #[derive(Debug, Clone, Copy)]
@@ -73,11 +38,11 @@ impl ReadLedger {
             term: Some(state.term),
         }
     }
-}
 
-/// The way out where a ledger is not what it was.
-const ON_PURPOSE: &str = "ask others for the ledger as it was; if it was changed on purpose, `althing verify \
-                          --forget` takes what is there now for the truth";
+    fn to_pinned(self, at: Timestamp) -> PinnedHead {
+        PinnedHead::new(self.ledger, self.head, self.term.unwrap_or_default(), at)
+    }
+}
 
 impl LedgerMemory {
     /// Returns what is remembered below `dir`, which need not exist. A place that this user can't reach holds
@@ -88,7 +53,9 @@ impl LedgerMemory {
             return Self(Err("there is no home directory".to_owned()));
         };
         match fs::metadata(&dir) {
-            Ok(found) if !found.is_dir() => Self(Err(format!("{} is no directory", dir.display()))),
+            Ok(found) if !found.is_dir() => {
+                Self(Err(format!("{} is not a directory", dir.display())))
+            }
             Err(error) if matches!(error.kind(), NotADirectory | PermissionDenied) => {
                 Self(Err(format!("{}: {error}", dir.display())))
             }
@@ -101,240 +68,105 @@ impl LedgerMemory {
         self.0.as_deref().ok()
     }
 
-    /// Returns what was last seen in the directory `ledger`.
-    ///
-    /// # Errors
-    /// Exit 1 with `state.malformed` or `state.unreadable`: what can't be read may contradict the ledger.
-    pub fn of_path(&self, ledger: &Path) -> Result<Option<LastSeen>, CliError> {
-        recall(self.path_file(ledger))
+    /// The pinned heads, if there is a state directory.
+    pub fn heads(&self) -> Option<PinnedHeads> {
+        self.dir().map(PinnedHeads::new)
     }
 
-    /// Returns what was last seen of a ledger, wherever it was.
-    ///
-    /// # Errors
-    /// As [`of_path`](Self::of_path).
-    pub fn of_ledger(&self, ledger: LedgerId) -> Result<Option<LastSeen>, CliError> {
-        recall(self.ledger_file(ledger))
+    fn with_heads<T: Default>(
+        &self,
+        work: impl FnOnce(PinnedHeads) -> Result<T, HeadError>,
+    ) -> Result<T, CliError> {
+        let result = self.heads().map(work).transpose();
+        result.map(Option::unwrap_or_default).map_err(|error| {
+            let hint = if error.is_mismatch() {
+                "get the complete ledger from another member; after a deliberate rollback, `althing verify --forget` \
+                 accepts this one"
+            } else {
+                "`althing verify --forget` pins the ledger as it is now; --state DIR selects another state directory"
+            };
+            CliError::from(error).hint(hint)
+        })
     }
 
-    /// Holds what was read in the directory `ledger` to what is remembered of that path and of that ledger.
-    /// `entries` are those that were read (CKPT-8).
-    ///
-    /// # Errors
-    /// Exit 12 with `checkpoint.other-ledger`, `checkpoint.truncated` or `checkpoint.inconsistent`; as
-    /// [`of_path`](Self::of_path).
+    /// The head pinned for the directory `ledger`.
+    pub fn of_path(&self, ledger: &Path) -> Result<Option<PinnedHead>, CliError> {
+        self.with_heads(|heads| heads.of_path(ledger))
+    }
+
+    /// The head pinned for a ledger, in any directory.
+    pub fn of_ledger(&self, ledger: LedgerId) -> Result<Option<PinnedHead>, CliError> {
+        self.with_heads(|heads| heads.of_ledger(ledger))
+    }
+
+    /// Verifies what was read from `entries` against the heads pinned for it and for the directory `ledger`.
     pub fn check(
         &self,
         ledger: &Path,
         read: &ReadLedger,
         entries: &LedgerFiles,
     ) -> Result<(), CliError> {
-        let known = [self.of_path(ledger)?, self.of_ledger(read.ledger)?];
-        for seen in known.iter().flatten() {
-            seen.check_ledger(read.ledger)?;
-            seen.check_entry(read, entries)?;
-        }
-        Ok(())
+        self.with_heads(|heads| heads.verify(ledger, &read.to_pinned(Timestamp::EARLIEST), entries))
     }
 
-    /// Remembers a ledger that was checked. What is remembered of a longer one stays.
-    ///
-    /// # Errors
-    /// The reason why that can't be done.
+    /// Pins the head of a verified ledger, or says why it can't.
     pub fn remember(&self, ledger: &Path, read: &ReadLedger, at: Timestamp) -> Result<(), String> {
-        let dir = self.0.as_ref().map_err(Clone::clone)?;
-        let ReadLedger {
-            ledger: id,
-            head,
-            term,
-        } = *read;
-        let seen = LastSeen {
-            ledger: id,
-            seq: head.seq,
-            hash: head.hash,
-            term: term.unwrap_or_default(),
-            at,
-            checked_by: env!("CARGO_PKG_VERSION").to_owned(),
-        };
-        let files = [self.path_file(ledger), self.ledger_file(id)];
-        for file in files.into_iter().flatten() {
-            let known = load(&file).and_then(|known| {
-                if known.is_none_or(|known| (known.term, known.seq) < (seen.term, seen.seq)) {
-                    write(&file, &seen)?;
-                }
-                Ok(())
-            });
-            known.map_err(|error| format!("{}: {error}", dir.display()))?;
-        }
-        Ok(())
+        let heads = PinnedHeads::new(self.0.clone()?);
+        heads
+            .advance(ledger, &read.to_pinned(at))
+            .map_err(|error| error.to_string())
     }
 
-    /// The number of the last entry that the user saw in a status of this ledger.
-    ///
-    /// # Errors
-    /// As [`of_path`](Self::of_path).
-    pub fn looked_at(&self, ledger: LedgerId) -> Result<Option<u64>, CliError> {
-        Ok(recall(self.look_file(ledger))?.map(|seen| seen.seq))
-    }
-
-    /// Remembers what the user saw in a status. Where that can't be done, the next one shows it again.
-    pub fn note_look(&self, seen: &LastSeen) {
-        if let Some(file) = self.look_file(seen.ledger) {
-            let _ = write(&file, seen);
-        }
-    }
-
-    /// Forgets what was seen at a path, and of a ledger.
+    /// Removes the heads pinned for a directory and for a ledger.
     pub fn forget(&self, ledger: &Path, id: Option<LedgerId>) -> Result<(), CliError> {
-        let files = [
-            self.path_file(ledger),
-            id.and_then(|id| self.ledger_file(id)),
-        ];
-        for file in files.into_iter().flatten() {
-            match files::remove(&file) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    return Err(CliError::file(&file, &error));
-                }
-                _ => {}
-            }
-        }
-        Ok(())
+        self.dir().map_or(Ok(()), |dir| {
+            PinnedHeads::new(dir)
+                .forget(ledger, id)
+                .map_err(|error| CliError::file(dir, &error))
+        })
+    }
+
+    /// The number of the last entry that `althing status` showed.
+    pub fn looked_at(&self, ledger: LedgerId) -> Option<u64> {
+        let text = files::read_if_there(&self.look_file(ledger)?, 4096).ok()??;
+        Some(serde_json::from_str::<PinnedHead>(&text).ok()?.seq)
+    }
+
+    /// Notes what `althing status` showed. If that fails, the next one shows it again.
+    pub fn note_look(&self, read: &ReadLedger, at: Timestamp) {
+        let write = |file: PathBuf| {
+            DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(files::parent_of(&file))?;
+            files::replace(&file, 0o600, &serde_json::to_vec(&read.to_pinned(at))?)
+        };
+        let _ = self.look_file(read.ledger).map(write);
     }
 
     fn look_file(&self, ledger: LedgerId) -> Option<PathBuf> {
-        let dir = self.dir()?.join("looks");
-        Some(dir.join(format!("{ledger}.json")))
-    }
-
-    fn ledger_file(&self, ledger: LedgerId) -> Option<PathBuf> {
-        let dir = self.dir()?.join("ledgers");
-        Some(dir.join(format!("{ledger}.json")))
-    }
-
-    /// Links are not followed: what was seen under a name is missed where the link leads nowhere, too.
-    fn path_file(&self, ledger: &Path) -> Option<PathBuf> {
-        let path = path::absolute(ledger).unwrap_or_else(|_| ledger.to_owned());
-        let name = Digest::of(path.as_os_str().as_bytes());
-        Some(self.dir()?.join("paths").join(format!("{name}.json")))
+        Some(self.dir()?.join("looks").join(format!("{ledger}.json")))
     }
 }
 
-impl LastSeen {
-    /// The entry, if this version has checked all signatures up to there.
-    pub fn checked(&self) -> Option<Head> {
-        let Self { seq, hash, .. } = *self;
-        (self.checked_by == env!("CARGO_PKG_VERSION")).then_some(Head { seq, hash })
-    }
+/// The error for a directory that has a pinned head but no ledger.
+pub fn gone(pinned: &PinnedHead) -> CliError {
+    let PinnedHead { seq, at, .. } = pinned;
+    let message =
+        format!("expected {seq} entries or more, as on {at}, found none: its files are gone");
+    CliError::new(ExitReason::Mismatch, "checkpoint.truncated", message).hint(
+        "restore the ledger's files, uncompressed; if it was removed on purpose, run `althing verify --forget`, or \
+         `althing init --forget` to found a new one here",
+    )
+}
 
-    /// Refuses another ledger.
-    ///
-    /// # Errors
-    /// Exit 12 with `checkpoint.other-ledger`.
-    pub fn check_ledger(&self, found: LedgerId) -> Result<(), CliError> {
-        if self.ledger == found {
-            return Ok(());
-        }
-        let Self { ledger, at, .. } = self;
-        let message =
-            format!("expected the ledger {ledger}, which was here on {at}, found {found}");
-        Err(mismatch("checkpoint.other-ledger", message).hint(ON_PURPOSE))
-    }
-
-    /// Refuses a history without the entry that was seen.
-    fn check_entry(&self, read: &ReadLedger, entries: &LedgerFiles) -> Result<(), CliError> {
-        let Self { seq, hash, at, .. } = self;
-        if read.term.is_some_and(|term| term > self.term) {
-            // A new host begins behind an entry that more than half of the weight chose.
-            return Ok(());
-        }
-        if read.head.seq < *seq {
-            let found = format!(
-                "{}: the end was cut off, or this is an older copy",
-                read.head.seq
-            );
-            return Err(self.truncated(&found).hint(ON_PURPOSE));
-        }
-        let found = if read.head.seq == *seq {
-            Some(read.head.hash)
+impl From<HeadError> for CliError {
+    fn from(error: HeadError) -> Self {
+        let exit = if error.is_mismatch() {
+            ExitReason::Mismatch
         } else {
-            hash_of(entries, *seq)?
+            ExitReason::Failure
         };
-        if found == Some(*hash) {
-            return Ok(());
-        }
-        let found = found.map_or_else(|| "none".to_owned(), |found| found.to_string());
-        let message = format!(
-            "expected entry {seq} with the hash {hash}, as on {at}, found {found}: the history is another one"
-        );
-        Err(mismatch("checkpoint.inconsistent", message).hint(ON_PURPOSE))
+        Self::new(exit, error.code(), error.to_string())
     }
-
-    /// The failure where nothing is left of the ledger.
-    pub fn gone(&self) -> CliError {
-        self.truncated("none: its files are gone").hint(
-            "put its files back, unpacked if they were compressed; if it was removed on purpose, `althing verify \
-             --forget` forgets it, and `althing init --forget` founds another in its place",
-        )
-    }
-
-    fn truncated(&self, found: &str) -> CliError {
-        let Self { seq, at, .. } = self;
-        let message = format!("expected {seq} entries or more, as on {at}, found {found}");
-        mismatch("checkpoint.truncated", message)
-    }
-}
-
-fn mismatch(code: &str, message: String) -> CliError {
-    CliError::new(ExitReason::Mismatch, code, message)
-}
-
-/// The hash of entry `seq`; `None` where it is not among those that were read.
-fn hash_of(entries: &LedgerFiles, seq: u64) -> Result<Option<Digest>, CliError> {
-    let found = entries
-        .find(seq)
-        .map_err(|error| CliError::new(ExitReason::Failure, "ledger.io", error.to_string()))?;
-    Ok(found.and_then(|(_, raw)| {
-        let line = Line::decode(&raw).ok()?;
-        line.hash_matches().then_some(line.entry_hash)
-    }))
-}
-
-/// The most bytes of such a file.
-const MAX_BYTES: u64 = 4096;
-
-fn recall(file: Option<PathBuf>) -> Result<Option<LastSeen>, CliError> {
-    let Some(file) = file else {
-        return Ok(None);
-    };
-    load(&file).map_err(|error| {
-        let code = match error.kind() {
-            io::ErrorKind::InvalidData => "state.malformed",
-            _ => "state.unreadable",
-        };
-        let message = format!("{}: {error}", file.display());
-        CliError::new(ExitReason::Failure, code, message).hint(
-            "this says what was seen of the ledger: `althing verify --forget` begins anew with what is there \
-             now, --state DIR names another directory",
-        )
-    })
-}
-
-fn load(file: &Path) -> io::Result<Option<LastSeen>> {
-    let Some(text) = files::read_if_there(file, MAX_BYTES)? else {
-        return Ok(None);
-    };
-    match serde_json::from_str(&text) {
-        Ok(seen) => Ok(Some(seen)),
-        Err(error) => Err(io::Error::new(io::ErrorKind::InvalidData, error)),
-    }
-}
-
-/// Puts the file in its place as a whole, for nobody else to read.
-fn write(file: &Path, seen: &LastSeen) -> io::Result<()> {
-    let dir = file.parent().unwrap_or(Path::new("."));
-    DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
-    let mut new = NamedTempFile::new_in(dir)?;
-    writeln!(new, "{}", serde_json::to_string(seen)?)?;
-    new.persist(file)?;
-    Ok(())
 }

@@ -1,5 +1,6 @@
 //! Surroundings of a command: the ledger, the keys, the time, and the person who can be asked.
 
+mod authorization;
 mod copy;
 mod hosting;
 mod ledger;
@@ -32,7 +33,7 @@ use althing_hosting::{CopyError, CopyStatus};
 
 pub use hosting::LedgerDesk;
 pub use ledger::{check_intact, each_line};
-pub use past::PastArgs;
+pub use past::{PastArgs, StateAsOf};
 
 /// The surroundings of one command.
 pub struct CliSession {
@@ -110,7 +111,7 @@ impl CliSession {
 
     /// Refuses a time of the user's own where only the machine's clock counts.
     pub fn expect_own_clock(&self) -> Result<(), CliError> {
-        let message = "this works by the machine's clock alone: leave --now out";
+        let message = "this command uses only the system clock: leave --now out";
         match self.global.now {
             None => Ok(()),
             Some(_) => Err(CliError::usage("clock.given", message)),
@@ -301,7 +302,7 @@ fn no_state_dir() -> CliError {
     CliError::new(
         ExitReason::Failure,
         "state.no-directory",
-        "this takes a directory for what is remembered, and this user has none",
+        "this command needs a state directory, and this user has none",
     )
     .hint("name one with --state DIR or ALTHING_STATE")
 }

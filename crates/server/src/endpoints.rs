@@ -15,6 +15,7 @@ use althing_views::why::WhyView;
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let all = [
         questions(),
+        crate::blocks::endpoints(),
         proposals(),
         group(),
         history(),
@@ -29,12 +30,12 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 fn questions() -> Vec<Endpoint> {
     let check = "allowed:boolean sentence:string reason:string subject:string kind:string \
                  at:string as_of_seq:integer grant:string? outside:strings obligations:object \
-                 fresh_within:integer?";
+                 fresh_within:integer? host_age_seconds:integer? local_denial:string? overridden:boolean";
     let status = "at:string node:object? votes:array ended:array ending:array freezes:array \
-                  evidence:array unauthorized:array";
+                  evidence:array unauthorized:array health:object blocks:array dropped:array";
     vec![
         get("checkAuthorization", "/v1/check", group::check, Check)
-            .says("Whether a subject may act. A no is an answer, too: look at `allowed`")
+            .says("Whether a subject may act. A denial is also a 200, so read `allowed`; 503 means unavailable")
             .takes("subject! kind! context* at as_known_at")
             .shows::<CheckView>(check),
         post("recordUse", records::ROUTE, records::record, Record)

@@ -10,6 +10,8 @@ use crate::error::HttpError;
 use crate::history::entry;
 use crate::parameters::{Parameters, bad};
 use crate::service::{Asker, Service};
+use althing::SubjectName;
+use althing::authorization::{Authorizer, Question, Unavailable};
 use althing::ledger::LedgerView;
 use althing::ledger::past::{AsOf, HistoryPoint, NoSuchPoint, PastReplay};
 use althing::replay::UncheckedSignatures;
@@ -19,12 +21,12 @@ use althing::{
     Context, Digest, Event, GrantKind, NodeId, ProposalId, ProposalStatus, State, Subject,
     Timestamp,
 };
-use althing_views::authorizations::{AuthorizationList, CheckView};
+use althing_views::answer::AnswerView;
+use althing_views::authorizations::AuthorizationList;
 use althing_views::evidence::{EvidenceList, EvidenceView};
 use althing_views::nodes::{NodeList, NodeView};
 use althing_views::overview::StateView;
 use althing_views::proposals::{ProposalList, ProposalView};
-use althing_views::why::WhyView;
 use althing_views::{SettledState, View, json};
 
 pub(crate) type Answer = Result<Json<Value>, HttpError>;
@@ -37,31 +39,62 @@ pub(crate) struct Moment {
     /// The hash of the last entry that counts.
     head: Digest,
     at: Timestamp,
-    /// The time up to which the host has vouched for it.
-    until: Timestamp,
+    /// Who answers questions, and for which time; `None` if the recorded history alone does.
+    authorizer: Option<Result<(Authorizer, Timestamp), Unavailable>>,
 }
 
 impl Moment {
-    /// The group as of now.
+    /// The group as of now: at `view` or later.
     pub(crate) fn now(service: &Service, view: &LedgerView) -> Self {
-        let at = view.time();
-        let until = service.known_until(&view.state, at);
-        Self {
-            settled: service.ledger.settled(view, at.min(until)),
-            recorded: Arc::clone(&view.state),
-            head: view.head.hash,
-            at,
-            until,
+        match service.ledger.authorizer() {
+            Ok(authorizer) => Self::of(authorizer),
+            Err(unavailable) => Self {
+                recorded: Arc::clone(&view.state),
+                settled: Arc::clone(&view.state),
+                head: view.head.hash,
+                at: view.time(),
+                authorizer: Some(Err(unavailable)),
+            },
         }
+    }
+
+    fn of(authorizer: Authorizer) -> Self {
+        let (view, now) = (authorizer.view(), authorizer.now());
+        Self {
+            recorded: Arc::clone(&view.state),
+            settled: Arc::clone(authorizer.state()),
+            head: view.head.hash,
+            at: now.max(view.state.now),
+            authorizer: Some(Ok((authorizer, now))),
+        }
+    }
+
+    /// Answers an authorization question.
+    pub(crate) fn authorize(&self, question: Question<'_>) -> Result<AnswerView, Unavailable> {
+        match &self.authorizer {
+            Some(Ok((authorizer, at))) => {
+                let answer = authorizer.authorize_at(question, *at)?;
+                Ok(AnswerView::check(authorizer, question, &answer))
+            }
+            Some(Err(unavailable)) => Err(unavailable.clone()),
+            None => Ok(AnswerView::historical(&self.settled(), question)),
+        }
+    }
+
+    /// The source of health and blocks; `None` in the past, or if the ledger can't be read.
+    pub(crate) fn authorizer(&self) -> Option<&Authorizer> {
+        let (authorizer, _) = self.authorizer.as_ref()?.as_ref().ok()?;
+        Some(authorizer)
     }
 
     /// Takes `at` and `as_known_at` from the parameters: now unless given.
     async fn take(asker: &Asker, parameters: &mut Parameters) -> Result<Self, HttpError> {
         let asked = AsOf::new(parameters.number("as_known_at")?, parameters.take("at")?)?;
-        let view = asker.service.view().await?;
+        let authorizer = asker.service.authorizer().await?;
         if asked.judged.is_none() && asked.known.is_none() {
-            return Ok(Self::now(&asker.service, &view));
+            return Ok(Self::of(authorizer));
         }
+        let view = Arc::clone(authorizer.view());
         let (now, head) = (view.time(), view.head);
         if let Some(at) = asked.judged.filter(|at| *at > now) {
             return Err(bad(
@@ -90,13 +123,15 @@ impl Moment {
             now
         };
         let at = asked.judged.unwrap_or(known_at);
-        let until = asker.service.known_until(&state, at);
+        // What held after the last entry depends on whether entries are missing.
+        let is_open_ended = is_all && asked.judged.is_some_and(|at| at >= state.now);
+        let until = if is_all { authorizer.state().now } else { at };
         Ok(Self {
             settled: Arc::new(state.settled(at.min(until)).into_owned()),
             recorded: state,
             head,
             at,
-            until,
+            authorizer: is_open_ended.then_some(Ok((authorizer, at))),
         })
     }
 
@@ -154,9 +189,17 @@ impl CheckQuery {
         }
     }
 
+    pub(crate) const fn question(&self) -> Question<'_> {
+        Question::new(self.kind, &self.subject, &self.context)
+    }
+
     /// Takes a question from the parameters.
     pub(crate) fn take(parameters: &mut Parameters) -> Result<Self, HttpError> {
-        let mut query = Self::of(parameters.require("kind")?, parameters.require("subject")?);
+        let kind = parameters.require("kind")?;
+        let mut query = Self::of(
+            kind,
+            parameters.require::<SubjectName>("subject")?.subject(kind),
+        );
         (query.context, query.given) = take_context(parameters)?;
         Ok(query)
     }
@@ -181,24 +224,18 @@ pub(crate) async fn check(asker: Asker, mut parameters: Parameters) -> Answer {
     let it = CheckQuery::take(&mut parameters)?;
     let moment = Moment::take(&asker, &mut parameters).await?;
     parameters.end()?;
-    let view = CheckView::of(&moment.settled(), it.kind, &it.subject, &it.context);
-    let limit = view.fresh_within.filter(|_| view.allowed);
-    if limit.is_some_and(|limit| moment.until.saturating_add(limit) < moment.at) {
-        let message = format!(
-            "the grant asks for a fresher answer: the host's last word is of {}",
-            moment.until
-        );
-        return Err(HttpError::busy("host.silent", message));
-    }
-    Ok(Json(view.to_json()))
+    Ok(Json(moment.authorize(it.question())?.to_json()))
 }
 
 /// Answers with everything that the answer to a check comes from.
 pub(crate) async fn why(asker: Asker, mut parameters: Parameters) -> Answer {
     let it = CheckQuery::take(&mut parameters)?;
-    let view =
-        move |state: &SettledState<'_>| Ok(WhyView::of(state, it.kind, &it.subject, &it.context));
-    shown(&asker, parameters, view).await
+    let moment = Moment::take(&asker, &mut parameters).await?;
+    parameters.end()?;
+    let answer = moment.authorize(it.question())?;
+    asker
+        .read(move || Ok(Json(answer.why(&moment.settled()).to_json())))
+        .await
 }
 
 /// Answers with what waits for a member, or for everybody, and what was decided since an entry.
@@ -210,7 +247,12 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
         let node = node.map(|node| member(state, &node)).transpose()?;
         Ok(it.status(state, node, after))
     };
-    shown(&asker, parameters, view).await
+    let Json(mut status) = shown(&asker, parameters, view).await?;
+    let authorizer = asker.service.authorizer().await?;
+    status["health"] = serde_json::json!(authorizer.health());
+    status["blocks"] = serde_json::json!(asker.visible_blocks(&authorizer));
+    status["dropped"] = serde_json::json!(authorizer.dropped());
+    Ok(Json(status))
 }
 
 /// The member with an id or a name. Where nobody has the name any more, it is the one who left with it.

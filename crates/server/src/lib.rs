@@ -17,6 +17,7 @@
 )]
 
 mod access;
+mod blocks;
 mod connections;
 mod description;
 mod endpoints;
@@ -26,12 +27,14 @@ mod feeds;
 mod files;
 mod following;
 mod group;
+mod health;
 mod history;
 mod hosting;
 mod listen;
 mod mail;
 mod metrics;
 mod observe;
+mod options;
 mod pages;
 mod parameters;
 mod proofs;
@@ -58,6 +61,7 @@ use althing_hosting::{CopyError, HostError, MachineKey};
 
 pub use access::{AccessMode, TokenScope};
 pub use mail::{MailAddress, MailSettings};
+pub use options::ServerOptions;
 pub use public_url::PublicUrl;
 
 /// The settings of a service.
@@ -190,13 +194,26 @@ pub fn serve(
     writer: impl Into<Option<LedgerWriter<FileStore>>>,
     listening: impl FnOnce(SocketAddr),
 ) -> Result<(), ServeError> {
+    serve_with(config, ServerOptions::default(), writer, listening)
+}
+
+/// As [`serve`], with further settings.
+///
+/// # Errors
+/// [`ServeError`].
+pub fn serve_with(
+    config: ServerConfig,
+    options: ServerOptions,
+    writer: impl Into<Option<LedgerWriter<FileStore>>>,
+    listening: impl FnOnce(SocketAddr),
+) -> Result<(), ServeError> {
     // One core is left to the threads that write.
     let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(cores.saturating_sub(1).max(1))
         .enable_all()
         .build()?;
-    let ended = runtime.block_on(listen::run(config, writer.into(), listening));
+    let ended = runtime.block_on(listen::run(config, options, writer.into(), listening));
     // Threads that are still at something only read.
     runtime.shutdown_background();
     ended

@@ -25,9 +25,12 @@ use tokio_rustls::rustls::{self, crypto};
 
 use crate::access::{PeerAddress, block};
 use crate::connections::{ConnectionSeat, Connections};
+use crate::health::{self, Pinner};
 use crate::service::Service;
 use crate::webhook::Webhook;
-use crate::{ServeError, ServerConfig, TlsFiles, following, mail, records, routes, webhook};
+use crate::{
+    ServeError, ServerConfig, ServerOptions, TlsFiles, following, mail, records, routes, webhook,
+};
 use althing::ledger::LedgerWriter;
 use althing::storage::FileStore;
 
@@ -42,6 +45,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 pub(crate) async fn run(
     config: ServerConfig,
+    options: ServerOptions,
     writer: Option<LedgerWriter<FileStore>>,
     listening: impl FnOnce(SocketAddr),
 ) -> Result<(), ServeError> {
@@ -62,9 +66,17 @@ pub(crate) async fn run(
         config.mail.clone(),
     );
     let service = Arc::new(Service::start(config, writer)?);
+    service.ledger.set_max_staleness(options.max_staleness);
+    let pinner = options
+        .pinned_heads
+        .map(|heads| Pinner::start(heads, &service));
     following::start(&service)?;
     // They end where this is dropped.
     let mut besides = JoinSet::new();
+    besides.spawn(health::alert(Arc::clone(&service), mail.clone()));
+    if let Some(pinner) = pinner {
+        besides.spawn(pinner.run(Arc::clone(&service)));
+    }
     besides.spawn(records::anchor_monthly(Arc::clone(&service)));
     // Whoever asks first need not wait until all records are counted.
     let counting = Arc::clone(&service);

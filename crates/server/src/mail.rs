@@ -136,7 +136,6 @@ impl MailSettings {
         let counts = sections.iter();
         let counts = counts.map(|it| format!("{} ({})", it.title, it.items.len()));
         let subject = format!("{group}: {}", counts.collect::<Vec<_>>().join(", "));
-        let to: Vec<&str> = self.to.iter().map(|MailAddress(it)| it.as_str()).collect();
         let mut text = String::new();
         for section in sections {
             let _ = writeln!(text, "{}\n", section.title);
@@ -153,11 +152,25 @@ impl MailSettings {
                 text.push('\n');
             }
         }
+        self.compose(&subject, &text)
+    }
+
+    /// Sends a message about the server itself.
+    pub(crate) fn send_alert(&self, subject: &str, text: &str) -> io::Result<()> {
+        self.send(&self.compose(subject, text))
+    }
+
+    fn compose(&self, subject: &str, text: &str) -> String {
+        let to: Vec<&str> = self
+            .to
+            .iter()
+            .map(|MailAddress(address)| address.as_str())
+            .collect();
         format!(
             "To: {}\nSubject: {}\nAuto-Submitted: auto-generated\nMIME-Version: 1.0\n\
              Content-Type: text/plain; charset=utf-8\nContent-Transfer-Encoding: base64\n\n{}",
             to.join(", "),
-            encoded_words(&escaped(&subject)),
+            encoded_words(&escaped(subject)),
             lines(&BASE64.encode(text), 76)
         )
     }

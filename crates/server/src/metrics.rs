@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use althing::authorization::{Authorizer, Health};
+use althing::values::time::Seconds;
 use althing_views::status::StatusView;
 
 /// Upper ends of the buckets, in microseconds: a quarter of a millisecond to four seconds.
@@ -142,9 +144,43 @@ pub(crate) fn waiting(status: &StatusView) -> String {
             status.unauthorized.iter().map(|it| it.uses).sum(),
         ),
     ];
-    let gauges = gauges
-        .map(|(name, count)| format!("# TYPE althing_{name} gauge\nalthing_{name} {count}\n"));
-    gauges.concat()
+    gauges.map(|(name, count)| gauge(name, count)).concat()
+}
+
+fn gauge(name: &str, value: impl Display) -> String {
+    format!("# TYPE althing_{name} gauge\nalthing_{name} {value}\n")
+}
+
+/// The installation's health. `authorizer` is `None` if the ledger can't be read.
+pub(crate) fn health(authorizer: Option<&Authorizer>, outbox: usize) -> String {
+    let health = authorizer.map(Authorizer::health);
+    let current = health.as_ref().map_or("unreadable", Health::state);
+    let mut out = "# TYPE althing_replica_state gauge\n".to_owned();
+    for state in Health::states().chain(["unreadable"]) {
+        out += &format!(
+            "althing_replica_state{{state=\"{state}\"}} {}\n",
+            u8::from(state == current)
+        );
+    }
+    out += &gauge(
+        "authorization_ready",
+        u8::from(health.as_ref().is_some_and(Health::is_ready)),
+    );
+    out += &gauge("outbox_statements", outbox);
+    if let Some((authorizer, health)) = authorizer.zip(health) {
+        out += &gauge(
+            "host_signature_age_seconds",
+            health.host_age().map_or(0, Seconds::get),
+        );
+        out += &gauge("replica_lag_entries", health.lag());
+        out += &gauge(
+            "override_active",
+            u8::from(health.override_until().is_some()),
+        );
+        out += &gauge("blocks", authorizer.blocks().len());
+        out += &gauge("dropped_decisions", authorizer.dropped().len());
+    }
+    out
 }
 
 /// An open connection.

@@ -55,7 +55,11 @@ pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
     let mut text = text.map_err(|error| HttpError::internal("server.metrics", error))?;
     if let Some(view) = service.ledger.last_view() {
         let (now, it) = (Moment::now(&service, &view), asker.clone());
-        let waiting = move || Ok(metrics::waiting(&it.status(&now.settled(), None, None)));
+        let waiting = move || {
+            let outbox = althing_hosting::sent(&service.dir).map_or(0, |sent| sent.len());
+            Ok(metrics::waiting(&it.status(&now.settled(), None, None))
+                + &metrics::health(now.authorizer(), outbox))
+        };
         text += &asker.read(waiting).await?;
     }
     Ok(([(header::CONTENT_TYPE, METRICS)], text).into_response())

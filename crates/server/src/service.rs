@@ -19,6 +19,7 @@ use crate::records::RecordDesk;
 use crate::shares::{FairShares, ShareGuard};
 use crate::tokens::TokenFile;
 use crate::{PublicUrl, ServeError, ServerConfig};
+use althing::authorization::{Authorizer, Block};
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::JournaledKey;
 use althing::ledger::{LedgerObserver, LedgerOptions, LedgerView, LedgerWriter, WriteTrouble};
@@ -226,6 +227,12 @@ impl Service {
     /// # Errors
     /// A [`HttpError`] that a write would have, too.
     pub(crate) async fn ready(self: &Arc<Self>) -> Result<Arc<LedgerView>, HttpError> {
+        let health = self.authorizer().await?.health();
+        if let Some(problem) = health.problem().filter(|_| !health.is_ready()) {
+            // Anyone may ask, so the details stay on the routes that take a token.
+            let message = format!("this server is not ready: its state is {}", health.state());
+            return Err(HttpError::busy(problem.code(), message).hint(problem.hint()));
+        }
         // A writer that is long at something else is as well as it last was.
         if let Ok(asked) = timeout(PROBE, self.submit(Vec::new())).await {
             asked?;
@@ -241,9 +248,15 @@ impl Service {
         self.view().await
     }
 
-    /// The time up to which it is known what happened by `at`: where the ledger is a copy, the host has to have said so.
-    pub(crate) fn known_until(&self, state: &State, at: Timestamp) -> Timestamp {
-        self.vouched.borrow().map_or(at, |it| it.max(state.now))
+    /// The authorizer for one request. Only reading new entries leaves the calling thread.
+    pub(crate) async fn authorizer(&self) -> Result<Authorizer, HttpError> {
+        if let Some(authorizer) = self.ledger.try_authorizer() {
+            return Ok(authorizer);
+        }
+        let ledger = self.ledger.clone();
+        let read = timeout(NEWS, spawn_blocking(move || ledger.authorizer())).await;
+        let read = read.unwrap_or_else(|_| Ok(Err(Arc::new(LedgerError::Behind).into())));
+        Ok(read.map_err(|error| HttpError::internal("server.panic", error))??)
     }
 
     /// Everything that the member used lately. It waits for the disk.
@@ -261,9 +274,9 @@ impl Service {
 
     /// The key of the member that the service signs for.
     pub(crate) fn signer(&self) -> Result<&Mutex<JournaledKey>, HttpError> {
-        let off = || HttpError::not_found("signing.off", "this server signs for nobody");
+        let off = || HttpError::not_found("signing.off", "this server has no signing key");
         (self.signer.as_ref()).ok_or_else(|| {
-            off().hint("hand in signed statements, or run `althing serve --sign-as MEMBER`")
+            off().hint("submit signed statements, or run `althing serve --sign-as MEMBER`")
         })
     }
 }
@@ -327,6 +340,16 @@ impl Asker {
         self.client.is_own.then(|| self.service.uses())
     }
 
+    /// The operator's blocks. Who set them and why is not for other members to see.
+    pub(crate) fn visible_blocks(&self, authorizer: &Authorizer) -> Vec<Block> {
+        let mut blocks = authorizer.blocks().to_vec();
+        for block in blocks.iter_mut().filter(|_| !self.client.is_own) {
+            block.by.clear();
+            block.reason.clear();
+        }
+        blocks
+    }
+
     /// A place for a stream.
     pub(crate) async fn stream(&self) -> Result<ShareGuard, HttpError> {
         self.turn(&self.service.streams, 1).await
@@ -356,9 +379,8 @@ impl Asker {
         let place = shares.take(&self.client.id, count, patience).await;
         place.ok_or_else(|| {
             let seconds = patience.as_secs();
-            let message = format!("expected a turn within {seconds} s, found too many requests");
-            HttpError::busy("limit.turn", message)
-                .hint("a client that asks for less at a time waits less")
+            let message = format!("the server is overloaded: the request waited {seconds} s");
+            HttpError::busy("limit.turn", message).hint("retry with fewer concurrent requests")
         })
     }
 }

@@ -199,7 +199,7 @@ pub struct CheckView {
 }
 
 impl CheckView {
-    /// The answer for a subject in a context.
+    /// What the state alone says. For an answer to act on, use [`AnswerView`](crate::answer::AnswerView).
     #[must_use]
     pub fn of(
         state: &SettledState<'_>,
@@ -208,6 +208,16 @@ impl CheckView {
         context: &Context,
     ) -> Self {
         let found = state.grants.check(kind, subject, context, state.at);
+        Self::of_verdict(state, kind, subject, context, found)
+    }
+
+    pub(crate) fn of_verdict(
+        state: &SettledState<'_>,
+        kind: GrantKind,
+        subject: &Subject,
+        context: &Context,
+        found: Verdict,
+    ) -> Self {
         let answer = verdict(kind, subject, &found);
         let advice = advice(state, subject, context, &found);
         let is_frozen =

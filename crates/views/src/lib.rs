@@ -6,6 +6,7 @@
 //!
 //! Text in a view is as it stands in the ledger. Whoever shows it escapes it: see [`text`].
 
+pub mod answer;
 pub mod audit;
 pub mod authorizations;
 pub mod checkpoint;

@@ -60,14 +60,19 @@ impl WhyView {
         subject: &Subject,
         context: &Context,
     ) -> Self {
-        let grants = state.grants.of(kind, subject).iter();
+        Self::explaining(state, CheckView::of(state, kind, subject, context))
+    }
+
+    pub(crate) fn explaining(state: &SettledState<'_>, check: CheckView) -> Self {
+        let subject = &check.subject;
+        let grants = state.grants.of(check.kind, subject).iter();
         Self {
-            check: CheckView::of(state, kind, subject, context),
             freezes: FreezeView::all(state, Some(subject)),
             open_vote: open_vote(state, subject),
             grants: grants
                 .filter_map(|id| GrantOrigin::of(state, *id))
                 .collect(),
+            check,
         }
     }
 }

@@ -11,14 +11,18 @@ use crate::artifact;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
-use crate::session::{CliSession, PastArgs};
+use crate::session::{CliSession, PastArgs, StateAsOf};
 use crate::style::{bad, bold, dim, escaped, good};
+use althing::SubjectName;
+use althing::authorization::{Authorizer, Question};
 use althing::keys::MlDsaVerifier;
+use althing::ledger::past::HistoryPoint;
 use althing::receipts::ReceiptQuestion;
 use althing::rules::kind::GrantKind;
 use althing::values::id::{LedgerId, Subject};
 use althing::values::scope::Context;
 use althing::values::time::Seconds;
+use althing_views::answer::AnswerView;
 use althing_views::authorizations::{CheckView, GrantView};
 use althing_views::why::{GrantOrigin, WhyView};
 use althing_views::{View, text};
@@ -32,19 +36,22 @@ use althing_views::{View, text};
   althing check did:example:triage --kind model --receipt receipt.json \\
       --group 61919f817a71a6e5bfc99bc974df81e43d880c829320359e3b79054e7da02223
 
-A receipt answers where there is no ledger. Nobody is believed because a receipt says so: members with more than half of
-the weight must have signed it, the founders of the ledger with this id, or those in a file of `althing receipt members`."
+Exit code 0 means allowed and 3 means denied. Any other code means that the answer is
+unavailable: treat it as a denial.
+
+--receipt verifies a grant offline. Trusted members with more than half of the weight must have
+signed the receipt: the founders of --group, or those listed in --members."
 ))]
 pub struct CheckArgs {
     /// The model or agent.
-    subject: Subject,
+    subject: SubjectName,
     /// model, agent or delegation.
     #[arg(long)]
     kind: GrantKind,
-    /// A circumstance of the action, which the answer takes your word for. Repeatable.
+    /// The context of the action, trusted as you supply it. Repeatable.
     #[arg(long, value_name = "KEY=VALUE")]
     context: Vec<String>,
-    /// The model's files, or their digest: only the approved ones get a yes.
+    /// The model's files, or their digest: only the approved ones are allowed.
     #[arg(long, value_name = "PATH|SHA-256")]
     artifact: Option<String>,
     /// Show where the answer comes from: the grants, who decided them, and how everybody voted.
@@ -52,10 +59,10 @@ pub struct CheckArgs {
     why: bool,
     #[command(flatten)]
     past: PastArgs,
-    /// Ask this receipt instead of a ledger; standard input for '-'.
+    /// Check against this receipt instead of a ledger; standard input for '-'.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["at", "as_known_at"])]
     receipt: Option<PathBuf>,
-    /// The greatest age of the receipt: 15m, 12h, 30d.
+    /// The maximum age of the receipt: 15m, 12h, 30d.
     #[arg(
         long,
         value_name = "DURATION",
@@ -63,10 +70,10 @@ pub struct CheckArgs {
         requires = "receipt"
     )]
     max_age: Seconds,
-    /// The ledger's id: no other one is believed. [default: that of a ledger that you have seen]
+    /// Trust only the ledger with this id. [default: that of a ledger that you have seen]
     #[arg(long, value_name = "LEDGER-ID", value_parser = parse_ledger)]
     group: Option<LedgerId>,
-    /// Believe these members instead, from a file of `althing receipt members`.
+    /// Trust these members instead, from a file of `althing receipt members`.
     #[arg(
         long,
         value_name = "FILE",
@@ -126,6 +133,17 @@ impl CommandReport for WhyView {
     }
 }
 
+impl<V: CommandReport> CommandReport for AnswerView<V> {
+    const SCHEMA: &'static str = V::SCHEMA;
+
+    fn text(&self) -> String {
+        let age = self
+            .host_age_seconds
+            .map(|age| dim(&format!("last confirmed by the host {} s ago", age.get())) + "\n");
+        self.view.text() + &age.unwrap_or_default()
+    }
+}
+
 fn origin(origin: &GrantOrigin) -> String {
     let GrantView { id, sentence, .. } = &origin.grant;
     let mut text = format!("\ngrant {}  {}\n", bold(&id.short()), escaped(sentence));
@@ -140,7 +158,7 @@ fn origin(origin: &GrantOrigin) -> String {
     }
     for parent in &origin.parents {
         let (id, sentence) = (parent.id.short(), escaped(&parent.sentence));
-        text += &format!("\npassed on from grant {id}  {sentence}\n");
+        text += &format!("\ndelegated from grant {id}  {sentence}\n");
     }
     text
 }
@@ -174,27 +192,61 @@ pub fn run(
         output.report(&answer);
         return Ok(exit(answer.check.allowed));
     }
-    let found = session.state(asked.past)?;
+    let (found, authorizer) = basis(asked.past, session)?;
     let state = found.settled();
     if let Some(group) = asked.group.filter(|group| *group != state.ledger) {
         let message = format!("expected the ledger {group}, found {}", state.ledger);
         return Err(CliError::new(ExitReason::Mismatch, "ledger.other", message));
     }
+    let subject = asked.subject.subject(asked.kind);
+    let question = Question::new(asked.kind, &subject, &context);
+    let answer = match &authorizer {
+        Some(authorizer) => {
+            let at = asked.past.at.map_or(authorizer.now(), |_| found.at);
+            let answer = authorizer.authorize_at(question, at)?;
+            // A failed sync has printed its own warning.
+            let has_warned = session.with_sync(|synced| matches!(synced, Some(Err(_))));
+            if let Some(warning) = authorizer.health().warning().filter(|_| !has_warned) {
+                session.warn(&escaped(&warning));
+            }
+            AnswerView::check(authorizer, question, &answer)
+        }
+        None => AnswerView::historical(&state, question),
+    };
+    let exit = exit(answer.allowed);
     if asked.why {
-        let answer = WhyView::of(&state, asked.kind, &asked.subject, &context);
+        output.report(&answer.why(&state));
+    } else {
         output.report(&answer);
-        return Ok(exit(answer.check.allowed));
     }
-    let answer = CheckView::of(&state, asked.kind, &asked.subject, &context);
-    let limit = answer.fresh_within.filter(|_| answer.allowed);
-    if limit.is_some_and(|limit| found.until.saturating_add(limit) < found.at) {
-        let last = text::time(found.until);
-        let message =
-            format!("the grant asks for a fresher answer: the host's last word is of {last} UTC");
-        return Err(CliError::new(ExitReason::Failure, "host.silent", message));
+    Ok(exit)
+}
+
+/// The state that is asked about, and its authorizer unless the recorded history alone settles the question.
+fn basis(
+    past: PastArgs,
+    session: &CliSession,
+) -> Result<(StateAsOf, Option<Authorizer>), CliError> {
+    if past.at.is_none() && past.as_known_at.is_none() {
+        let authorizer = session.ledger()?.authorizer()?;
+        return Ok((
+            StateAsOf::of(&authorizer, authorizer.now()),
+            Some(authorizer),
+        ));
     }
-    output.report(&answer);
-    Ok(exit(answer.allowed))
+    let found = session.state(past)?;
+    // What held after the last entry depends on whether entries are missing.
+    if let Some(HistoryPoint::Time(at)) = past.at
+        && at >= found.state.now
+        && session
+            .reader()?
+            .tip()
+            .is_some_and(|tip| tip.head == found.head)
+    {
+        let authorizer = session.authorizer_for(at)?;
+        return Ok((StateAsOf::of(&authorizer, at), Some(authorizer)));
+    }
+    Ok((found, None))
 }
 
 fn ask_receipt(
@@ -203,33 +255,31 @@ fn ask_receipt(
     context: &Context,
     session: &CliSession,
 ) -> Result<ReceiptAnswer, CliError> {
+    let subject = asked.subject.subject(asked.kind);
     let receipt = receipt::read(file)?;
     let head = receipt.checkpoint.head();
     let trust = receipt::trust(asked.group, asked.members.as_deref(), &receipt, session)?;
     let verified = receipt.verify(&trust, &MlDsaVerifier)?;
     let verdict = verified.check(&ReceiptQuestion {
         kind: asked.kind,
-        subject: &asked.subject,
+        subject: &subject,
         context,
         now: session.now(),
         max_age: asked.max_age,
     })?;
     let about = verified.shown_grant().map(|it| &it.terms.subject);
-    let sentence = if about.is_some_and(|it| *it != asked.subject) {
+    let sentence = if about.is_some_and(|it| *it != subject) {
         let about = about.map_or("", Subject::as_str);
-        format!(
-            "The receipt says nothing about {}: it is about {about}.",
-            asked.subject
-        )
+        format!("The receipt says nothing about {subject}: it is about {about}.")
     } else {
-        text::verdict(asked.kind, &asked.subject, &verdict)
+        text::verdict(asked.kind, &subject, &verdict)
     };
     Ok(ReceiptAnswer {
         check: CheckView {
             allowed: verdict.is_allowed(),
             sentence,
             reason: verdict.reason,
-            subject: asked.subject.clone(),
+            subject,
             kind: asked.kind,
             at: verified.as_of,
             as_of_seq: head.tree.size,

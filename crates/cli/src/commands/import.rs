@@ -77,6 +77,9 @@ pub fn run(
     if begun.seq > view.head.seq {
         return Err(other_history(&begun));
     }
+    if begun.seq == 0 {
+        session.mark_copy(session.ledger_dir(), Some(&view.state))?;
+    }
     append_all(&source, &mut ledger)?;
     session.remember(&reading);
     output.report(&ImportReport {

@@ -18,6 +18,7 @@ pub mod join;
 pub mod key;
 pub mod log;
 pub mod node;
+pub mod operator;
 pub mod policy;
 mod preview;
 pub mod proposal;

@@ -12,7 +12,9 @@ use crate::problem::VerifyFinding;
 use crate::session::CliSession;
 use crate::style::{bad, bold, escaped, fields, good};
 use althing::keys::MlDsaVerifier;
+use althing::ledger::LedgerView;
 use althing::ledger::repair::{self, RepairError};
+use althing::replay::UncheckedSignatures;
 use althing::storage::OpenError;
 use althing::values::digest::Digest;
 
@@ -109,6 +111,8 @@ pub fn run(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     let repaired = repair::repair(session.dir()?, &command.out, &MlDsaVerifier)?;
+    let view = LedgerView::open(&command.out, &UncheckedSignatures)?;
+    session.mark_copy(&command.out, Some(&view.state))?;
     output.report(&RepairReport {
         out: command.out.display().to_string(),
         kept: Kept {

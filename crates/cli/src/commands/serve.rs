@@ -14,8 +14,8 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::bold;
 use althing_server::{
-    AccessMode, MailAddress, MailSettings, PublicUrl, ServeError, ServerConfig, TlsFiles,
-    serve as run_service,
+    AccessMode, MailAddress, MailSettings, PublicUrl, ServeError, ServerConfig, ServerOptions,
+    TlsFiles, serve_with,
 };
 
 /// Arguments of `serve`.
@@ -141,7 +141,10 @@ pub fn run(
         let url = format!("{scheme}://{address}");
         output.report(&ServeReport { url, takes_tokens });
     };
-    run_service(config, writer, listening)?;
+    let options = ServerOptions::default()
+        .with_max_staleness(session.max_staleness())
+        .with_pinned_heads(session.memory().heads());
+    serve_with(config, options, writer, listening)?;
     Ok(ExitReason::Ok)
 }
 

@@ -8,10 +8,11 @@ use serde::Serialize;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
-use crate::remembered::LastSeen;
+use crate::remembered::ReadLedger;
 use crate::resolve;
-use crate::session::{CliSession, PastArgs};
+use crate::session::{CliSession, StateAsOf};
 use crate::style::{bad, bold, dim, escaped};
+use althing::authorization::{Authorizer, Block, DroppedDecision, Health};
 use althing::keys::MlDsaVerifier;
 use althing::records::UseCounts;
 use althing::rules::statements::id_of;
@@ -44,6 +45,9 @@ struct StatusReport {
     missing: Vec<String>,
     /// Statements that are signed, and sent as soon as the host answers.
     kept: Vec<String>,
+    health: Health,
+    blocks: Vec<Block>,
+    dropped: Vec<DroppedDecision>,
 }
 
 /// A head, and who has signed it.
@@ -58,7 +62,8 @@ struct SeenHead {
 }
 
 impl StatusReport {
-    fn of(status: StatusView, state: &State, session: &CliSession) -> Self {
+    fn of(status: StatusView, authorizer: &Authorizer, session: &CliSession) -> Self {
+        let state = &authorizer.view().state;
         let (trouble, is_away) = session.with_sync(|synced| match synced {
             Some(Err(error)) => (Some(error.to_string()), true),
             _ => (None, false),
@@ -76,7 +81,47 @@ impl StatusReport {
             trouble,
             missing,
             kept,
+            health: authorizer.health(),
+            blocks: authorizer.blocks().to_vec(),
+            dropped: authorizer.dropped(),
         }
+    }
+
+    /// What makes this installation answer differently from the rest of the group.
+    fn local_text(&self) -> String {
+        let health = self.health.warning().map(|warning| {
+            let hint = self
+                .health
+                .problem()
+                .map(|problem| format!(" What to do: {}.", problem.hint()));
+            ("WARNING:", warning + &hint.unwrap_or_default())
+        });
+        let blocks = self.blocks.iter().map(|block| {
+            let unnamed = || format!("the subject with the SHA-256 {}", block.digest);
+            let subject = block
+                .subject
+                .as_ref()
+                .map_or_else(unnamed, ToString::to_string);
+            let since = block
+                .since
+                .map(|at| format!(", by {} since {} UTC", block.by, text::time(at)));
+            (
+                "BLOCKED:",
+                format!("{subject}{}. {}", since.unwrap_or_default(), block.reason),
+            )
+        });
+        let dropped = self.dropped.iter().map(|dropped| {
+            let (target, reason, id) = (&dropped.target, dropped.reason, dropped.proposal.short());
+            let text = format!(
+                "{target} was {reason}, but a failover dropped that decision. It still applies here: have the group \
+                 decide it again, or run `althing unblock --dropped {id}`."
+            );
+            ("DROPPED:", text)
+        });
+        let lines = health.into_iter().chain(blocks).chain(dropped);
+        lines
+            .map(|(label, text)| format!("{} {}\n\n", bad(label), escaped(text.trim_end())))
+            .collect()
     }
 }
 
@@ -132,10 +177,10 @@ impl CommandReport for StatusReport {
     const SCHEMA: &'static str = <StatusView as View>::SCHEMA;
 
     fn text(&self) -> String {
-        let mut text = String::new();
+        let mut text = self.local_text();
         for missing in &self.missing {
             text += &format!(
-                "{} {}. The host took it, and does not record it.\n\n",
+                "{} {}. The host accepted it but has not recorded it.\n\n",
                 bad("MISSING:"),
                 escaped(missing)
             );
@@ -143,7 +188,7 @@ impl CommandReport for StatusReport {
         for kept in &self.kept {
             let kept = escaped(kept);
             text += &format!(
-                "{} {kept}. It is sent as soon as the host answers.\n\n",
+                "{} {kept}. It will be sent when the host is reachable.\n\n",
                 bold("Kept:")
             );
         }
@@ -189,26 +234,23 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let found = session.state(PastArgs::default())?;
+    let ledger = session.ledger()?;
+    session.compare_published(&ledger.authorizer()?.view().state)?;
+    let authorizer = ledger.authorizer()?;
+    let found = StateAsOf::of(&authorizer, authorizer.now());
     let member = match &status.member {
         Some(text) => Some(resolve::member(&found.state, text)?),
         None => own(&found.state, session)?,
     };
-    let since = session.memory().looked_at(found.state.ledger)?;
-    session.compare_published(&found.state)?;
+    let since = session.memory().looked_at(found.state.ledger);
     let mut uses = UseCounts::default();
     let uses = uses.update(session.ledger_dir(), found.at).map(|()| uses);
     let settled = found.settled();
     let status = StatusView::of(&settled, member, since).with_uses(&settled, uses.as_ref());
-    output.show(&StatusReport::of(status, &found.state, session))?;
-    session.memory().note_look(&LastSeen {
-        ledger: found.state.ledger,
-        seq: found.head.seq,
-        hash: found.head.hash,
-        term: found.state.term,
-        at: found.at,
-        checked_by: String::new(),
-    });
+    output.show(&StatusReport::of(status, &authorizer, session))?;
+    session
+        .memory()
+        .note_look(&ReadLedger::of(&found.state, found.head), found.at);
     Ok(ExitReason::Ok)
 }
 

@@ -70,7 +70,12 @@ impl CommandReport for VerifyReport {
             let verdict = good("the ledger is intact and every decision in it is legal");
             (verdict, "entries", dim("note:"))
         } else {
-            let verdict = bad("the ledger does not verify");
+            let is_newer = matches!(&self.problems[..], [only] if only.code == "event.unknown");
+            let verdict = bad(if is_newer {
+                "upgrade required: a newer version of Althing wrote this ledger"
+            } else {
+                "the ledger does not verify"
+            });
             (verdict, "good entries", bad("problem:"))
         };
         let ledger = self.ledger.map(|ledger| ("ledger", ledger.to_string()));

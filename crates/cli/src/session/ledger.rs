@@ -9,8 +9,9 @@ use std::sync::Arc;
 use super::{Answer, CliSession, LedgerDesk, ask};
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use crate::remembered::{LastSeen, ReadLedger};
+use crate::remembered::{ReadLedger, gone};
 use crate::style::escaped;
+use althing::authorization::PinnedHead;
 use althing::chain::entry::Entry;
 use althing::chain::line::{Head, Line};
 use althing::chain::lines::{LineEnding, LineReader};
@@ -47,8 +48,12 @@ impl CliSession {
 
     fn view_behind(&self, checked: Option<Head>) -> Result<LedgerView, CliError> {
         let view = LedgerView::open_checked(&self.ledger, &MlDsaVerifier, checked);
-        let view = view.map_err(|error| self.unless_gone(error.into()))?;
-        self.hold(&ReadLedger::of(&view.state, view.head))?;
+        let mut view = view.map_err(|error| self.unless_gone(error.into()))?;
+        while let Err(mismatch) = self.hold(&ReadLedger::of(&view.state, view.head)) {
+            // Another process may have appended and pinned more while this one was reading.
+            let longer = view.read_on(&LedgerFiles::of_dir(&self.ledger), &MlDsaVerifier);
+            view = longer.ok().flatten().ok_or(mismatch)?;
+        }
         self.remember(&ReadLedger::of(&view.state, view.head));
         Ok(view)
     }
@@ -70,6 +75,7 @@ impl CliSession {
     /// is old, the user is asked.
     fn writer_here(&self) -> Result<LedgerWriter<FileStore>, CliError> {
         let writer = self.writer_at_any_time()?;
+        self.hold(&ReadLedger::of(writer.state(), *writer.head()))?;
         if self.global.now.is_some() {
             // The rules alone bind what a person says.
             return Ok(writer);
@@ -93,6 +99,16 @@ impl CliSession {
             return Ok(None);
         }
         let writer = self.writer_at_any_time()?;
+        if let Err(mismatch) = self.hold(&ReadLedger::of(writer.state(), *writer.head())) {
+            let has_replicas = writer.state().host.url.is_some() && self.upstream.is_none();
+            if mismatch.code != "checkpoint.truncated" || !has_replicas {
+                return Err(mismatch);
+            }
+            // Replicas can supply the missing entries, but only to a running server. It verifies the pinned head
+            // before it opens a writer, and is unavailable until then.
+            self.warn(&mismatch.message);
+            return self.check_host(writer.state()).map(|_| None);
+        }
         if !self.check_host(writer.state())? {
             return Ok(None);
         }
@@ -108,7 +124,7 @@ impl CliSession {
         // What was seen here before was acknowledged: no torn tail may hold it. A copy is not synced as it grows:
         // what a loss of power takes of it is fetched again.
         let known = self.memory.of_path(&self.ledger)?;
-        let checked = known.as_ref().and_then(LastSeen::checked);
+        let checked = known.as_ref().and_then(PinnedHead::checked);
         let known = known.filter(|_| self.upstream.is_none());
         let options = OpenOptions {
             acknowledged: known.map(|seen| seen.seq),
@@ -120,7 +136,6 @@ impl CliSession {
         if let Some(upstream) = &self.upstream {
             writer.follow(Arc::clone(upstream), self.wait())?;
         }
-        self.hold(&ReadLedger::of(writer.state(), *writer.head()))?;
         Ok(writer)
     }
 
@@ -182,7 +197,7 @@ impl CliSession {
             && !self.is_forgetful.replace(true)
         {
             self.warn(&format!(
-                "how far the ledger has grown can't be remembered: {}; name another directory with --state DIR or \
+                "the ledger's head can't be pinned: {}; name another directory with --state DIR or \
                  ALTHING_STATE",
                 escaped(&reason)
             ));
@@ -206,7 +221,7 @@ impl CliSession {
     /// Refuses a place without a ledger where one was seen.
     pub(super) fn refuse_gone(&self) -> Result<(), CliError> {
         match self.memory.of_path(&self.ledger)? {
-            Some(seen) => Err(seen.gone()),
+            Some(seen) => Err(gone(&seen)),
             None => Ok(()),
         }
     }
@@ -225,7 +240,6 @@ impl CliSession {
             if self.hold(&read).is_err() {
                 // Only the rules can tell whether there is another host.
                 self.view()?;
-                self.hold(&read)?;
             }
         }
         Ok(reader)
@@ -253,7 +267,7 @@ impl CliSession {
 
 fn is_time(head: Timestamp, now: Timestamp) -> bool {
     let question = format!(
-        "The last entry is of {head}.\nThis machine's clock says {now}.\nIs that the time?"
+        "The last entry is dated {head}.\nThis machine's clock says {now}.\nIs this clock correct?"
     );
     ask(&question, Answer::No, io::stdin().lock(), io::stderr()).unwrap_or(false)
 }

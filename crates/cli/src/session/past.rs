@@ -7,12 +7,12 @@ use clap::Args;
 use super::{CliSession, each_line};
 use crate::error::CliError;
 use crate::exit::ExitReason;
+use althing::authorization::Authorizer;
 use althing::chain::line::Head;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::past::{AsOf, HistoryPoint, NoSuchPoint, PastReplay};
 use althing::rules::State;
 use althing::values::time::Timestamp;
-use althing_hosting::vouched_until;
 use althing_views::SettledState;
 
 /// The past that is asked for: arguments of every command that shows what holds.
@@ -21,7 +21,7 @@ pub struct PastArgs {
     /// As of an entry number or a time, instead of now.
     #[arg(long, value_name = "SEQ|TIME")]
     pub at: Option<HistoryPoint>,
-    /// Only from what the first SEQ entries say, whatever came later.
+    /// Use only the first SEQ entries.
     #[arg(long, value_name = "SEQ")]
     pub as_known_at: Option<u64>,
 }
@@ -34,11 +34,22 @@ pub struct StateAsOf {
     pub head: Head,
     /// The time to judge at.
     pub at: Timestamp,
-    /// The time up to which the host has vouched for it.
-    pub until: Timestamp,
+    /// The time up to which deadlines apply.
+    until: Timestamp,
 }
 
 impl StateAsOf {
+    /// The state that `authorizer` answers from at `at`.
+    pub fn of(authorizer: &Authorizer, at: Timestamp) -> Self {
+        let view = authorizer.view();
+        Self {
+            state: Arc::clone(&view.state),
+            head: view.head,
+            at: at.max(view.state.now),
+            until: authorizer.state().now,
+        }
+    }
+
     /// The state with everything that was due by then.
     pub fn settled(&self) -> SettledState<'_> {
         SettledState::known(&self.state, self.at, self.until)
@@ -60,14 +71,8 @@ impl CliSession {
             CliError::usage(error.code(), message)
         })?;
         let Some(known) = asked.known else {
-            let view = self.view()?;
-            let at = self.now().max(view.state.now);
-            return Ok(StateAsOf {
-                at,
-                until: vouched_until(self.ledger_dir(), &view.state).unwrap_or(at),
-                state: view.state,
-                head: view.head,
-            });
+            let authorizer = self.ledger()?.authorizer()?;
+            return Ok(StateAsOf::of(&authorizer, authorizer.now()));
         };
         let (state, head) = self.replay_up_to(known)?;
         let at = asked.judged.unwrap_or(state.now);

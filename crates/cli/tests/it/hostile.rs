@@ -210,7 +210,7 @@ fn a_service_without_a_home_can_ask() {
         place.command(&line).env_remove("HOME").output().unwrap(),
     )
     .exits(0);
-    assert!(told.stderr.contains("can't be remembered"), "{told:#?}");
+    assert!(told.stderr.contains("can't be pinned"), "{told:#?}");
     assert_eq!(told.stderr.lines().count(), 1, "{told:#?}");
 }
 

@@ -12,6 +12,7 @@ use althing::values::time::Seconds;
 use althing::{Ballot, Checkpoint, Command, Context, Decision, GrantKind, Receipt, Statement};
 use althing_hosting::Candidacy;
 use althing_server::TokenScope;
+use althing_server::tokens::TokenBinding;
 use serde_json::{Value, json};
 
 use super::harness::{Answer, Group, Server, key_of};
@@ -104,7 +105,14 @@ fn every_route_answers_as_it_is_described() {
     let open = group.open(actions::authorize("other"));
     contradict(&mut group, 2, open);
     let server = Server::start(&group, "signs tokens");
-    let token = group.token(&TokenScope::ALL);
+    let operator = TokenBinding::default().with_operator();
+    let created = group.tokens().create_bound(
+        "all".parse().unwrap(),
+        TokenScope::ALL.to_vec(),
+        None,
+        operator,
+    );
+    let token = format!("Bearer {}", created.unwrap().secret);
     let description = server.get("/openapi.json");
     let ask = |method: &str, path: &str, body: &str| {
         let headers = [("authorization", token.as_str())];
@@ -137,6 +145,9 @@ fn every_route_answers_as_it_is_described() {
                 ("post", "/v1/records/{what}") => {
                     let path = "/v1/records/action?subject=did:example:x";
                     (path.to_owned(), json!({"tool": "refill"}).to_string())
+                }
+                ("post", "/v1/blocks" | "/v1/blocks/remove") => {
+                    (path.clone(), json!({"subject": "triage"}).to_string())
                 }
                 ("post", "/v1/statements") => (path.clone(), ballot.clone()),
                 ("post", "/v1/session") => (path.clone(), login.clone()),

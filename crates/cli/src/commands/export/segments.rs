@@ -7,6 +7,7 @@ use crate::exit::ExitReason;
 use crate::output::CliOutput;
 use crate::session::CliSession;
 use crate::upstream::open_copy;
+use althing::authorization::Installation;
 use althing::storage::{EntryStore as _, OpenOptions};
 
 /// Writes the files of a ledger that verifies, as if it had always been kept there.
@@ -24,6 +25,14 @@ pub(super) fn run(
     check(session, output)?;
     let source = session.reader()?;
     let mut copy = open_copy(dir, OpenOptions::default())?;
+    // Marked first, so that an interrupted export can't pass for the host's ledger.
+    let state = session.view().ok().map(|view| view.state);
+    if !session.mark_copy(dir, state.as_deref())? {
+        let entries = source.tip().map_or(0, |tip| tip.head.seq);
+        Installation::at(dir)
+            .mark_export(entries)
+            .map_err(|error| CliError::file(dir, &error))?;
+    }
     append_all(&source, &mut copy)?;
     output.note(&format!("exported {} entries", copy.head().seq));
     Ok(ExitReason::Ok)

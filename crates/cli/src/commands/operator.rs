@@ -1,0 +1,327 @@
+//! `althing block`, `unblock` and `override`: what an operator decides for one installation.
+
+use std::io;
+
+use clap::Args;
+use serde::Serialize;
+
+use crate::error::CliError;
+use crate::exit::{ExitReason, help};
+use crate::output::{CliOutput, CommandReport};
+use crate::session::CliSession;
+use crate::style::escaped;
+use althing::authorization::{DroppedDecision, Installation};
+use althing::ledger::LedgerView;
+use althing::records::{EventKind, RecordEvent};
+use althing::replay::UncheckedSignatures;
+use althing::storage::check_exists;
+use althing::values::time::Seconds;
+use althing::{GrantKind, Subject, SubjectName, Timestamp};
+use althing_views::text;
+
+/// Arguments of `block`.
+#[derive(Debug, Args)]
+#[command(after_long_help = help!(
+    "  althing block triage --reason 'Wrong dosages, incident 4711'
+
+The block applies at once to every process that uses this ledger directory, and to everything
+delegated from the subject. To stop it for the whole group, propose an emergency-freeze."
+))]
+pub struct BlockArgs {
+    /// The model or agent.
+    subject: SubjectName,
+    /// The reason, for `althing status` and the records.
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+}
+
+/// Arguments of `unblock`.
+#[derive(Debug, Args)]
+#[command(after_long_help = help!("  althing unblock triage\n  althing unblock --dropped 3f2a91c0"))]
+pub struct UnblockArgs {
+    /// The model or agent.
+    #[arg(required_unless_present = "dropped")]
+    subject: Option<SubjectName>,
+    /// Dismiss a revocation or freeze that a failover dropped. `althing status` lists them.
+    #[arg(long, value_name = "PROPOSAL", conflicts_with = "subject")]
+    dropped: Option<String>,
+    /// The reason, for the records.
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+}
+
+/// Arguments of `override`.
+#[derive(Debug, Args)]
+#[command(after_long_help = help!(
+    "  althing override --for 4h --reason 'The host signed a fork; failover is under way'
+  althing override --end
+
+During an override, this installation may allow a model that the group has since revoked.
+It never lifts a denial, a block, a grant's --fresh-within or a rollback."
+))]
+pub struct OverrideArgs {
+    /// How long the override lasts: 30m, 4h, at most 7d.
+    #[arg(
+        long = "for",
+        value_name = "DURATION",
+        required_unless_present = "end",
+        requires = "reason"
+    )]
+    duration: Option<Seconds>,
+    /// The reason, for the records.
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+    /// End the override now.
+    #[arg(long, conflicts_with = "duration")]
+    end: bool,
+}
+
+#[derive(Serialize)]
+struct BlockReport {
+    subject: Subject,
+    blocked: bool,
+    changed: bool,
+    recorded: bool,
+}
+
+impl CommandReport for BlockReport {
+    const SCHEMA: &'static str = "althing.block/1";
+
+    fn text(&self) -> String {
+        let state = match (self.blocked, self.changed) {
+            (true, true) => "is now",
+            (true, false) => "was already",
+            (false, true) => "is no longer",
+            (false, false) => "was not",
+        };
+        format!("{} {state} blocked on this installation.\n", self.subject)
+    }
+}
+
+#[derive(Serialize)]
+struct DismissReport {
+    dismissed: Vec<DroppedDecision>,
+    recorded: bool,
+}
+
+impl CommandReport for DismissReport {
+    const SCHEMA: &'static str = "althing.dismiss/1";
+
+    fn text(&self) -> String {
+        "The dropped decision no longer applies on this installation.\n".to_owned()
+    }
+}
+
+#[derive(Serialize)]
+struct OverrideReport {
+    until: Option<Timestamp>,
+    recorded: bool,
+}
+
+impl CommandReport for OverrideReport {
+    const SCHEMA: &'static str = "althing.override/1";
+
+    fn text(&self) -> String {
+        match self.until {
+            Some(until) => format!(
+                "Existing grants stay usable on this installation until {} UTC.\n",
+                text::time(until)
+            ),
+            None => "No override is in force.\n".to_owned(),
+        }
+    }
+}
+
+/// One action of the operator.
+struct Operator<'a> {
+    session: &'a CliSession,
+    local: Installation,
+    name: String,
+    reason: &'a str,
+    now: Timestamp,
+}
+
+impl<'a> Operator<'a> {
+    fn new(session: &'a CliSession, reason: Option<&'a str>) -> Result<Self, CliError> {
+        // An emergency must not wait for the host or the database, so only a missing ledger is fetched.
+        if check_exists(session.ledger_dir()).is_err() {
+            session.dir()?;
+        }
+        let user = std::env::var("SUDO_USER").or_else(|_| std::env::var("USER"));
+        Ok(Self {
+            session,
+            local: Installation::at(session.ledger_dir()),
+            name: user.unwrap_or_else(|_| format!("uid {}", rustix::process::getuid().as_raw())),
+            reason: reason.unwrap_or_default(),
+            now: session.now(),
+        })
+    }
+
+    /// The local ledger, for looking up names.
+    fn view(&self) -> Result<LedgerView, CliError> {
+        Ok(LedgerView::open(
+            self.session.ledger_dir(),
+            &UncheckedSignatures,
+        )?)
+    }
+
+    fn resolve(&self, name: &SubjectName) -> Result<Subject, CliError> {
+        // A full name needs no ledger, so it can be blocked even if the ledger is damaged.
+        let subject = name.subject(GrantKind::Model);
+        if subject == name.subject(GrantKind::Agent) {
+            return Ok(subject);
+        }
+        let view = self
+            .view()
+            .map_err(|error| error.hint(format!("write the name in full, such as {subject}")))?;
+        let resolved = name.resolve(&view.state).map(|(_, subject)| subject);
+        resolved.map_err(|error| CliError::usage(error.code(), error.to_string()))
+    }
+
+    fn saved<T>(&self, result: io::Result<T>) -> Result<T, CliError> {
+        result.map_err(|error| CliError::file(self.session.ledger_dir(), &error))
+    }
+
+    /// Records an action that has taken effect, and returns whether that worked. A full disk must not undo it.
+    fn record(&self, kind: EventKind, subject: Option<&Subject>, extra: &str) -> bool {
+        let mut event = RecordEvent::new(kind, self.now)
+            .with_detail(format!("{}{extra}: {}", self.name, self.reason));
+        if let Some(subject) = subject {
+            event = event.with_subject(subject.clone());
+        }
+        let recorded = event.record(self.session.ledger_dir(), self.session.wait(), self.now);
+        if let Err(error) = &recorded {
+            self.session.warn(&escaped(&format!(
+                "this is in force, but could not be recorded: {error}"
+            )));
+        }
+        recorded.is_ok()
+    }
+
+    fn dismiss(&self, proposal: &str) -> Result<DismissReport, CliError> {
+        let mut dismissed = self.session.ledger()?.authorizer()?.dropped();
+        dismissed.retain(|dropped| {
+            !proposal.is_empty() && dropped.proposal.to_string().starts_with(proposal)
+        });
+        let id = dismissed.first().map(|dropped| dropped.proposal);
+        let Some(id) = id.filter(|id| dismissed.iter().all(|dropped| dropped.proposal == *id))
+        else {
+            let message = format!("'{proposal}' does not identify exactly one dropped decision");
+            return Err(
+                CliError::usage("dropped.unknown", message).hint("`althing status` lists them")
+            );
+        };
+        self.saved(
+            dismissed
+                .iter()
+                .try_for_each(|dropped| self.local.dismiss(dropped)),
+        )?;
+        let recorded = self.record(
+            EventKind::Unblocked,
+            None,
+            &format!(", dismissing the dropped decision {id}"),
+        );
+        Ok(DismissReport {
+            dismissed,
+            recorded,
+        })
+    }
+}
+
+/// Runs `althing block`.
+pub fn block(
+    args: &BlockArgs,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
+    let operator = Operator::new(session, args.reason.as_deref())?;
+    let subject = operator.resolve(&args.subject)?;
+    let changed = operator.saved(operator.local.block(
+        &subject,
+        &operator.name,
+        operator.reason,
+        operator.now,
+    ))?;
+    let recorded = changed && operator.record(EventKind::Blocked, Some(&subject), "");
+    if let Ok(LedgerView { state, .. }) = operator.view()
+        && GrantKind::ALL
+            .iter()
+            .all(|kind| state.grants.of(*kind, &subject).is_empty())
+    {
+        let near = althing::names::suggestion(&state, &subject)
+            .map(|near| format!("; did you mean {near}?"));
+        session.warn(&format!(
+            "{subject} has never had a grant{}",
+            near.unwrap_or_default()
+        ));
+    }
+    output.report(&BlockReport {
+        subject,
+        blocked: true,
+        changed,
+        recorded,
+    });
+    Ok(ExitReason::Ok)
+}
+
+/// Runs `althing unblock`.
+pub fn unblock(
+    args: &UnblockArgs,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
+    let operator = Operator::new(session, args.reason.as_deref())?;
+    if let Some(proposal) = &args.dropped {
+        output.report(&operator.dismiss(proposal)?);
+    }
+    if let Some(name) = &args.subject {
+        let subject = operator.resolve(name)?;
+        let changed = operator.saved(operator.local.unblock(&subject))?;
+        let recorded = changed && operator.record(EventKind::Unblocked, Some(&subject), "");
+        output.report(&BlockReport {
+            subject,
+            blocked: false,
+            changed,
+            recorded,
+        });
+    }
+    Ok(ExitReason::Ok)
+}
+
+/// Runs `althing override`.
+pub fn set_override(
+    args: &OverrideArgs,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
+    let operator = Operator::new(session, args.reason.as_deref())?;
+    let Some(duration) = args.duration else {
+        let changed = operator.saved(operator.local.end_override())?;
+        let recorded = changed && operator.record(EventKind::OverrideEnded, None, "");
+        output.report(&OverrideReport {
+            until: None,
+            recorded,
+        });
+        return Ok(ExitReason::Ok);
+    };
+    let until =
+        match operator
+            .local
+            .start_override(duration, &operator.name, operator.reason, operator.now)
+        {
+            Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
+                return Err(CliError::usage("override.duration", error.to_string()));
+            }
+            started => operator.saved(started)?,
+        };
+    let recorded = operator.record(
+        EventKind::OverrideStarted,
+        None,
+        &format!(", until {until}"),
+    );
+    output.report(&OverrideReport {
+        until: Some(until),
+        recorded,
+    });
+    Ok(ExitReason::Ok)
+}

@@ -1,0 +1,196 @@
+//! Watches the installation's health: pins new heads, and tells the operator when something is wrong.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use crate::MailSettings;
+use crate::error::HttpError;
+use crate::service::Service;
+use althing::authorization::{Fault, PinnedHead, PinnedHeads, Unavailable};
+use althing::ledger::clock::system_time;
+use althing::{Head, Ledger};
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long an outage lasts before it is mailed, so that a restart wakes nobody. Also the pause after a failed mail.
+const GRACE: Duration = Duration::from_secs(60);
+
+const OK: &str = "ok";
+const UNREADABLE: &str = "unreadable";
+
+impl From<Unavailable> for HttpError {
+    fn from(unavailable: Unavailable) -> Self {
+        Self::busy(unavailable.code(), &unavailable).hint(unavailable.hint())
+    }
+}
+
+/// Keeps the pinned head up with a running server.
+pub(crate) struct Pinner {
+    heads: PinnedHeads,
+    /// The last head that was pinned; `None` until the ledger has been verified.
+    pinned: Option<Head>,
+    has_warned: bool,
+}
+
+impl Pinner {
+    /// Verifies the ledger against its pinned head. Call this before the first answer.
+    pub(crate) fn start(heads: PinnedHeads, service: &Service) -> Self {
+        let mut pinner = Self {
+            heads,
+            pinned: None,
+            has_warned: false,
+        };
+        pinner.update(service);
+        pinner
+    }
+
+    fn update(&mut self, service: &Service) {
+        let Some(view) = service
+            .ledger
+            .last_view()
+            .filter(|view| Some(view.head) != self.pinned)
+        else {
+            return;
+        };
+        let head = PinnedHead::new(view.state.ledger, view.head, view.state.term, system_time());
+        // Verifying only once keeps a head that another process pinned a moment ago from looking like a rollback.
+        let verified = match self.pinned {
+            None => service.ledger.pin(&self.heads),
+            Some(_) => Ok(()),
+        };
+        match verified.and_then(|()| self.heads.advance(&service.dir, &head)) {
+            Ok(()) => (self.pinned, self.has_warned) = (Some(view.head), false),
+            Err(error) if !self.has_warned => {
+                self.has_warned = true;
+                tracing::warn!(code = error.code(), %error, "the ledger's head can't be pinned");
+            }
+            Err(_) => {}
+        }
+    }
+
+    pub(crate) async fn run(mut self, service: Arc<Service>) {
+        repeat(move || self.update(&service)).await;
+    }
+}
+
+/// Logs and mails each change of health. What was sent is kept in memory, because a full disk is one of the things
+/// to report.
+pub(crate) async fn alert(service: Arc<Service>, mail: Option<MailSettings>) {
+    let mut alerts = Alerts::default();
+    let mut retry_at = Instant::now();
+    repeat(move || {
+        let (state, text) = describe(&service.ledger);
+        let now = Instant::now();
+        if !alerts.is_due(state, now) || now < retry_at {
+            return;
+        }
+        tracing::warn!(state, text, "the installation's health changed");
+        let group = service
+            .ledger
+            .last_view()
+            .map(|view| view.state.name.to_string());
+        let subject = format!(
+            "{}: server health is now {state}",
+            group.unwrap_or_default()
+        );
+        let link = service.url.of("/").unwrap_or_default();
+        match mail
+            .as_ref()
+            .map(|mail| mail.send_alert(&subject, &format!("{text}\n{link}\n")))
+        {
+            Some(Err(error)) => {
+                tracing::warn!(%error, "mail was not sent");
+                retry_at = now + GRACE;
+            }
+            _ => alerts.announced = Some(state),
+        }
+    })
+    .await;
+}
+
+async fn repeat(mut work: impl FnMut() + Send + 'static) {
+    loop {
+        sleep(INTERVAL).await;
+        let done = spawn_blocking(move || {
+            work();
+            work
+        });
+        match done.await {
+            Ok(again) => work = again,
+            Err(_) => return,
+        }
+    }
+}
+
+fn describe(ledger: &Ledger) -> (&'static str, String) {
+    let health = match ledger.authorizer() {
+        Ok(authorizer) => authorizer.health(),
+        Err(error) => {
+            return (
+                UNREADABLE,
+                format!(
+                    "The ledger can't be read: {error}.\nWhat to do: {}.",
+                    error.hint()
+                ),
+            );
+        }
+    };
+    let mut text = health
+        .warning()
+        .unwrap_or_else(|| "The server is healthy again.".to_owned());
+    if let Some(problem) = health.problem() {
+        text += &format!("\nWhat to do: {}.", problem.hint());
+    }
+    (
+        health
+            .override_until()
+            .map_or(health.state(), |_| "overridden"),
+        text,
+    )
+}
+
+#[derive(Default)]
+struct Alerts {
+    announced: Option<&'static str>,
+    unhealthy_since: Option<Instant>,
+}
+
+impl Alerts {
+    fn is_due(&mut self, state: &'static str, now: Instant) -> bool {
+        let since = self.unhealthy_since.unwrap_or(now);
+        self.unhealthy_since = (state != OK).then_some(since);
+        let may_pass = [Fault::Unreachable.name(), UNREADABLE, "silent", "stale"].contains(&state);
+        state != self.announced.unwrap_or(OK) && (!may_pass || now - since >= GRACE)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_change_is_announced_once_and_a_short_outage_never() {
+        let (mut alerts, start) = (Alerts::default(), Instant::now());
+        for (second, state, expected) in [
+            (0, OK, false),
+            (1, "unreachable", false),
+            (60, "unreachable", false),
+            (61, OK, false),
+            (62, "unreachable", false),
+            (122, "unreachable", true),
+            (500, "unreachable", false),
+            (501, OK, true),
+            (502, "fork", true),
+            (503, "fork", false),
+        ] {
+            let is_due = alerts.is_due(state, start + Duration::from_secs(second));
+            assert_eq!(is_due, expected, "{second}");
+            if is_due {
+                alerts.announced = Some(state);
+            }
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! An authorization answer, formatted. Nothing is decided here.
+
+use std::ops::Deref;
+
+use serde::Serialize;
+
+use crate::authorizations::CheckView;
+use crate::why::WhyView;
+use crate::{SettledState, View};
+use althing::authorization::{Answer, Authorizer, LocalDenial, Question};
+use althing::rules::grants::CheckReason;
+use althing::values::time::Seconds;
+
+/// A [`CheckView`] or [`WhyView`], with what the installation adds to the group's verdict.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct AnswerView<V = CheckView> {
+    /// The verdict.
+    #[serde(flatten)]
+    pub view: V,
+    /// The age of the host's last signature; `None` on the host and for questions about the history.
+    pub host_age_seconds: Option<Seconds>,
+    /// The local fact that caused a denial.
+    pub local_denial: Option<LocalDenial>,
+    /// True if the answer would be unavailable without the operator's override.
+    pub overridden: bool,
+}
+
+impl<V: View> View for AnswerView<V> {
+    const SCHEMA: &'static str = V::SCHEMA;
+}
+
+impl<V> Deref for AnswerView<V> {
+    type Target = V;
+
+    fn deref(&self) -> &V {
+        &self.view
+    }
+}
+
+impl AnswerView {
+    /// Formats the answer that `authorizer` gave to `question`.
+    #[must_use]
+    pub fn check(authorizer: &Authorizer, question: Question<'_>, answer: &Answer) -> Self {
+        let Question {
+            kind,
+            subject,
+            context,
+            ..
+        } = question;
+        let state =
+            SettledState::at_hand(&authorizer.view().state, authorizer.state(), answer.at());
+        let mut view =
+            CheckView::of_verdict(&state, kind, subject, context, answer.verdict().clone());
+        if let Some(denial) = answer.local_denial() {
+            view.sentence = format!(
+                "{subject} is denied here: {}.",
+                explain(denial, view.reason)
+            );
+        }
+        if answer.is_overridden() {
+            view.sentence +=
+                " This rests on an operator's override, so recent decisions may be missing.";
+        }
+        Self {
+            view,
+            host_age_seconds: answer.host_age(),
+            local_denial: answer.local_denial(),
+            overridden: answer.is_overridden(),
+        }
+    }
+
+    /// What the group's history says about a point in the past. It authorizes nothing now.
+    #[must_use]
+    pub fn historical(state: &SettledState<'_>, question: Question<'_>) -> Self {
+        Self {
+            view: CheckView::of(state, question.kind, question.subject, question.context),
+            host_age_seconds: None,
+            local_denial: None,
+            overridden: false,
+        }
+    }
+
+    /// Adds the grants, decisions and votes behind the answer.
+    #[must_use]
+    pub fn why(self, state: &SettledState<'_>) -> AnswerView<WhyView> {
+        AnswerView {
+            view: WhyView::explaining(state, self.view),
+            host_age_seconds: self.host_age_seconds,
+            local_denial: self.local_denial,
+            overridden: self.overridden,
+        }
+    }
+}
+
+const fn explain(denial: LocalDenial, reason: CheckReason) -> &'static str {
+    match (denial, reason) {
+        (LocalDenial::Blocked, _) => "an operator blocked it, or the agent that delegated to it",
+        (LocalDenial::Dropped, CheckReason::Frozen) => {
+            "the group froze it, and a failover dropped that decision from the history"
+        }
+        (LocalDenial::Dropped, _) => {
+            "the group revoked it, and a failover dropped that decision from the history"
+        }
+        (_, CheckReason::NoGrant) => "the result of the vote on it has not been confirmed yet",
+        (_, CheckReason::Frozen) => {
+            "it is frozen by one clock, and this machine's clock and the host's disagree"
+        }
+        _ => {
+            "its grant has not begun by one clock, and this machine's clock and the host's disagree"
+        }
+    }
+}
