@@ -55,6 +55,9 @@ pub struct GlobalArgs {
     /// The directory of your keys. [default: althing/keys in the user's data directory]
     #[arg(long, global = true, env = "ALTHING_KEYS", value_name = "DIR")]
     pub keys: Option<PathBuf>,
+    /// A persistent directory for the signing journals, if the keys are read-only. [default: the key directory]
+    #[arg(long, global = true, env = "ALTHING_JOURNAL", value_name = "DIR")]
+    pub journal: Option<PathBuf>,
     /// The directory for pinned heads and other state kept between runs.
     /// [default: althing in the user's state directory]
     #[arg(long, global = true, env = "ALTHING_STATE", value_name = "DIR")]

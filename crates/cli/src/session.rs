@@ -77,7 +77,10 @@ impl CliSession {
             upstream,
             is_caught_up: Cell::new(false),
             synced: RefCell::default(),
-            keys: KeyStore::new(keys),
+            keys: match &global.journal {
+                Some(dir) => KeyStore::new(keys).with_journal_dir(dir),
+                None => KeyStore::new(keys),
+            },
             memory,
             is_forgetful: Cell::new(false),
         })
@@ -220,7 +223,11 @@ impl CliSession {
         });
         match no_passphrase {
             Some(failure) => Err(failure),
-            None => Ok(JournaledKey::open(loaded?, self.keys.dir())?),
+            None => {
+                let key = loaded?;
+                let journal = self.keys.open_journal(key.public_key())?;
+                Ok(JournaledKey { key, journal })
+            }
         }
     }
 

@@ -1,9 +1,51 @@
 //! Keys in a secret mount, and passphrase changes.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt as _, symlink};
 
-use super::KEYS;
-use crate::harness::Place;
+use super::{KEYS, Server, await_check, contents, decide, recent_group, replica_of, run_now};
+use crate::harness::{Place, TRIAGE};
+
+#[test]
+fn a_replica_follows_and_signs_with_keys_laid_out_as_a_kubernetes_secret() {
+    let host = recent_group();
+    decide(&host, &format!("authorize-model {TRIAGE}"));
+    let server = Server::start(&host, "--access tokens");
+    let replica = replica_of(&host, &server);
+    let mount = replica.path("secret");
+    fs::create_dir(&mount).unwrap();
+    fs::rename(replica.path(KEYS), mount.join("..1")).unwrap();
+    symlink("..1", mount.join("..data")).unwrap();
+    for name in ["bea.pem", "bea.pub.json", "machines", "journal"] {
+        symlink(format!("..data/{name}"), mount.join(name)).unwrap();
+    }
+    for dir in ["", "..1", "machines"] {
+        fs::set_permissions(mount.join(dir), Permissions::from_mode(0o755)).unwrap();
+    }
+    let mounted = contents(&mount);
+    for file in mounted.keys() {
+        fs::set_permissions(file, Permissions::from_mode(0o440)).unwrap();
+    }
+
+    let options = "--keys secret --journal volume";
+    await_check(&replica, options, 0);
+    run_now(
+        &replica,
+        &format!("propose authorize-model urn:model:other --title T --approve {options}"),
+    )
+    .exits(0);
+    decide(&host, &format!("revoke-model {TRIAGE}"));
+    await_check(&replica, options, 3);
+    assert!(contents(&mount) == mounted);
+    let mut inherited = 0;
+    for (path, journal) in contents(&replica.path("volume")) {
+        let earlier =
+            fs::read(mount.join("journal").join(path.file_name().unwrap())).unwrap_or_default();
+        assert!(journal.starts_with(&earlier));
+        inherited += earlier.len();
+    }
+    assert!(inherited > 0);
+}
 
 #[test]
 fn a_passphrase_is_set_changed_and_removed() {
