@@ -7,6 +7,7 @@ mod codec;
 mod hearing;
 pub mod message;
 mod node_config;
+mod quorum;
 mod signing;
 mod start;
 mod types;

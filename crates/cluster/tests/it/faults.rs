@@ -6,7 +6,7 @@ use std::time::Duration;
 use althing::testing::actions;
 use althing_cluster::client::ClusterClient;
 
-use super::harness::{TestCluster, ledger_bytes};
+use super::harness::{TestCluster, ledger_bytes, wait_for};
 
 const ALL: [usize; 4] = [1, 2, 3, 4];
 
@@ -30,6 +30,27 @@ fn an_empty_directory_and_a_damaged_tail_are_made_good() {
     cluster.wait_until_equal(&ALL, 1);
     cluster.stop_all();
     assert!(cluster.check(&ALL).is_empty());
+}
+
+#[test]
+fn answers_stay_fresh_on_an_idle_cluster_and_age_without_a_quorum() {
+    let mut cluster = TestCluster::running(4);
+    let ledger = althing::Ledger::open(cluster.node(1)).unwrap();
+    let limit = althing::values::time::Seconds::new(8).unwrap();
+    ledger.set_max_staleness(Some(limit));
+    let wait_until_ready_is = |expected: bool| {
+        wait_for("the node's health", || {
+            let authorizer = ledger.authorizer().unwrap();
+            let is_idle = authorizer.now() > authorizer.view().state.now.saturating_add(limit);
+            (is_idle && authorizer.health().is_ready() == expected).then_some(())
+        });
+    };
+    wait_until_ready_is(true);
+    cluster.kill(3);
+    cluster.kill(4);
+    wait_until_ready_is(false);
+    cluster.start(3);
+    wait_until_ready_is(true);
 }
 
 #[test]
