@@ -11,12 +11,12 @@ use crate::description::{Endpoint, get, post};
 use crate::error::HttpError;
 use crate::group::Answer;
 use crate::parameters::RequestBody;
-use crate::service::Asker;
+use crate::service::{Asker, Service};
 use althing::authorization::Installation;
 use althing::ledger::clock::system_time;
 use althing::records::{EventKind, RecordEvent};
 use althing::storage::LockTimeout;
-use althing::{LedgerError, SubjectName};
+use althing::{LedgerError, Subject, SubjectName};
 
 const CHANGE: &str = "althing.block/1";
 const LIST: &str = "althing.blocks/1";
@@ -75,35 +75,39 @@ async fn set(asker: &Asker, body: &RequestBody, blocked: bool) -> Answer {
     let view = view.ok_or_else(|| HttpError::from(&LedgerError::Starting))?;
     let resolved = subject.resolve(&view.state);
     let (_, subject) = resolved.map_err(|error| HttpError::bad_request(error.code(), error))?;
-    let work = move || {
-        let (local, now, reason) = (
-            Installation::at(&service.dir),
-            system_time(),
-            reason.unwrap_or_default(),
-        );
-        let (changed, kind) = if blocked {
-            (
-                local.block(&subject, &by, &reason, now)?,
-                EventKind::Blocked,
-            )
-        } else {
-            (local.unblock(&subject)?, EventKind::Unblocked)
-        };
-        tracing::warn!(%subject, blocked, changed, by, reason, "an operator set or removed a block");
-        let event = RecordEvent::new(kind, now)
-            .with_subject(subject.clone())
-            .with_detail(format!("{by}: {reason}"));
-        let recorded = changed
-            && event
-                .record(&service.dir, LockTimeout::default(), now)
-                .is_ok();
-        Ok(Json(json!({
-            "schema": CHANGE,
-            "subject": subject,
-            "blocked": blocked,
-            "changed": changed,
-            "recorded": recorded,
-        })))
+    let reason = reason.unwrap_or_default();
+    asker
+        .read(move || change(&service, &subject, blocked, &by, &reason))
+        .await
+}
+
+/// Sets or removes a block and records that. It waits for the disk.
+pub(crate) fn change(
+    service: &Service,
+    subject: &Subject,
+    blocked: bool,
+    by: &str,
+    reason: &str,
+) -> Answer {
+    let (local, now) = (Installation::at(&service.dir), system_time());
+    let (changed, kind) = if blocked {
+        (local.block(subject, by, reason, now)?, EventKind::Blocked)
+    } else {
+        (local.unblock(subject)?, EventKind::Unblocked)
     };
-    asker.read(work).await
+    tracing::warn!(%subject, blocked, changed, by, "an operator set or removed a block");
+    let event = RecordEvent::new(kind, now)
+        .with_subject(subject.clone())
+        .with_detail(format!("{by}: {reason}"));
+    let recorded = changed
+        && event
+            .record(&service.dir, LockTimeout::default(), now)
+            .is_ok();
+    Ok(Json(json!({
+        "schema": CHANGE,
+        "subject": subject,
+        "blocked": blocked,
+        "changed": changed,
+        "recorded": recorded,
+    })))
 }

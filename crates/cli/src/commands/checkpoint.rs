@@ -13,16 +13,15 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, PastArgs};
 use crate::statement_file::{read_text, write_text};
 use crate::style::{TextGrid, bad, bold, escaped, fields, good};
+use althing::authorization::verify_tree_head;
 use althing::chain::checkpoint::{Checkpoint, CheckpointError};
 use althing::chain::note::NoteError;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
 use althing::ledger::past::HistoryPoint;
-use althing::ledger::proofs::root_at;
 use althing::ledger::signing::JournaledKey;
 use althing::rules::tree_head::TreeHead;
 use althing::rules::{Command, State};
-use althing::values::merkle::TreeRoot;
 use althing_views::View;
 use althing_views::checkpoint::CheckpointView;
 
@@ -209,29 +208,7 @@ pub fn check_head(
     view: &LedgerView,
     session: &CliSession,
 ) -> Result<(), CliError> {
-    let mismatch =
-        |code: &str, message: String| Err(CliError::new(ExitReason::Mismatch, code, message));
-    let (ledger, found) = (expected.origin.ledger, view.state.ledger);
-    if ledger != found {
-        let message = format!("expected the ledger {ledger}, found {found}");
-        return mismatch("checkpoint.other-ledger", message);
-    }
-    let (TreeRoot { size, root }, entries) = (expected.tree, view.head.seq);
-    if entries < size {
-        let message = format!(
-            "expected {size} entries or more, found {entries}: the end was cut off, or this is an older copy"
-        );
-        return mismatch("checkpoint.truncated", message);
-    }
-    let found = root_at(&session.files()?, size);
-    let found = found.map_err(|error| CliError::file(session.ledger_dir(), &error))?;
-    if found != expected.tree {
-        let message = format!(
-            "expected the root {root} over the first {size} entries: the history is another one"
-        );
-        return mismatch("checkpoint.inconsistent", message);
-    }
-    Ok(())
+    Ok(verify_tree_head(expected, view, &session.files()?)?)
 }
 
 impl From<CheckpointError> for CliError {
