@@ -1,9 +1,12 @@
 """An MCP server that asks Althing before its tool runs."""
 
+import asyncio
 import functools
+import inspect
 import json
 import os
 from collections.abc import Callable
+from typing import Any
 from urllib.parse import urlencode
 from urllib.request import urlopen
 
@@ -15,22 +18,32 @@ ALTHING = os.environ.get("ALTHING_URL", "http://127.0.0.1:8460")
 AGENT = "did:example:pharmacist"
 
 
-def if_the_group_allows(tool: Callable[..., str]) -> Callable[..., str]:
-    """Asks Althing before every call of the tool. No answer is a no."""
+def check(tool: str) -> None:
+    """Raises an error that the agent can read, unless the group allows the tool."""
+    question = urlencode({"kind": "agent", "subject": AGENT, "context": f"tool={tool}"})
+    try:
+        with urlopen(f"{ALTHING}/v1/check?{question}", timeout=5) as response:
+            answer = json.load(response)
+    except OSError as error:
+        raise ToolError(f"Nothing was done, because Althing could not be asked: {error}") from error
+    if answer["allowed"] is not True:
+        raise ToolError(answer["sentence"])
+
+
+def if_the_group_allows(tool: Callable[..., Any]) -> Callable[..., Any]:
+    """Asks Althing before every call of the tool, and fails closed."""
 
     @functools.wraps(tool)
-    def asked(*args: object, **kwargs: object) -> str:
-        question = urlencode({"kind": "agent", "subject": AGENT, "context": f"tool={tool.__name__}"})
-        try:
-            with urlopen(f"{ALTHING}/v1/check?{question}", timeout=5) as response:
-                answer = json.load(response)
-        except OSError as error:
-            raise ToolError(f"Nothing was done, because Althing could not be asked: {error}") from error
-        if answer["allowed"] is not True:
-            raise ToolError(answer["sentence"])
+    def checked(*args: object, **kwargs: object) -> Any:
+        check(tool.__name__)
         return tool(*args, **kwargs)
 
-    return asked
+    @functools.wraps(tool)
+    async def checked_async(*args: object, **kwargs: object) -> Any:
+        await asyncio.to_thread(check, tool.__name__)
+        return await tool(*args, **kwargs)
+
+    return checked_async if inspect.iscoroutinefunction(tool) else checked
 
 
 server = MCPServer("Pharmacy", log_level="WARNING")
@@ -41,6 +54,13 @@ server = MCPServer("Pharmacy", log_level="WARNING")
 def refill(patient: str) -> str:
     """Refill a patient's prescription."""
     return f"Refilled for {patient}."
+
+
+@server.tool()
+@if_the_group_allows
+async def refill_by_mail(patient: str) -> str:
+    """Refill a patient's prescription and mail it."""
+    return f"Refilled for {patient}. It is in the mail."
 
 
 if __name__ == "__main__":

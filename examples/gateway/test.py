@@ -46,11 +46,11 @@ class Gateways(unittest.IsolatedAsyncioTestCase):
         environment = {"ALTHING_URL": toolkit.ALTHING}
         async with Client(StdioServerParameters(command=sys.executable, args=[program], env=environment)) as client:
             await self.refilling_answers("the group never allowed it", client)
-            decide("authorize-agent", AGENT, "--scope", "tool=refill")
+            decide("authorize-agent", AGENT, "--scope", "tool=refill", "--scope", "tool=refill_by_mail")
             await self.refilling_answers("Refilled for Anna.", client)
             decide("revoke-agent", AGENT)
             await self.refilling_answers("the group ended its grant", client)
-            decide("authorize-agent", AGENT, "--scope", "tool=refill")
+            decide("authorize-agent", AGENT, "--scope", "tool=refill", "--scope", "tool=refill_by_mail")
             await self.refilling_answers("Refilled for Anna.", client)
             self.server.kill()
             self.server.wait()
@@ -62,8 +62,9 @@ class Gateways(unittest.IsolatedAsyncioTestCase):
         except toolkit.GovernanceDenied as denied:
             answer = str(denied)
         self.assertIn(expected, answer)
-        result = await client.call_tool("refill", {"patient": "Anna"})
-        self.assertIn(expected, result.content[0].text)
+        for tool in ("refill", "refill_by_mail"):
+            result = await client.call_tool(tool, {"patient": "Anna"})
+            self.assertIn(expected, result.content[0].text)
 
 
 if __name__ == "__main__":

@@ -193,7 +193,11 @@ pub(crate) fn pass(
     }
 }
 
-fn client(service: &Service, scope: TokenScope, request: &Request) -> Result<Client, HttpError> {
+pub(crate) fn client(
+    service: &Service,
+    scope: TokenScope,
+    request: &Request,
+) -> Result<Client, HttpError> {
     let (headers, tokens) = (request.headers(), &service.tokens);
     let is_reading = [Method::GET, Method::HEAD].contains(request.method());
     if let Some(node) = member_of(service, headers)

@@ -15,6 +15,7 @@ use althing_views::why::WhyView;
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let all = [
         questions(),
+        vec![crate::gate::endpoint()],
         crate::blocks::endpoints(),
         proposals(),
         group(),

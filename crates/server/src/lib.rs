@@ -26,6 +26,7 @@ mod events;
 mod feeds;
 mod files;
 mod following;
+mod gate;
 mod group;
 mod health;
 mod history;

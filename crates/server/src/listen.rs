@@ -107,6 +107,7 @@ pub(crate) async fn run(
         tracing::warn!("some connections did not end in time");
     }
     drop(besides);
+    service.denials.flush();
     service.ledger.close();
     Ok(())
 }

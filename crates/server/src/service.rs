@@ -63,6 +63,7 @@ pub(crate) struct Service {
     /// True once the service ends.
     pub(crate) ending: watch::Sender<bool>,
     pub(crate) records: RecordDesk,
+    pub(crate) denials: althing::DenialLog,
     /// The last head, and who has seen it.
     pub(crate) heads: Arc<std::sync::Mutex<SignedHeads>>,
     pub(crate) machine: Option<MachineKey>,
@@ -128,6 +129,7 @@ impl Service {
         let open = |key: &MachineKey| key.open().map_err(ServeError::Key);
         let heads = config.machine.as_ref().map(open).transpose()?;
         let key = config.machine.as_ref().map(open).transpose()?;
+        let records = Records::open(&ledger).map_err(io::Error::other)?;
         Ok(Self {
             heads: Arc::new(std::sync::Mutex::new(SignedHeads::open(
                 &config.ledger,
@@ -143,7 +145,8 @@ impl Service {
             vouched: watch::Sender::new(
                 (ledger.last_view()).and_then(|it| vouched_until(&config.ledger, &it.state)),
             ),
-            records: RecordDesk::start(Records::open(&ledger).map_err(io::Error::other)?),
+            denials: althing::DenialLog::start(records.clone()).map_err(io::Error::other)?,
+            records: RecordDesk::start(records),
             ledger,
             files,
             news,

@@ -21,6 +21,7 @@ pub mod pages;
 pub mod proposals;
 pub mod search;
 pub mod status;
+pub mod stops;
 pub mod summary;
 pub mod text;
 pub mod timeline;

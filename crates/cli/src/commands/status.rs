@@ -21,6 +21,7 @@ use althing::values::id::NodeId;
 use althing::values::time::Timestamp;
 use althing_hosting::{SentStatement, known_checkpoint, sent};
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSubject, StatusView};
+use althing_views::stops::StopReport;
 use althing_views::{View, text};
 
 /// Arguments of `status`.
@@ -48,6 +49,7 @@ struct StatusReport {
     health: Health,
     blocks: Vec<Block>,
     dropped: Vec<DroppedDecision>,
+    stops: Vec<StopReport>,
 }
 
 /// A head, and who has signed it.
@@ -62,7 +64,12 @@ struct SeenHead {
 }
 
 impl StatusReport {
-    fn of(status: StatusView, authorizer: &Authorizer, session: &CliSession) -> Self {
+    fn of(
+        status: StatusView,
+        stops: Vec<StopReport>,
+        authorizer: &Authorizer,
+        session: &CliSession,
+    ) -> Self {
         let state = &authorizer.view().state;
         let (trouble, is_away) = session.with_sync(|synced| match synced {
             Some(Err(error)) => (Some(error.to_string()), true),
@@ -84,6 +91,7 @@ impl StatusReport {
             health: authorizer.health(),
             blocks: authorizer.blocks().to_vec(),
             dropped: authorizer.dropped(),
+            stops,
         }
     }
 
@@ -193,6 +201,12 @@ impl CommandReport for StatusReport {
             );
         }
         text += &waiting(&self.status);
+        if !self.stops.is_empty() {
+            text += &format!("\n{}\n", bold("Enforcement"));
+        }
+        for stop in &self.stops {
+            text += &format!("  {}: {stop}\n", stop.subject);
+        }
         if let Some(seen) = &self.seen {
             text += &format!("\n{}\n", dim(&seen.text()));
         }
@@ -247,7 +261,13 @@ pub fn run(
     let uses = uses.update(session.ledger_dir(), found.at).map(|()| uses);
     let settled = found.settled();
     let status = StatusView::of(&settled, member, since).with_uses(&settled, uses.as_ref());
-    output.show(&StatusReport::of(status, &authorizer, session))?;
+    let stops = uses.map(|uses| StopReport::all(&settled, &uses));
+    output.show(&StatusReport::of(
+        status,
+        stops.unwrap_or_default(),
+        &authorizer,
+        session,
+    ))?;
     session
         .memory()
         .note_look(&ReadLedger::of(&found.state, found.head), found.at);

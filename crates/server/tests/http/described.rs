@@ -115,7 +115,10 @@ fn every_route_answers_as_it_is_described() {
     let token = format!("Bearer {}", created.unwrap().secret);
     let description = server.get("/openapi.json");
     let ask = |method: &str, path: &str, body: &str| {
-        let headers = [("authorization", token.as_str())];
+        let headers = [
+            ("authorization", token.as_str()),
+            ("x-althing-token", token.trim_start_matches("Bearer ")),
+        ];
         server.ask(method, path, &headers, body).is(200)
     };
     let note = signed(&group, &ask("POST", "/v1/state-records", "").text());
@@ -138,7 +141,9 @@ fn every_route_answers_as_it_is_described() {
                 stands().unwrap();
             }
             let (filled, body) = match (method.as_str(), path.as_str()) {
-                ("get", "/v1/check" | "/v1/why") => (format!("{path}{question}"), String::new()),
+                ("get", "/v1/check" | "/v1/gate" | "/v1/why") => {
+                    (format!("{path}{question}"), String::new())
+                }
                 ("get", "/v1/proofs/inclusion") => (format!("{path}?entry=2"), String::new()),
                 ("get", "/v1/proofs/consistency") => (format!("{path}?from=2"), String::new()),
                 ("get", "/v1/nodes/{id}") => ("/v1/nodes/member-1".to_owned(), String::new()),

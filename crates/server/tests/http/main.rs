@@ -12,6 +12,7 @@ mod access;
 mod decisions;
 mod described;
 mod documents;
+mod gate;
 mod harness;
 mod lifecycle;
 mod outside;

@@ -13,6 +13,7 @@ use althing::rules::State;
 use althing::rules::action::{Action, MemberChange, NewMember};
 use althing::values::slug::Slug;
 use althing::values::weight::Weight;
+use althing_views::input;
 
 /// A newcomer.
 #[derive(Debug, Args)]
@@ -21,16 +22,16 @@ pub struct AddNodeArgs {
     #[arg(value_name = "FILE|NAME")]
     key: String,
     /// Its name, unless it is in the file.
-    #[arg(long)]
+    #[arg(long, value_parser = input::name)]
     name: Option<Slug>,
     /// Its weight.
     #[arg(long, default_value = "1")]
     weight: Weight,
     /// A role. Repeatable.
-    #[arg(long = "role", value_name = "ROLE")]
+    #[arg(long = "role", value_name = "ROLE", value_parser = input::name)]
     roles: Vec<Slug>,
-    /// The domain at which it publishes what it has seen.
-    #[arg(long)]
+    /// The domain at which it publishes checkpoints.
+    #[arg(long, value_parser = input::name)]
     domain: Option<Slug>,
 }
 
@@ -50,22 +51,22 @@ impl AddNodeArgs {
 /// Changes of a member.
 #[derive(Debug, Args)]
 pub struct ChangeNodeArgs {
-    /// The member: its name, its id, or the start of its id.
+    /// The member: its name, its id, or a prefix of its id.
     member: String,
     /// Its new weight.
     #[arg(long)]
     weight: Option<Weight>,
     /// Its new name.
-    #[arg(long)]
+    #[arg(long, value_parser = input::name)]
     name: Option<Slug>,
-    /// All its roles from then on. Repeatable.
-    #[arg(long = "role", value_name = "ROLE", conflicts_with = "no_roles")]
+    /// Its new roles, which replace the current ones. Repeatable.
+    #[arg(long = "role", value_name = "ROLE", conflicts_with = "no_roles", value_parser = input::name)]
     roles: Vec<Slug>,
-    /// No role from then on.
+    /// Remove all its roles.
     #[arg(long)]
     no_roles: bool,
     /// Its new domain.
-    #[arg(long)]
+    #[arg(long, value_parser = input::name)]
     domain: Option<Slug>,
 }
 
@@ -85,7 +86,7 @@ impl ChangeNodeArgs {
 /// The member that leaves.
 #[derive(Debug, Args)]
 pub struct RemoveNodeArgs {
-    /// The member: its name, its id, or the start of its id.
+    /// The member: its name, its id, or a prefix of its id.
     member: String,
 }
 
@@ -99,7 +100,7 @@ impl RemoveNodeArgs {
 /// Another key for a member.
 #[derive(Debug, Args)]
 pub struct ReplaceKeyArgs {
-    /// The member: its name, its id, or the start of its id.
+    /// The member: its name, its id, or a prefix of its id.
     member: String,
     /// The new key: what `althing key claim` printed for it, or a key of your own.
     #[arg(long, value_name = "FILE|NAME")]
@@ -117,7 +118,7 @@ impl ReplaceKeyArgs {
 /// Another policy.
 #[derive(Debug, Args)]
 pub struct UpdatePolicyArgs {
-    /// The new requirements, whole: `althing policy show` prints those of today to start from.
+    /// The complete new policy. `althing policy show` prints the current one.
     file: PathBuf,
 }
 

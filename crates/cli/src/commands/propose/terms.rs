@@ -15,6 +15,7 @@ use althing::rules::action::{Action, FreezeTarget, GrantTerms, RevocationTerms};
 use althing::values::scope::{Scope, ScopeDimension};
 use althing::values::time::{Seconds, Timestamp};
 use althing::{GrantKind, SubjectName};
+use althing_views::input;
 
 /// The terms of a grant.
 #[derive(Debug, Args)]
@@ -34,10 +35,10 @@ pub struct GrantArgs {
     #[arg(long, value_name = "DURATION", conflicts_with = "expires")]
     duration: Option<Seconds>,
     /// When the grant ends.
-    #[arg(long, value_name = "RFC3339", value_parser = Timestamp::parse_rfc3339)]
+    #[arg(long, value_name = "DATE", value_parser = input::time)]
     expires: Option<Timestamp>,
     /// When the grant begins.
-    #[arg(long, value_name = "RFC3339", value_parser = Timestamp::parse_rfc3339)]
+    #[arg(long, value_name = "DATE", value_parser = input::time)]
     not_before: Option<Timestamp>,
     /// A grant that this one replaces: its id, or a prefix. Repeatable.
     #[arg(long, value_name = "GRANT")]
@@ -77,7 +78,13 @@ impl GrantArgs {
     fn scope(&self, artifacts: &[Artifact]) -> Result<Scope, CliError> {
         let mut scope = Scope::unrestricted();
         let versions = self.version.iter().map(|it| format!("version={it}"));
-        let pairs: Vec<String> = self.scope.iter().cloned().chain(versions).collect();
+        let mut pairs: Vec<String> = versions.collect();
+        for option in &self.scope {
+            let invalid =
+                |problem| CliError::usage("proposal.scope", format!("--scope {option}: {problem}"));
+            let typed = input::pairs(option).map_err(invalid)?;
+            pairs.extend(typed.iter().map(|(key, value)| format!("{key}={value}")));
+        }
         for artifact in artifacts {
             let added = artifact.add_to_scope(&mut scope);
             added.map_err(|error| CliError::usage("proposal.scope", error.to_string()))?;

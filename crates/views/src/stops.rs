@@ -1,0 +1,114 @@
+//! Evidence that a decision to stop a model or agent took effect at this installation.
+
+use std::fmt;
+
+use serde::Serialize;
+
+use crate::SettledState;
+use althing::records::{Enforcement, EventKind, UseCounts};
+use althing::{GrantKind, Subject, Timestamp};
+
+/// When a subject lost its permission, when it stopped, and how often it has been denied since.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct StopReport {
+    /// The model or agent.
+    pub subject: Subject,
+    /// `revoked`, `expired`, `frozen` or `blocked`.
+    pub cause: &'static str,
+    /// When the cause took effect.
+    pub since: Timestamp,
+    /// When the last supervised process or stream stopped after that.
+    pub stopped_at: Option<Timestamp>,
+    /// The number of recorded attempts that were denied after that.
+    pub denied: u64,
+    #[serde(skip)]
+    lacks_stop: bool,
+}
+
+impl StopReport {
+    /// The report for a subject that is stopped now and has enforcement records.
+    #[must_use]
+    pub fn of(state: &SettledState<'_>, uses: &UseCounts, subject: &Subject) -> Option<Self> {
+        let events = uses.enforcement(subject)?;
+        let (since, cause) = cause(state, uses, subject)?;
+        let last_stop = events.last(EventKind::Stopped);
+        let lacks_stop = events.last(EventKind::Started) > last_stop;
+        Some(Self {
+            subject: subject.clone(),
+            cause,
+            since,
+            stopped_at: last_stop.filter(|stop| *stop >= since && !lacks_stop),
+            denied: events.denied_since(since),
+            lacks_stop,
+        })
+    }
+
+    /// All reports, the newest first.
+    #[must_use]
+    pub fn all(state: &SettledState<'_>, uses: &UseCounts) -> Vec<Self> {
+        let reports = uses
+            .enforcements()
+            .filter_map(|(subject, _)| Self::of(state, uses, subject));
+        let mut reports: Vec<Self> = reports.collect();
+        reports.sort_by_key(|report| std::cmp::Reverse(report.since));
+        reports
+    }
+}
+
+type Cause = (Timestamp, &'static str);
+
+/// A grant stops at the first cause along its chain of delegations, and a subject when its last grant does.
+fn cause(state: &SettledState<'_>, uses: &UseCounts, subject: &Subject) -> Option<Cause> {
+    let suspension = |subject: &Subject| {
+        let freezes = state
+            .grants
+            .freezes(state.at)
+            .filter(|(target, _)| target.covers(subject));
+        let frozen = freezes.map(|(_, freeze)| (freeze.from, "frozen"));
+        frozen
+            .chain(uses.enforcement(subject).and_then(block))
+            .min()
+    };
+    let grants = GrantKind::ALL
+        .iter()
+        .flat_map(|kind| state.grants.of(*kind, subject));
+    let ends = grants.map(|id| {
+        let causes = state.grants.lineage(*id).flat_map(|grant| {
+            let revoked = grant.ended.map(|(_, at)| (at, "revoked"));
+            let expired = grant.expires_at.map(|at| (at, "expired"));
+            [revoked, expired, suspension(&grant.terms.subject)]
+        });
+        causes.flatten().filter(|(at, _)| *at <= state.at).min()
+    });
+    let ends: Vec<Cause> = ends.collect::<Option<_>>()?;
+    ends.into_iter().max().or_else(|| suspension(subject))
+}
+
+fn block(events: &Enforcement) -> Option<Cause> {
+    let blocked = events.last(EventKind::Blocked)?;
+    (Some(blocked) > events.last(EventKind::Unblocked)).then_some((blocked, "blocked"))
+}
+
+fn date_and_time(at: Timestamp) -> (String, String) {
+    let text = at.to_string();
+    (
+        text.chars().take(10).collect(),
+        text.chars().skip(11).take(8).collect(),
+    )
+}
+
+impl fmt::Display for StopReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (date, time) = date_and_time(self.since);
+        write!(f, "{} {date} {time} UTC", self.cause)?;
+        match self.stopped_at.map(date_and_time) {
+            Some((same, time)) if same == date => write!(f, ", stopped {time}")?,
+            Some((date, time)) => write!(f, ", stopped {date} {time}")?,
+            None if self.lacks_stop => f.write_str(", no stop recorded")?,
+            None => {}
+        }
+        let calls = if self.denied == 1 { "call" } else { "calls" };
+        write!(f, ", {} {calls} denied since", self.denied)
+    }
+}

@@ -1,0 +1,28 @@
+# Traefik in front of a model server. Load this file with --providers.file.filename.
+http:
+  routers:
+    model:
+      rule: PathPrefix(`/`)
+      middlewares: [add-token, althing, remove-token]
+      service: model
+
+  middlewares:
+    add-token:
+      headers:
+        customRequestHeaders:
+          X-Althing-Token: REPLACE_WITH_TOKEN
+    althing:
+      forwardAuth:
+        # Write the subject and context here. Never take them from the request.
+        address: http://127.0.0.1:8460/v1/gate?kind=model&subject=triage&context=environment=prod
+        authRequestHeaders: [X-Althing-Token]
+    remove-token:
+      headers:
+        customRequestHeaders:
+          X-Althing-Token: ""
+
+  services:
+    model:
+      loadBalancer:
+        servers:
+          - url: http://127.0.0.1:8000

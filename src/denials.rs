@@ -1,0 +1,164 @@
+//! Denied attempts, aggregated so that a retry loop cannot fill the disk.
+
+#![allow(
+    clippy::disallowed_methods,
+    reason = "counts are written in the background"
+)]
+
+use std::collections::BTreeMap;
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use crate::records::{EventKind, RecordEvent, Records, RecordsError};
+use crate::rules::grants::CheckReason;
+use crate::values::id::Subject;
+use crate::values::time::Timestamp;
+
+const MAX_INTERVAL_SECONDS: u32 = 60;
+
+/// Callers can invent names without end. Beyond this many, names without a grant are counted together.
+const MAX_UNKNOWN: usize = 16;
+
+/// Counts denied attempts and records the totals: within a second at first, and once a minute while denials continue.
+///
+/// Dropping it records the rest. A crash loses the counts of the current interval.
+#[derive(Debug)]
+pub struct DenialLog {
+    shared: Arc<Shared>,
+    timer: Option<(Sender<()>, JoinHandle<()>)>,
+}
+
+/// For each subject and reason, the number of attempts and the time of the last.
+type Tallies = BTreeMap<(Option<Subject>, String), (u64, Timestamp)>;
+
+#[derive(Debug)]
+struct Shared {
+    records: Mutex<Records>,
+    tallies: Mutex<Tallies>,
+}
+
+impl DenialLog {
+    /// Starts the thread that records the totals.
+    ///
+    /// # Errors
+    /// [`RecordsError::Closed`] if it cannot be started.
+    pub fn start(records: Records) -> Result<Self, RecordsError> {
+        let shared = Arc::new(Shared {
+            records: Mutex::new(records),
+            tallies: Mutex::default(),
+        });
+        let ((stop, stopped), log) = (channel(), Arc::clone(&shared));
+        let timer = thread::Builder::new()
+            .name("denials".into())
+            .spawn(move || {
+                let mut backoff = Backoff::default();
+                while stopped.recv_timeout(Duration::from_secs(1)) == Err(RecvTimeoutError::Timeout)
+                {
+                    let has_denials = !log.tallies().is_empty();
+                    if backoff.tick(has_denials) {
+                        log.flush();
+                    }
+                }
+                log.flush();
+            });
+        let timer = Some((stop, timer.map_err(|_| RecordsError::Closed)?));
+        Ok(Self { shared, timer })
+    }
+
+    /// Counts one attempt, without waiting for the disk. `reason` is that of the answer, such as `revoked`.
+    pub fn count(&self, subject: &Subject, reason: &str, at: Timestamp) {
+        self.shared
+            .add((Some(subject.clone()), reason.to_owned()), 1, at);
+    }
+
+    /// Records the counts now. If the write fails, they are kept for the next one.
+    pub fn flush(&self) {
+        self.shared.flush();
+    }
+}
+
+impl Drop for DenialLog {
+    fn drop(&mut self) {
+        if let Some((stop, timer)) = self.timer.take() {
+            drop(stop);
+            let _ = timer.join();
+        }
+    }
+}
+
+impl Shared {
+    fn tallies(&self) -> MutexGuard<'_, Tallies> {
+        self.tallies.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn add(&self, mut key: (Option<Subject>, String), count: u64, at: Timestamp) {
+        let mut tallies = self.tallies();
+        if key.1 == CheckReason::NoGrant.name()
+            && tallies.len() >= MAX_UNKNOWN
+            && !tallies.contains_key(&key)
+        {
+            key.0 = None;
+        }
+        let tally = tallies.entry(key).or_insert((0, at));
+        *tally = (tally.0.saturating_add(count), tally.1.max(at));
+    }
+
+    fn flush(&self) {
+        // Held throughout, so that a flush before exit also waits for one that is under way.
+        let records = self.records.lock().unwrap_or_else(PoisonError::into_inner);
+        let tallies = std::mem::take(&mut *self.tallies());
+        let events = tallies.iter().map(|((subject, reason), (count, at))| {
+            let event = RecordEvent::new(EventKind::Denied, *at)
+                .with_count(*count)
+                .with_detail(reason);
+            subject
+                .iter()
+                .cloned()
+                .fold(event, RecordEvent::with_subject)
+        });
+        if !tallies.is_empty() && records.append_events(events.collect()).is_err() {
+            for (key, (count, at)) in tallies {
+                self.add(key, count, at);
+            }
+        }
+    }
+}
+
+/// Doubles the time between writes, and starts over after a quiet period.
+#[derive(Default)]
+struct Backoff {
+    interval: u32,
+    elapsed: u32,
+}
+
+impl Backoff {
+    /// Advances by a second, and returns whether to write.
+    fn tick(&mut self, has_denials: bool) -> bool {
+        self.elapsed += 1;
+        if self.elapsed > 5 * MAX_INTERVAL_SECONDS {
+            *self = Self::default();
+        }
+        let is_due = has_denials && self.elapsed >= self.interval;
+        if is_due {
+            self.interval = (2 * self.interval).clamp(1, MAX_INTERVAL_SECONDS);
+            self.elapsed = 0;
+        }
+        is_due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_retry_loop_is_written_once_a_minute() {
+        let mut backoff = Backoff::default();
+        let writes: Vec<u32> = (1..200).filter(|_| backoff.tick(true)).collect();
+        assert_eq!(writes, [1, 2, 4, 8, 16, 32, 64, 124, 184]);
+        assert!(!(0..600).any(|_| backoff.tick(false)));
+        assert!(backoff.tick(true) && backoff.tick(true));
+    }
+}
