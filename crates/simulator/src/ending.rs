@@ -24,7 +24,7 @@ impl World<'_> {
                 self.listen(member, &known);
                 self.members[member].read_news();
                 for command in self.members[member].unrecorded(self.now) {
-                    self.record(member, &command);
+                    self.receive(member, command);
                 }
             }
             for member in 0..self.members.len() {
@@ -57,7 +57,7 @@ impl World<'_> {
         let sees = |rest| self.honest().any(|it| it.number % 2 == rest);
         let is_proven = self.honest().any(|it| it.proof.is_some());
         let is_fine = is_proven || !(differs && sees(0) && sees(1));
-        let found = || "nobody can show that there are two histories".to_owned();
+        let found = || "no member can prove the fork".to_owned();
         self.checker.require(is_fine, Promise::Evidence, found);
     }
 
@@ -68,22 +68,19 @@ impl World<'_> {
         let has_way_back = can_decide(&self.members, &ledger.state, self.now);
         let checker = &mut self.checker;
         if let Some(name) = late {
-            checker.fail(
-                Promise::Progress,
-                format!("{name} does not know all entries"),
-            );
+            checker.fail(Promise::Progress, format!("{name} is missing entries"));
         }
         checker.finish(ledger, self.now);
         checker.require(has_way_back, Promise::WayBack, || {
-            "they can't change the policy while the others are silent".to_owned()
+            "the honest members cannot change the policy while the others are silent".to_owned()
         });
         if self.scenario.rules == RuleSet::Althing {
             let hash = replay(replica::lines(&ledger.entries).as_slice(), &StandInVerifier)
                 .map(|it| it.state.hash());
             let is_same = hash.as_ref().is_ok_and(|hash| *hash == ledger.state.hash());
             checker.require(is_same, Promise::SameState, || match hash {
-                Ok(_) => "a stranger comes to another state".to_owned(),
-                Err(error) => format!("a stranger refuses the ledger: {error}"),
+                Ok(_) => "an independent replay gives a different state".to_owned(),
+                Err(error) => format!("an independent replay rejects the ledger: {error}"),
             });
         }
     }

@@ -44,6 +44,11 @@ impl<'s> World<'s> {
         (history, &mut self.checker)
     }
 
+    pub(crate) fn history_for(&self, member: usize) -> &Replica {
+        let other = self.other_face.as_ref().filter(|_| member % 2 == 1);
+        other.unwrap_or(&self.members[0].replica)
+    }
+
     /// The host takes a command, and records what follows.
     pub(crate) fn record(&mut self, from: usize, command: &Command) {
         let (now, is_honest) = (self.now, self.has_honest_host());
@@ -67,11 +72,14 @@ impl<'s> World<'s> {
     }
 
     /// Returns what the host shows a member behind so many entries.
-    pub(crate) fn news(&mut self, member: usize, known: usize) -> News {
+    pub(crate) fn news(&self, member: usize, known: usize) -> News {
         let (host, now) = (self.members[0].key().clone(), self.now);
-        let (history, _) = self.face(member);
-        let entries = history.entries.iter().skip(known).cloned();
-        (entries.collect(), signed_head(history, &host, now))
+        let (history, visible) = (self.history_for(member), self.visible(member, known));
+        let entries = history.entries.iter().take(visible).skip(known).cloned();
+        (
+            entries.collect(),
+            signed_head(history, visible as u64, &host, now),
+        )
     }
 
     /// The same with a decision that nobody took, which a two-faced host adds now and then.

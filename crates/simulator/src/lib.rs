@@ -21,11 +21,15 @@
 //! A [`Simulation`] takes a member, a promise or rules of your own. A [`Sweep`] asks the rules who can decide, stop or
 //! lock up a group, and compares them with [others](RuleSet).
 
+mod chart;
 mod dishonest;
 mod ending;
+mod file;
 mod founding;
 mod generate;
 mod host;
+mod host_attack;
+mod host_rule;
 mod member;
 mod picture;
 mod plan;
@@ -37,11 +41,14 @@ mod rule_set;
 mod scenario;
 mod shrink;
 mod sweep;
+mod timing;
 mod trial;
 mod witness;
 mod world;
 
 pub use dishonest::{Adversary, Turn};
+pub use file::ScenarioFile;
+pub use host_attack::{HostAction, HostAdversary, HostTurn};
 pub use plan::{Opinion, PlannedAction};
 pub use promise::{Breach, CustomPromise, Promise};
 pub use replica::Engine;
@@ -49,8 +56,10 @@ pub use report::{Report, ReportRow, VoteReport};
 pub use rule_set::RuleSet;
 pub use scenario::{Behaviour, MemberPlan, Network, Outage, Scenario, ScenarioError, VotePlan};
 pub use sweep::{Sweep, SweepRow};
+pub use timing::{DecisionTime, Exposure};
 pub use witness::Heard;
 
+use crate::host_rule::HostRule;
 use crate::world::World;
 
 /// Plays a scenario.
@@ -70,6 +79,7 @@ pub struct SimulationGuide;
 #[derive(Clone, Copy, Default)]
 pub struct Simulation<'f> {
     adversary: Option<&'f Adversary>,
+    host: Option<&'f dyn HostAdversary>,
     promise: Option<&'f CustomPromise>,
     engine: Engine,
 }
@@ -85,6 +95,13 @@ impl<'f> Simulation<'f> {
     #[must_use]
     pub const fn with_adversary(mut self, adversary: &'f Adversary) -> Self {
         self.adversary = Some(adversary);
+        self
+    }
+
+    /// Lets the host censor, delay, reorder or hide statements.
+    #[must_use]
+    pub const fn with_host(mut self, host: &'f dyn HostAdversary) -> Self {
+        self.host = Some(host);
         self
     }
 
@@ -107,7 +124,25 @@ impl<'f> Simulation<'f> {
     /// # Errors
     /// [`ScenarioError`] where the scenario does not fit together.
     pub fn run(&self, scenario: &Scenario, seed: u64) -> Result<Report, ScenarioError> {
-        let mut world = World::new(self, scenario, seed)?;
+        self.play(scenario, &[], seed)
+    }
+
+    /// Runs a scenario file, including the attacks in its `host` list.
+    ///
+    /// # Errors
+    /// As [`run`](Self::run).
+    pub fn run_file(&self, file: &ScenarioFile, seed: u64) -> Result<Report, ScenarioError> {
+        self.play(file.scenario(), &file.host, seed)
+            .map_err(|error| file.fields.locate(error))
+    }
+
+    fn play(
+        &self,
+        scenario: &Scenario,
+        host: &[HostRule],
+        seed: u64,
+    ) -> Result<Report, ScenarioError> {
+        let mut world = World::new(self, scenario, host, seed)?;
         world.play();
         Ok(Report::new(scenario, seed, world))
     }

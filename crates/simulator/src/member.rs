@@ -30,6 +30,8 @@ pub(crate) struct Participant {
     /// Keys that the group was to register since.
     pub(crate) later_keys: Vec<SeededKey>,
     pub(crate) replica: Replica,
+    /// Every state that its replica had, and since when.
+    pub(crate) states: Vec<(Timestamp, State)>,
     pub(crate) is_down: bool,
     /// Commands that it wants to be recorded.
     pub(crate) outbox: Vec<Command>,
@@ -74,6 +76,7 @@ impl Participant {
             first_key,
             later_keys: Vec::new(),
             replica: replica.clone(),
+            states: Vec::new(),
             is_down: false,
             outbox: Vec::new(),
             said: BTreeMap::new(),

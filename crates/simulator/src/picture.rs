@@ -53,7 +53,7 @@ impl Sweep {
         let mut top = 0;
         let picture = html! {
             svg xmlns="http://www.w3.org/2000/svg" viewBox={ "0 0 " (WIDTH) " " (total) } font-family="system-ui, sans-serif" font-size="14" {
-                title { "From which weight on a group is locked up or taken over" }
+                title { "The weight at which a group is locked up or taken over" }
                 rect width=(WIDTH) height=(total) fill="#fff" {}
                 @for rows in groups {
                     g transform={ "translate(0 " (top) ")" } { (group(rows)) }
@@ -72,10 +72,10 @@ fn group(rows: &[&SweepRow]) -> Markup {
     let bottom = HEAD + ROW * rows.len() as u64;
     html! {
         text x="20" y="34" font-size="20" font-weight="bold" { (first.group) }
-        (head(SILENT, "If so many lose their keys …", &[
+        (head(SILENT, "If this many lose their keys …", &[
             (Fate::Works, "the rest decides"), (Fate::Lost, "LOCK-UP"), (Fate::Majority, "too few are left"),
         ]))
-        (head(AGAINST, "If so many turn against the rest …", &[
+        (head(AGAINST, "If this many turn against the rest …", &[
             (Fate::Works, "the rest decides"), (Fate::Blocked, "nobody decides"),
             (Fate::Lost, "TAKE-OVER"), (Fate::Majority, "the majority decides"),
         ]))

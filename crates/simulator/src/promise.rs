@@ -22,17 +22,15 @@ use crate::witness::{Finding, Heard, Witness};
 #[serde(rename_all = "kebab-case")]
 pub enum Promise {
     /// Whoever has the same entries has the same state.
-    #[error(
-        "The same entries give the same state, on every replica, after a restart and for strangers."
-    )]
+    #[error("The same entries give the same state on every replica and in every replay.")]
     SameState,
     /// Members are believed only what they signed.
-    #[error("Nothing is recorded in the name of a member that it did not sign.")]
+    #[error("Every statement carries its member's signature.")]
     Signatures,
     /// A minority decides nothing but a freeze.
     #[error(
-        "Nothing but a freeze is decided by half of the weight or less. A grant, a member or a key takes two members, too, and \
-         twice as much for it as against it."
+        "Only a freeze passes without a majority of the weight. Grants, members and keys also need two approvers and \
+         twice as much weight for as against."
     )]
     Majority,
     /// The last ballot counts, however they arrive.
@@ -41,22 +39,22 @@ pub enum Promise {
     )]
     LastWord,
     /// Besides their last word, nothing that members say has an effect on votes.
-    #[error("Each vote ends as if every member had only said its last word.")]
+    #[error("Each vote ends as if every member had cast only its last ballot.")]
     NothingElse,
     /// Honest members are not accused, and evidence takes nothing from anybody.
-    #[error("Nobody honest is accused, and evidence takes neither seat nor weight.")]
+    #[error("No honest member is accused, and evidence changes no seat or weight.")]
     Innocence,
     /// What time can't explain is found out.
-    #[error("Whoever contradicts itself before honest members ends in evidence.")]
+    #[error("Equivocation seen by honest members is recorded as evidence.")]
     Evidence,
     /// Everything that is due is done, and everybody hears of it.
-    #[error("Every vote ends in time, and every honest member comes to know it.")]
+    #[error("Every vote ends in time, and every honest member learns the result.")]
     Progress,
     /// The group can always repair itself.
-    #[error("Two honest members or more, with more than half of the weight, can still decide.")]
+    #[error("Two or more honest members with a majority of the weight can still decide.")]
     WayBack,
     /// The promise that the program itself asks for.
-    #[error("The promise of this program holds.")]
+    #[error("The custom invariant.")]
     Custom,
 }
 
@@ -319,7 +317,7 @@ fn minority(before: &State, decision: &Consensus) -> Option<String> {
     };
     let title = &vote.content.title;
     (!is_enough).then(|| {
-        format!("\"{title}\" passed with {approving} of {total} for it and {rejecting} against it")
+        format!("\"{title}\" passed with {approving} of {total} for and {rejecting} against")
     })
 }
 

@@ -17,10 +17,11 @@ use serde::Serialize;
 
 use crate::founding::START;
 use crate::member::Participant;
-use crate::promise::Breach;
-use crate::replica;
+use crate::promise::{Breach, Promise};
 use crate::scenario::{Behaviour, Scenario};
+use crate::timing::{DecisionTime, Exposure, in_words};
 use crate::world::{Planned, World};
+use crate::{chart, replica};
 
 /// The outcome of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -45,6 +46,10 @@ pub struct Report {
     pub timeline: Vec<ReportRow>,
     /// The first promise that was broken, if one was.
     pub breach: Option<Breach>,
+    /// How long each planned vote took, if it ended.
+    pub decision_times: Vec<DecisionTime>,
+    /// For each revocation and member, how long the member kept allowing the subject.
+    pub exposures: Vec<Exposure>,
     /// The ledger.
     #[serde(skip)]
     pub(crate) ledger: PlayedLedger,
@@ -116,6 +121,8 @@ impl Report {
                 day,
                 found: found.clone(),
             }),
+            decision_times: world.decision_times(state),
+            exposures: world.exposures(&ledger),
             ledger,
         }
     }
@@ -135,7 +142,7 @@ impl VoteReport {
 
 fn reason(vote: &ProposalState) -> String {
     let end = match &vote.ended {
-        None => return "its deadline is still to come".to_owned(),
+        None => return "the deadline has not passed".to_owned(),
         Some(_) if vote.status == ProposalStatus::Superseded => {
             return "a later decision ended it".to_owned();
         }
@@ -145,7 +152,7 @@ fn reason(vote: &ProposalState) -> String {
         let missing = it.shortfalls.iter().map(ToString::to_string);
         let missing: Vec<String> = missing.collect();
         let votes = format!(
-            "{} for and {} against it, of {}",
+            "{} for and {} against, of {}",
             it.approve, it.reject, it.total
         );
         if missing.is_empty() {
@@ -190,21 +197,39 @@ impl Report {
     /// The outcome, line by line.
     #[must_use]
     pub fn outcome(&self) -> Vec<String> {
-        let votes = self.votes.iter().map(|vote| {
+        let votes = self.votes.iter().enumerate().map(|(index, vote)| {
             let status = vote.status.map_or("not opened", ProposalStatus::name);
-            format!("{}: {status}, {}", vote.title, vote.reason)
+            let time = self.decision_times.iter().find(|time| time.vote == index);
+            let after = time
+                .map(|time| format!(" after {}", in_words(time.seconds)))
+                .unwrap_or_default();
+            format!("{}: {status}{after}, {}", vote.title, vote.reason)
         });
+        let exposures = self
+            .exposures
+            .chunk_by(Exposure::has_same_revocation)
+            .map(|members| {
+                let times = members
+                    .iter()
+                    .map(|exposure| format!("{} {}", exposure.member, exposure.length()));
+                format!(
+                    "{} was still allowed after its revocation: {}",
+                    members[0].subject,
+                    times.collect::<Vec<_>>().join(", ")
+                )
+            });
         let accused: Vec<&str> = self.accused.iter().map(Slug::as_str).collect();
-        let caught = format!(
-            "Caught with two signatures that contradict each other: {}",
-            accused.join(", ")
-        );
+        let caught = format!("Caught equivocating: {}", accused.join(", "));
         let promises = match &self.breach {
-            None => "Every promise held.".to_owned(),
+            None => "All invariants held.".to_owned(),
             Some(breach) => breach.to_string(),
         };
         let caught = Some(caught).filter(|_| !accused.is_empty());
-        votes.chain(caught).chain([promises]).collect()
+        votes
+            .chain(exposures)
+            .chain(caught)
+            .chain([promises])
+            .collect()
     }
 
     /// The run as pages in one file, with the look and the sentences of a real ledger's.
@@ -226,10 +251,12 @@ impl Report {
         let mut document = LedgerDocument::of(&settled, head, tree.root(), rows.collect(), None);
         document.state.name.clone_from(&self.scenario);
         let lesson = Some(self.lesson.clone()).filter(|it| !it.is_empty());
-        pages::file(&LedgerDocument {
+        let page = pages::file(&LedgerDocument {
             simulation: Some(self.outcome().into_iter().chain(lesson).collect()),
             ..document
-        })
+        });
+        let timeline = chart::timeline(self).into_string();
+        page.replacen("</header>", &format!("{timeline}</header>"), 1)
     }
 }
 
@@ -260,10 +287,17 @@ impl fmt::Display for Report {
 
 impl fmt::Display for Breach {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "BROKEN on day {}: {} Found: {}",
-            self.day, self.promise, self.found
-        )
+        let Self {
+            promise,
+            day,
+            found,
+        } = self;
+        match promise {
+            Promise::Custom => write!(f, "Custom invariant violated by day {day}: {found}"),
+            _ => write!(
+                f,
+                "Invariant violated by day {day}: {found}. Expected: {promise}"
+            ),
+        }
     }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::str::FromStr;
 
 use althing::values::slug::Slug;
 use althing::{Policy, Weight};
@@ -165,7 +164,7 @@ pub enum ScenarioError {
         found: String,
     },
     /// Nobody could found such a group.
-    #[error("the group can't be founded: {0}")]
+    #[error("cannot found the group: {0}")]
     Founding(String),
 }
 
@@ -182,7 +181,12 @@ impl ScenarioError {
 }
 
 /// Refuses a value unless it is as expected.
-fn expect(is_fine: bool, place: &str, expected: &str, found: impl fmt::Display) -> Checked {
+pub(crate) fn expect(
+    is_fine: bool,
+    place: &str,
+    expected: &str,
+    found: impl fmt::Display,
+) -> Checked {
     if is_fine {
         return Ok(());
     }
@@ -236,21 +240,38 @@ impl Scenario {
         let most = u64::from(Self::MAX_MEMBERS);
         expect((1..=most).contains(&total), "members", "1 to 24", total)?;
         let members = self.each_member();
-        let names: BTreeSet<&Slug> = members.iter().map(|it| &it.name).collect();
-        let distinct = names.len() as u64;
         expect(
-            distinct == total,
+            members.len() as u64 == total,
             "members",
-            "a name of its own for each",
-            "one twice, or too long",
+            "names of at most 64 characters, with their numbers",
+            "a longer one",
         )?;
-        for (place, member) in members.iter().enumerate() {
-            let is_host = place == 0;
-            let name = &member.name;
-            let expected = "a founder as the first member, who is the host";
-            expect(!is_host || member.is_founder(), "members", expected, name)?;
+        let plans = self.members.iter().enumerate();
+        let indexes =
+            plans.flat_map(|(index, plan)| (0..plan.count.unwrap_or(1)).map(move |_| index));
+        let mut names = BTreeSet::new();
+        for (index, member) in indexes.zip(&members) {
+            let (is_host, name, place) =
+                (names.is_empty(), &member.name, format!("members[{index}]"));
+            expect(
+                names.insert(name),
+                &format!("{place}.name"),
+                "a unique name",
+                format!("{name} twice"),
+            )?;
+            expect(
+                !is_host || member.is_founder(),
+                &place,
+                "a founder as the first member, which is the host",
+                name,
+            )?;
             let is_fine = is_host || member.behaviour != Behaviour::TwoFaced;
-            expect(is_fine, "members", "only the host to be two-faced", name)?;
+            expect(
+                is_fine,
+                &format!("{place}.behaviour"),
+                "only the host to be two-faced",
+                name,
+            )?;
         }
         self.validate_network(&names)?;
         self.validate_votes(&names)?;
@@ -275,20 +296,20 @@ impl Scenario {
             "at most 90",
             loss_percent,
         )?;
-        for outage in &self.outages {
+        for (index, outage) in self.outages.iter().enumerate() {
             let (from, until) = (outage.from_day, outage.until_day);
             let is_fine = from < until && until <= Self::MAX_DAY;
             let days = format!("{from} to {until}");
             expect(
                 is_fine,
-                "outages",
-                "an end after the beginning, by day 365",
+                &format!("outages[{index}].until_day"),
+                "an end after the start, by day 365",
                 days,
             )?;
             for member in &outage.members {
                 expect(
                     names.contains(member),
-                    "outages.members",
+                    &format!("outages[{index}].members"),
                     "a member",
                     member,
                 )?;
@@ -300,15 +321,22 @@ impl Scenario {
     fn validate_votes(&self, names: &BTreeSet<&Slug>) -> Checked {
         let count = self.votes.len();
         expect(count <= 64, "votes", "at most 64", count)?;
-        for vote in &self.votes {
+        for (index, vote) in self.votes.iter().enumerate() {
             expect(
                 vote.day <= Self::MAX_DAY,
-                "votes.day",
+                &format!("votes[{index}].day"),
                 "at most 365",
                 vote.day,
             )?;
-            for member in vote.by.iter().chain(vote.propose.member()) {
-                expect(names.contains(member), "votes", "a member", member)?;
+            for (field, member) in [("by", vote.by.as_ref()), ("propose", vote.propose.member())] {
+                if let Some(member) = member {
+                    expect(
+                        names.contains(member),
+                        &format!("votes[{index}].{field}"),
+                        "a member",
+                        member,
+                    )?;
+                }
             }
         }
         Ok(())
@@ -320,28 +348,6 @@ impl MemberPlan {
     #[must_use]
     pub fn is_founder(&self) -> bool {
         !self.joins_later && self.behaviour != Behaviour::Outsider
-    }
-}
-
-impl FromStr for Scenario {
-    type Err = ScenarioError;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let length = text.len();
-        expect(
-            length <= Self::MAX_BYTES,
-            "the text",
-            "at most 65536 bytes",
-            length,
-        )?;
-        let read: Result<Self, toml::de::Error> = toml::from_str(text);
-        let scenario = read.map_err(|error| {
-            let before = error.span().and_then(|span| text.get(..span.start));
-            let line = 1 + before.unwrap_or_default().matches('\n').count();
-            ScenarioError::Syntax(format!("line {line}: {}", error.message()))
-        })?;
-        scenario.validate()?;
-        Ok(scenario)
     }
 }
 

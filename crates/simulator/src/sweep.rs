@@ -297,8 +297,8 @@ impl fmt::Display for Sweep {
             writeln!(f, "{}", line.trim_end())?;
         }
         f.write_str(
-            "Take-over: half of the weight or less decides, or one member of several.\n\
-             Lock-up: several members with more than half of the weight can't decide while the others are silent.\n",
+            "Take-over: a single member, or at most half of the weight, can decide.\n\
+             Lock-up: members with a majority of the weight cannot decide while the others are silent.\n",
         )
     }
 }

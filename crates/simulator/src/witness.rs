@@ -119,8 +119,13 @@ const fn tree_of(head: &SignedHead) -> TreeRoot {
 }
 
 /// The head of a history, signed by the host for whoever follows it.
-pub(crate) fn signed_head(history: &Replica, host: &SeededKey, now: Timestamp) -> SignedHead {
-    let tree = history.tree(history.state.entries).unwrap_or(TreeRoot {
+pub(crate) fn signed_head(
+    history: &Replica,
+    size: u64,
+    host: &SeededKey,
+    now: Timestamp,
+) -> SignedHead {
+    let tree = history.tree(size).unwrap_or(TreeRoot {
         size: 0,
         root: Digest::ZERO,
     });

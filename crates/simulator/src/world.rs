@@ -3,17 +3,19 @@
 use std::collections::BTreeMap;
 
 use althing::values::slug::Slug;
-use althing::{Command, ProposalId, ProposalStatus, Timestamp};
+use althing::{Ballot, Command, ProposalId, ProposalStatus, Timestamp};
 
 use crate::Simulation;
 use crate::dishonest::{Message, Turn, act};
 use crate::founding::{START, found};
 use crate::host::News;
+use crate::host_attack::HostAdversary;
+use crate::host_rule::HostRule;
 use crate::member::{Opinions, Participant};
 use crate::promise::{Checker, Promise};
 use crate::random::Random;
 use crate::replica::Replica;
-use crate::scenario::{Scenario, ScenarioError};
+use crate::scenario::{Behaviour, Scenario, ScenarioError, expect};
 use crate::witness::Heard;
 
 /// Something that happens to a member.
@@ -21,6 +23,8 @@ enum Happening {
     Wakes,
     /// The host gets a command of this member.
     Receives(usize, Box<Command>),
+    /// The host records a command of this member that it had delayed.
+    Releases(usize, Box<Command>),
     /// The host is asked by this member for what comes behind so many entries.
     IsAsked(usize, usize),
     IsAnswered(News),
@@ -36,7 +40,7 @@ pub(crate) struct Planned {
     pub(crate) refusal: Option<&'static str>,
 }
 
-const HOUR: u64 = 3_600_000_000;
+pub(crate) const HOUR: u64 = 3_600_000_000;
 
 /// Days after the last planned vote on which dishonest members still act, whatever is decided early.
 const LATE_DAYS: u64 = 8;
@@ -58,15 +62,34 @@ pub(crate) struct World<'s> {
     pub(crate) planned: Vec<Planned>,
     pub(crate) refusals: BTreeMap<&'static str, u64>,
     pub(crate) checker: Checker<'s>,
+    pub(crate) host_attacks: Vec<&'s dyn HostAdversary>,
+    /// The run lasts beyond this day, so that the report shows the recovery.
+    last_attack_day: Option<u32>,
+    /// The commands that the host is holding, and until when.
+    pub(crate) delayed: Vec<(Timestamp, Command)>,
+    /// The ballots that reached the host in time and were censored or delayed.
+    pub(crate) withheld: Vec<Ballot>,
+    /// Timings end here: the final days heal all outages, which would understate them.
+    pub(crate) observed_until: Timestamp,
 }
 
 impl<'s> World<'s> {
     pub(crate) fn new(
         simulation: &'s Simulation<'s>,
         scenario: &'s Scenario,
+        host: &'s [HostRule],
         seed: u64,
     ) -> Result<Self, ScenarioError> {
         scenario.validate()?;
+        for (index, member) in scenario.members.iter().enumerate() {
+            expect(
+                member.behaviour != Behaviour::Custom || simulation.adversary.is_some(),
+                &format!("members[{index}].behaviour"),
+                "a built-in behaviour such as \"opponent\"",
+                "\"custom\", which needs an adversary written in Rust",
+            )?;
+        }
+        let attacks = host.iter().map(|rule| rule as &dyn HostAdversary);
         let genesis = found(scenario)?;
         let replica = Replica::founded(&genesis, scenario.rules.constitution(), simulation.engine);
         let plans = scenario.each_member().into_iter().enumerate();
@@ -88,6 +111,11 @@ impl<'s> World<'s> {
             planned: vec![Planned::default(); scenario.votes.len()],
             refusals: BTreeMap::new(),
             checker: Checker::new(simulation.promise, simulation.engine, honest),
+            host_attacks: attacks.chain(simulation.host).collect(),
+            last_attack_day: host.iter().filter_map(|rule| rule.until_day).max(),
+            delayed: Vec::new(),
+            withheld: Vec::new(),
+            observed_until: START,
         })
     }
 
@@ -110,10 +138,13 @@ impl<'s> World<'s> {
                 }
             } else if wakes || !self.members[member].is_down {
                 self.happen(member, happening);
+                self.observe(member);
             }
         }
+        self.observed_until = self.now;
         if self.checker.breach.is_none() {
             self.settle_up();
+            self.check_withheld();
         }
     }
 
@@ -126,6 +157,12 @@ impl<'s> World<'s> {
             .unwrap_or(Timestamp::MAX);
         self.queued += 1;
         self.queue.insert((at, self.queued), (member, happening));
+    }
+
+    pub(crate) fn delay(&mut self, from: usize, command: Command, until: Timestamp) {
+        self.delayed.push((until, command.clone()));
+        let after = until.as_micros() - self.now.as_micros();
+        self.schedule(after, 0, Happening::Releases(from, Box::new(command)));
     }
 
     fn sleep(&mut self, member: usize) {
@@ -166,20 +203,23 @@ impl<'s> World<'s> {
     /// Returns whether every planned vote is over, or was not proposed in time.
     fn is_over(&self) -> bool {
         let days = self.scenario.votes.iter().map(|vote| u64::from(vote.day));
+        let days = days.chain(self.last_attack_day.map(u64::from));
         let passed = self.day().saturating_sub(days.max().unwrap_or(0));
         let state = &self.members[0].replica.state;
         let mut votes = self
             .planned
             .iter()
             .filter_map(|it| state.proposals.get(it.id?));
-        let is_open = votes.any(|vote| vote.status == ProposalStatus::Open);
+        let is_open = votes.any(|vote| vote.status == ProposalStatus::Open)
+            || self.delayed.iter().any(|(until, _)| *until >= self.now);
         passed > if is_open { MOST_DAYS } else { LATE_DAYS }
     }
 
     fn happen(&mut self, member: usize, happening: Happening) {
         match happening {
             Happening::Wakes => self.wake(member),
-            Happening::Receives(from, command) => self.record(from, &command),
+            Happening::Receives(from, command) => self.receive(from, *command),
+            Happening::Releases(from, command) => self.record(from, &command),
             Happening::IsAsked(from, known) => {
                 let news = self.embellished_news(from, known);
                 self.send(0, from, 0, Happening::IsAnswered(news));

@@ -7,13 +7,16 @@
     reason = "tests read files and the environment, and fail loudly"
 )]
 
+#[path = "scenarios/host.rs"]
+mod host;
+
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use althing::ProposalStatus::{self, Passed, Rejected};
 use althing::rules::evidence::Evidence;
 use althing::{Entry, Event, State};
-use althing_simulator::{Promise, Report, RuleSet, Scenario, Simulation, run};
+use althing_simulator::{Promise, Report, RuleSet, Scenario, ScenarioFile, Simulation, run};
 
 fn gallery() -> PathBuf {
     [env!("CARGO_MANIFEST_DIR"), "../../examples/scenarios"]
@@ -48,7 +51,9 @@ fn each_scenario_of_the_gallery_ends_as_it_says() {
         &'static [&'static str],
         Option<Promise>,
     );
-    let cases: [(&str, Expected); 9] = [
+    let cases: [(&str, Expected); 11] = [
+        ("held-objections", (&[Passed], &[], Some(Promise::LastWord))),
+        ("hidden-revocation", (&[Passed, Passed], &[], None)),
         (
             "everybody-honest",
             (&[Passed, Rejected, Passed, Passed, Passed], &[], None),
@@ -71,11 +76,11 @@ fn each_scenario_of_the_gallery_ends_as_it_says() {
     assert_eq!(std::fs::read_dir(gallery()).unwrap().count(), cases.len());
     for (name, (votes, accused, breach)) in cases {
         let text = std::fs::read_to_string(gallery().join(name).with_extension("toml")).unwrap();
-        let scenario: Scenario = text
+        let scenario: ScenarioFile = text
             .parse()
             .unwrap_or_else(|error| panic!("{name}: {error}"));
         for seed in 0..5 {
-            let report = run(&scenario, seed).unwrap();
+            let report = Simulation::default().run_file(&scenario, seed).unwrap();
             assert_eq!(statuses(&report), votes, "{report}");
             assert_eq!(
                 report.breach.as_ref().map(|it| it.promise),
@@ -111,7 +116,7 @@ fn a_scenario_that_does_not_fit_together_is_refused_with_what_was_expected() {
         (
             "members = [{ name = 'a' }, { name = 'a' }]",
             "scenario.value",
-            "a name of its own",
+            "line 2, members[1].name: expected a unique name",
         ),
         (
             "members = [{ name = 'a', count = 4000000000 }]",
@@ -146,7 +151,7 @@ fn a_scenario_that_does_not_fit_together_is_refused_with_what_was_expected() {
         (
             "MEMBERS\nvotes = [{ day = 1, propose = { ban = 'bank' } }]",
             "scenario.syntax",
-            "unknown variant `ban`",
+            "line 3, votes[0].propose.ban: unknown choice `ban`",
         ),
         (
             "MEMBERS\npolicy = [{ name = 'own', kinds = ['remove-node'] }]",

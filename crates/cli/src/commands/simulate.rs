@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use althing::ProposalStatus;
-use althing_simulator::{Report, RuleSet, Scenario, ScenarioError, Simulation, Sweep, run as play};
+use althing_simulator::{
+    Report, RuleSet, Scenario, ScenarioError, ScenarioFile, Simulation, Sweep, run as play,
+};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde_json::Value;
@@ -14,29 +16,30 @@ use crate::output::{CliOutput, CommandReport};
 use crate::statement_file::{read_text, write_text};
 use crate::style::{bad, escaped_lines, good, plural};
 
-/// Play groups with dishonest members, and compare rules.
+/// Simulate dishonest members and hosts, and compare voting rules.
 #[derive(Debug, Subcommand)]
 pub enum SimulateCommand {
-    /// Play a scenario, and tell what happened.
+    /// Run a scenario and report what happened.
     #[command(after_long_help = help!(
         "  althing simulate run group.toml --html run.html
 
-A scenario such as group.toml:
+Example group.toml:
 
   name = \"One of five lies\"
   members = [{ name = \"clinic\", count = 4 }, { name = \"bank\", behaviour = \"liar\" }]
   votes = [
       { day = 0, propose = { authorize = \"triage\" } },
       { day = 3, propose = { remove = \"bank\" } },
-  ]"
+  ]
+  host = [{ attack = \"delay\", statements = \"ballots\", hours = 12 }]"
     ))]
     Run(RunArgs),
-    /// Play random groups until one breaks a promise, and show the least that it takes.
+    /// Search random scenarios for an invariant violation and shrink it.
     #[command(after_long_help = help!(
         "  althing simulate search --runs 10000\n  althing simulate search --rules quorum > found.txt"
     ))]
     Search(SearchArgs),
-    /// Show from which weight on a group is locked up or taken over, under these rules and others.
+    /// Show how much weight can block or take over a group under different rules.
     #[command(after_long_help = help!(
         "  althing simulate sweep\n  althing simulate sweep our-group.toml --svg rules.svg"
     ))]
@@ -48,10 +51,10 @@ A scenario such as group.toml:
 pub struct RunArgs {
     /// The scenario, in TOML. `-` reads standard input.
     scenario: PathBuf,
-    /// Another number gives other delays, losses and lies.
+    /// The random seed for delays, losses and dishonest behaviour.
     #[arg(long, default_value_t = 0)]
     seed: u64,
-    /// Write all of it as a page, too, that looks like a real group's.
+    /// Also write an HTML report with a timeline.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 }
@@ -59,10 +62,10 @@ pub struct RunArgs {
 /// Arguments of `simulate search`.
 #[derive(Debug, Args)]
 pub struct SearchArgs {
-    /// The number of groups.
+    /// The number of scenarios.
     #[arg(long, default_value_t = 1_000)]
     runs: u64,
-    /// The seed of the first one.
+    /// The seed of the first scenario.
     #[arg(long, default_value_t = 0)]
     from: u64,
     /// Rules: althing, more-than-half, two-thirds, three-quarters, everybody or quorum.
@@ -73,10 +76,10 @@ pub struct SearchArgs {
 /// Arguments of `simulate sweep`.
 #[derive(Debug, Args)]
 pub struct SweepArgs {
-    /// Scenarios with the members and requirements to look at. [default: groups that many have]
+    /// Scenarios whose members and policy to analyze. [default: typical groups]
     #[arg(value_name = "SCENARIO")]
     groups: Vec<PathBuf>,
-    /// Draw the result, too.
+    /// Also write an SVG chart.
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
 }
@@ -89,7 +92,7 @@ fn parse_rules(name: &str) -> Result<RuleSet, String> {
 pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, CliError> {
     match command {
         SimulateCommand::Run(it) => {
-            let report = play(&read_scenario(&it.scenario)?, it.seed)?;
+            let report = Simulation::default().run_file(&read_scenario(&it.scenario)?, it.seed)?;
             let exit = exit(report.breach.is_some());
             if let Some(path) = &it.html {
                 write_text(path, &report.page(), output)?;
@@ -106,8 +109,11 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
             let sweep = if it.groups.is_empty() {
                 Sweep::over_typical_groups()?
             } else {
-                let groups: Result<Vec<_>, _> =
-                    it.groups.iter().map(|it| read_scenario(it)).collect();
+                let groups: Result<Vec<_>, _> = it
+                    .groups
+                    .iter()
+                    .map(|path| read_scenario(path).map(|file| file.scenario().clone()))
+                    .collect();
                 Sweep::over(&groups?, &RuleSet::ALL)?
             };
             if let Some(path) = &it.svg {
@@ -132,7 +138,7 @@ const fn exit(is_broken: bool) -> ExitReason {
     }
 }
 
-fn read_scenario(path: &Path) -> Result<Scenario, CliError> {
+fn read_scenario(path: &Path) -> Result<ScenarioFile, CliError> {
     let scenario = read_text(path)?.parse();
     scenario.map_err(|error: ScenarioError| {
         let mut failure = CliError::from(error);
@@ -194,17 +200,17 @@ impl CommandReport for SearchReport {
 
     fn text(&self) -> String {
         let text = format!(
-            "{}, {}, {} passed, {} caught lying\n",
+            "{}, {}, {} passed, {} caught equivocating\n",
             plural(self.runs, "random group"),
             plural(self.votes, "vote"),
             self.passed,
             plural(self.accused, "member"),
         );
         match &self.counterexample {
-            None => format!("{text}{}\n", good("every promise held")),
+            None => format!("{text}{}\n", good("all invariants held")),
             Some(Counterexample { scenario, report }) => format!(
                 "{text}{}\n\n{}\nThe scenario, for `althing simulate run FILE --seed {}`:\n\n{scenario}",
-                bad("a promise was broken; this is the least that it takes"),
+                bad("an invariant was violated; this is the smallest scenario found"),
                 report.text(),
                 report.seed,
             ),

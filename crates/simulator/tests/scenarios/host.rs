@@ -1,0 +1,222 @@
+//! Dishonest hosts, timings and error messages.
+
+use std::sync::{Arc, Mutex};
+
+use althing::Command;
+use althing_simulator::{HostAction, HostAdversary, HostTurn};
+
+use super::*;
+
+const HOUR: u64 = 3_600;
+const DAY: u64 = 24 * HOUR;
+const GROUP: &str = "name = 'x'\nmembers = [{ name = 'clinic', count = 5 }]\n";
+const GRANT: &str = "votes = [{ day = 0, propose = { authorize = 'triage' } }]\n";
+const HIDDEN: &str = include_str!("../../../../examples/scenarios/hidden-revocation.toml");
+
+fn play(text: &str) -> Report {
+    Simulation::default()
+        .run_file(&text.parse().unwrap(), 0)
+        .unwrap()
+}
+
+fn attacked(rule: &str) -> Report {
+    play(&format!("{GROUP}{GRANT}host = [{{ {rule} }}]"))
+}
+
+#[test]
+fn held_objections_change_the_outcome() {
+    let text = include_str!("../../../../examples/scenarios/held-objections.toml");
+    let (report, honest) = (play(text), play(&text.replace("\nhost =", "\n#")));
+    assert_eq!(
+        (statuses(&report), statuses(&honest)),
+        (vec![Passed], vec![Rejected])
+    );
+    assert_eq!(report.decision_times[0].seconds, 7 * DAY);
+    assert!(
+        report.to_string().contains("the host withheld clinic-"),
+        "{report}"
+    );
+    assert!(
+        text.parse::<Scenario>().is_err(),
+        "attacks must not be dropped silently"
+    );
+}
+
+#[test]
+fn a_hidden_revocation_exposes_only_its_victim() {
+    let report = play(HIDDEN);
+    let (victim, others) = report.exposures.split_last().unwrap();
+    assert!(
+        (6 * DAY..8 * DAY).contains(&victim.seconds) && !victim.ongoing,
+        "{report}"
+    );
+    assert_eq!((others.len(), others[0].seconds), (6, 0));
+    assert!(others.iter().all(|member| member.seconds <= 6 * HOUR));
+    assert!(report.page().contains("<td>clinic-6</td><td>6 d "));
+
+    let crash = "outages = [{ members = ['clinic-6'], from_day = 5, until_day = 7, crash = true }]";
+    let interrupted = &play(&format!("{HIDDEN}{crash}")).exposures[6];
+    assert_eq!(
+        (interrupted.periods.len(), interrupted.seconds / DAY),
+        (2, 4)
+    );
+
+    let forever = play(&HIDDEN.replace(", until_day = 10", ""));
+    assert!(forever.exposures[6].ongoing);
+    assert_eq!(forever.breach.unwrap().promise, Promise::Progress);
+}
+
+#[test]
+fn censoring_and_delaying_postpone_decisions() {
+    assert_eq!(
+        statuses(&attacked("attack = 'censor', statements = 'proposals'")),
+        []
+    );
+    assert_eq!(
+        statuses(&attacked("attack = 'censor', statements = 'approvals'")),
+        [Rejected]
+    );
+    for (rule, days) in [
+        ("attack = 'censor', statements = 'freezes'", 0),
+        ("attack = 'censor', from_day = 5", 0),
+        ("attack = 'censor', until_day = 20", 20),
+        ("attack = 'delay', statements = 'ballots', hours = 72", 3),
+        (
+            "attack = 'delay', statements = 'proposals', hours = 480",
+            20,
+        ),
+    ] {
+        let report = attacked(rule);
+        assert!(
+            (days..days + 2).contains(&(report.decision_times[0].seconds / DAY)),
+            "{rule}: {report}"
+        );
+        assert_eq!((statuses(&report), report.breach), (vec![Passed], None));
+    }
+}
+
+#[test]
+fn reordering_records_the_newest_ballot_first() {
+    let times = Arc::new(Mutex::new(Vec::new()));
+    let seen = Arc::clone(&times);
+    let watch = move |_: &State, entry: &Entry| {
+        if let Event::VoteCast(ballot) = &entry.event {
+            seen.lock().unwrap().push(ballot.content().cast_at);
+        }
+        Ok(())
+    };
+    let text = format!(
+        "{GROUP}{GRANT}host = [{{ attack = 'reorder', statements = 'ballots', hours = 96 }}]"
+    );
+    let report = Simulation::default()
+        .with_promise(&watch)
+        .run_file(&text.parse().unwrap(), 0)
+        .unwrap();
+    let times = times.lock().unwrap();
+    assert!(
+        times.len() == 5 && times.iter().rev().is_sorted(),
+        "{times:?}"
+    );
+    assert_eq!(report.breach, None);
+}
+
+#[test]
+fn a_host_can_be_written_in_rust() {
+    struct Selfish;
+    impl HostAdversary for Selfish {
+        fn receive(&self, turn: &HostTurn<'_>, _: &Command) -> HostAction {
+            if turn.member == "clinic-1" {
+                HostAction::Record
+            } else {
+                HostAction::Censor
+            }
+        }
+    }
+    let scenario = format!("{GROUP}{GRANT}").parse().unwrap();
+    let report = Simulation::default()
+        .with_host(&Selfish)
+        .run(&scenario, 0)
+        .unwrap();
+    assert_eq!(statuses(&report), [Rejected]);
+}
+
+#[test]
+fn a_violation_says_what_went_wrong() {
+    let scenario = format!("{GROUP}{GRANT}").parse().unwrap();
+    let report = Simulation::default()
+        .with_promise(&|_, _| Err("too soon".to_owned()))
+        .run(&scenario, 0);
+    assert_eq!(
+        report.unwrap().breach.unwrap().to_string(),
+        "Custom invariant violated by day 0: entry 2: too soon"
+    );
+}
+
+#[test]
+fn custom_behaviour_needs_an_adversary() {
+    let file = GROUP
+        .replace("count", "behaviour = 'custom', count")
+        .parse()
+        .unwrap();
+    let error = Simulation::default().run_file(&file, 0).unwrap_err();
+    assert!(
+        error
+            .to_string()
+            .starts_with("line 2, members[0].behaviour: "),
+        "{error}"
+    );
+    assert!(run(file.scenario(), 0).is_err());
+    assert!(
+        Simulation::default()
+            .with_adversary(&|_| ())
+            .run_file(&file, 0)
+            .is_ok()
+    );
+}
+
+#[test]
+fn errors_name_the_line_and_field() {
+    for (text, expected) in [
+        (
+            "votes = ['x']",
+            "line 3, votes[0]: expected a table, found string",
+        ),
+        (
+            "votes = { day = 1 }",
+            "line 3, votes: expected a list, found a table",
+        ),
+        (
+            "[[votes]]\nday = -1",
+            "line 4, votes[0].day: expected a whole number",
+        ),
+        (
+            "[[votes]]\nday = 1",
+            "line 3, votes[0]: missing field `propose`",
+        ),
+        (
+            "[[votes]]\nday = 1\npropose = 'revoke'",
+            "line 5, votes[0].propose: expected one choice",
+        ),
+        (
+            "[[votes]]\npropose.revoke = 'x'\nday = 400",
+            "line 5, votes[0].day: expected at most 365",
+        ),
+        (
+            "[[host]]\nattack = 'delay'",
+            "line 3, host[0].hours: expected 1 to 1000",
+        ),
+        (
+            "[[host]]\nattack = 'drop'",
+            "line 4, host[0].attack: unknown choice `drop`",
+        ),
+        (
+            "[[host]]\nattack = 'hide'\nmembers = ['bank']",
+            "line 5, host[0].members: expected a member",
+        ),
+    ] {
+        let error = format!("{GROUP}{text}")
+            .parse::<ScenarioFile>()
+            .unwrap_err();
+        assert!(error.to_string().starts_with(expected), "{text}: {error}");
+    }
+}
