@@ -32,51 +32,20 @@
 //! # A decision, from key to grant
 //!
 //! ```
-//! use althing::*;
-//! use althing::ledger::signing::{JournaledKey, ProposalDraft};
+//! use althing::{Context, Decision, Founding, GrantKind, KeyStore, Ledger, Proposal};
 //!
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let dir = tempfile::tempdir()?;
-//! # let now: Timestamp = ledger::clock::system_time();
 //! # let dir = dir.path();
-//! let key = SigningKey::generate(KeyAlgorithm::MlDsa65)?;
+//! let keys = KeyStore::new(dir.join("keys"));
+//! let mut clinic = keys.create_signer("clinic")?;
+//! let genesis = Founding::builder("One clinic").founder(keys.public("clinic")?).sign([&clinic])?;
+//! let ledger = Ledger::found(dir.join("governance"), &genesis)?;
 //!
-//! // Every founder signs who belongs to the group, and what grants need.
-//! let statement = Statement::new(Founding {
-//!     created_at: now,
-//!     founders: vec![Founder {
-//!         domain: None,
-//!         machine_key: None,
-//!         name: "clinic".parse()?,
-//!         roles: Default::default(),
-//!         voting_key: key.public_key().clone(),
-//!         weight: Weight::ONE,
-//!     }],
-//!     host: Host { node: key.node_id(), url: None },
-//!     name: "One clinic".parse()?,
-//!     nonce: "2026-05-04".parse()?,
-//!     policy: Policy::default(),
-//! })?;
-//! let signatures = vec![key.sign_message(&statement.message())?];
-//! let ledger = Ledger::found(dir.join("governance"), &Genesis { signatures, statement })?;
+//! let proposal = ledger.propose(&clinic, Proposal::authorize_model("did:example:triage"))?;
+//! ledger.vote(&mut clinic, proposal, Decision::Approve, "Tested for a month.")?;
 //!
-//! // Somebody proposes, and members vote.
-//! let mut clinic = JournaledKey::open(key, &dir.join("keys"))?;
-//! let triage: Subject = "did:example:triage".parse()?;
-//! let draft = ProposalDraft {
-//!     action: Action::AuthorizeModel(GrantTerms::unlimited(triage.clone())),
-//!     title: "Triage 1.2".parse()?,
-//!     description: "".parse()?,
-//!     parameters: Default::default(),
-//! };
-//! ledger.submit(Command::Propose(clinic.propose(draft, &ledger.view()?.state, now)?))?;
-//! let state = &ledger.view()?.state;
-//! let proposal = state.proposals.open().next().ok_or("it is open")?;
-//! let approval = (Decision::Approve, "Tested for a month.".parse()?);
-//! let recorded = ledger.submit(Command::Vote(clinic.vote(approval, proposal, state, now)?))?;
-//!
-//! let operations: Vec<&str> = recorded.iter().map(|entry| entry.event.operation()).collect();
-//! assert_eq!(operations, ["vote_cast", "consensus_reached", "authorization_granted"]);
+//! let triage = "did:example:triage".parse()?;
 //! assert!(ledger.check(GrantKind::Model, &triage, &Context::default())?.is_allowed());
 //! # Ok(())
 //! # }
@@ -94,7 +63,9 @@ compile_error!("Althing needs Linux or macOS. On Windows, build and run it insid
 
 pub mod analysis;
 pub mod artifact;
+pub mod audit;
 pub mod authorization;
+mod builders;
 pub mod chain;
 mod denials;
 pub mod keys;
@@ -117,6 +88,7 @@ mod test_support;
 pub mod testing;
 pub mod values;
 
+pub use builders::{FounderBuilder, FoundingBuilder, ProposalBuilder, StatementFailure};
 pub use chain::checkpoint::Checkpoint;
 pub use chain::entry::Entry;
 pub use chain::line::Head;
@@ -141,5 +113,5 @@ pub use values::id::{GrantId, LedgerId, NodeId, ProposalId, Subject};
 pub use values::key::{KeyAlgorithm, PublicKey, SignatureVerifier};
 pub use values::merkle::InclusionProof;
 pub use values::scope::{Context, Scope};
-pub use values::time::Timestamp;
+pub use values::time::{Seconds, Timestamp};
 pub use values::weight::Weight;

@@ -300,7 +300,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     /// [`Head::GENESIS`] begins with the founding.
     #[must_use]
     pub fn subscribe(&self, after: Head) -> Subscription<S> {
-        Subscription::new(Arc::clone(&self.0.live), after)
+        Subscription::new(self.clone(), Arc::clone(&self.0.live), after)
     }
 
     /// Lets the writer end when it has answered what it has, until somebody submits something.

@@ -9,10 +9,12 @@
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
+use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
-use super::LedgerError;
 use super::live::LiveView;
+use super::{Ledger, LedgerError};
+use crate::authorization::Role;
 use crate::chain::entry::Entry;
 use crate::chain::line::{Head, Line};
 use crate::storage::backend::{Disk, Storage};
@@ -27,11 +29,56 @@ const LOOK: Duration = Duration::from_millis(200);
 ///
 /// Iterating waits for the next entry, and ends with the first error. Keep the [head](Entry::head) of the last entry
 /// that you have dealt with: a subscription behind it goes on where you left, and refuses another ledger.
+///
+/// On the host, a subscription that has caught up records any deadlines that have passed, so that a
+/// read model agrees with [`Ledger::check`]. That can wait for the write lock. See [`read_only`](Self::read_only).
 pub struct Subscription<S: Storage = Disk> {
     live: Arc<LiveView<S>>,
     after: Head,
     read: VecDeque<Entry>,
     has_failed: bool,
+    deadlines: Option<Deadlines<S>>,
+}
+
+/// How long to leave the writer alone after it could not record a deadline.
+const RETRY: Duration = Duration::from_secs(30);
+
+struct Deadlines<S: Storage> {
+    ledger: Ledger<S>,
+    /// A pointer, because writing needs more trait bounds than a subscription has.
+    record: fn(&Ledger<S>) -> Option<()>,
+    /// The head at the last attempt, and when that ended.
+    attempt: Option<(Head, Instant)>,
+}
+
+impl<S: Storage> Deadlines<S> {
+    /// Returns whether there may be new entries after `head`.
+    fn catch_up(&mut self, head: Head) -> bool {
+        let has_just_failed = self
+            .attempt
+            .is_some_and(|(last, at)| last == head && at.elapsed() < RETRY);
+        if has_just_failed || (self.record)(&self.ledger).is_none() {
+            return false;
+        }
+        self.attempt = Some((head, Instant::now()));
+        true
+    }
+}
+
+/// Gives the writer a turn if a deadline has passed on the host. Returns `None` otherwise.
+fn record_deadlines<S: Storage + Clone + Send + Sync + 'static>(ledger: &Ledger<S>) -> Option<()> {
+    let authorizer = ledger.authorizer().ok()?;
+    if authorizer.state().entries == authorizer.view().head.seq
+        || authorizer.health().role() != Role::Host
+    {
+        return None;
+    }
+    ledger.live().check_writable().ok()?;
+    let (done, wait) = channel::<()>();
+    // A subscriber without write access must keep reading what other processes record.
+    let _ = ledger.submit_then(Vec::new(), move |_| drop(done));
+    let _ = wait.recv();
+    Some(())
 }
 
 impl<S: Storage> std::fmt::Debug for Subscription<S> {
@@ -43,13 +90,28 @@ impl<S: Storage> std::fmt::Debug for Subscription<S> {
 }
 
 impl<S: Storage> Subscription<S> {
-    pub(super) fn new(live: Arc<LiveView<S>>, after: Head) -> Self {
+    pub(super) fn new(ledger: Ledger<S>, live: Arc<LiveView<S>>, after: Head) -> Self
+    where
+        S: Clone + Send + Sync + 'static,
+    {
         Self {
             live,
             after,
             read: VecDeque::new(),
             has_failed: false,
+            deadlines: Some(Deadlines {
+                ledger,
+                record: record_deadlines,
+                attempt: None,
+            }),
         }
+    }
+
+    /// Never writes. Decisions at deadlines then arrive once another handle or process records them.
+    #[must_use]
+    pub fn read_only(mut self) -> Self {
+        self.deadlines = None;
+        self
     }
 
     /// The next entry, if there is one within `patience`.
@@ -57,9 +119,16 @@ impl<S: Storage> Subscription<S> {
     /// # Errors
     /// [`LedgerError`] where the ledger can't be read, or does not hold the entry that was seen before.
     pub fn next_within(&mut self, patience: Duration) -> Result<Option<Entry>, Arc<LedgerError>> {
-        let end = Instant::now() + patience;
+        let start = Instant::now();
         while self.read.is_empty() && !self.read_on()? {
-            let left = end.saturating_duration_since(Instant::now());
+            if self
+                .deadlines
+                .as_mut()
+                .is_some_and(|deadlines| deadlines.catch_up(self.after))
+            {
+                continue;
+            }
+            let left = patience.saturating_sub(start.elapsed());
             if left.is_zero() {
                 return Ok(None);
             }

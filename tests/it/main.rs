@@ -18,6 +18,7 @@ mod bytes;
 mod checkpoint;
 mod counterfactual;
 mod divergence;
+mod embedding;
 mod generated;
 mod golden;
 mod kills;

@@ -1,0 +1,274 @@
+//! The history as flat audit entries, in the format of `pqc-ai-governance`.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::rules::Constitution;
+use crate::rules::event::Consensus;
+use crate::rules::evidence::Evidence;
+use crate::rules::state::{CastVote, ProposalState};
+use crate::values::slug::Slug;
+use crate::values::text::named_enum;
+use crate::{
+    Action, Decision, Digest, Entry, Event, Head, Ledger, LedgerError, NodeId, ProposalId,
+    ProposalKind, State, Timestamp, Weight,
+};
+
+named_enum! {
+    /// The operations of the audit format. Other events, such as freezes, have no audit entry.
+    #[non_exhaustive]
+    AuditOperation, "an audit operation, such as vote_cast",
+    {
+        /// A proposal was opened.
+        ProposalCreated = "proposal_created",
+        /// A member voted.
+        VoteCast = "vote_cast",
+        /// A proposal passed or was rejected.
+        ConsensusReached = "consensus_reached",
+        /// A member equivocated.
+        ByzantineDetected = "byzantine_detected",
+        /// A member founded or joined the group.
+        NodeAdded = "node_added",
+        /// A member was removed.
+        NodeRemoved = "node_removed",
+        /// A grant was given.
+        AuthorizationGranted = "authorization_granted",
+        /// Grants were revoked.
+        AuthorizationRevoked = "authorization_revoked",
+    }
+}
+
+/// Selects audit entries. The default selects all of them, oldest first.
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct AuditFilter {
+    operations: Vec<AuditOperation>,
+    proposal: Option<ProposalId>,
+    actor: Option<NodeId>,
+    limit: Option<usize>,
+    newest_first: bool,
+}
+
+impl AuditFilter {
+    /// Keeps this operation. Repeat it to keep several.
+    pub fn operation(mut self, operation: AuditOperation) -> Self {
+        self.operations.push(operation);
+        self
+    }
+
+    /// Keeps the entries about one proposal.
+    pub const fn proposal(mut self, proposal: ProposalId) -> Self {
+        self.proposal = Some(proposal);
+        self
+    }
+
+    /// Keeps the entries by or about one member.
+    pub const fn actor(mut self, member: NodeId) -> Self {
+        self.actor = Some(member);
+        self
+    }
+
+    /// Keeps the first `count` matches in the chosen order.
+    pub const fn limit(mut self, count: usize) -> Self {
+        self.limit = Some(count);
+        self
+    }
+
+    /// Starts with the newest entry.
+    pub const fn newest_first(mut self) -> Self {
+        self.newest_first = true;
+        self
+    }
+
+    /// Applies the filter to entries that are given oldest first.
+    pub fn select(&self, entries: impl IntoIterator<Item = AuditEntry>) -> Vec<AuditEntry> {
+        let limit = self.limit.unwrap_or(usize::MAX);
+        let matches = entries.into_iter().filter(|entry| {
+            (self.operations.is_empty() || self.operations.contains(&entry.operation))
+                && self.proposal.is_none_or(|id| entry.proposal_id == Some(id))
+                && self.actor.is_none_or(|node| entry.actor_did == Some(node))
+        });
+        if !self.newest_first {
+            return matches.take(limit).collect();
+        }
+        let mut newest = VecDeque::new();
+        for entry in matches {
+            newest.push_front(entry);
+            newest.truncate(limit);
+        }
+        newest.into()
+    }
+}
+
+impl Ledger {
+    /// Reads the recorded history as audit entries.
+    ///
+    /// # Errors
+    /// If the ledger cannot be read.
+    pub fn audit(&self, filter: &AuditFilter) -> Result<Vec<AuditEntry>, Arc<LedgerError>> {
+        let (mut log, mut failure) = (AuditLog::default(), None);
+        let mut history = self.subscribe(Head::GENESIS).read_only();
+        let entries = (0..self.view()?.head.seq).map_while(|_| {
+            history
+                .next_within(Duration::ZERO)
+                .map_err(|error| failure = Some(error))
+                .ok()?
+        });
+        let selected = filter.select(entries.flat_map(|entry| log.read(&entry)));
+        failure.map_or(Ok(selected), Err)
+    }
+}
+
+/// Returns the JSON array that `althing export --format audit-json` writes.
+#[must_use]
+pub fn to_json(entries: &[AuditEntry]) -> String {
+    // An entry has only string keys, so it always serializes.
+    let lines: Vec<String> = entries.iter().flat_map(serde_json::to_string).collect();
+    format!("[\n{}\n]\n", lines.join(",\n"))
+}
+
+/// One flat audit entry.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct AuditEntry {
+    /// Its time.
+    pub timestamp: Timestamp,
+    /// What happened.
+    pub operation: AuditOperation,
+    /// The proposal concerned.
+    pub proposal_id: Option<ProposalId>,
+    /// The model, agent or member that the proposal is about.
+    pub subject_id: Option<String>,
+    /// The kind of the proposal.
+    pub kind: Option<ProposalKind>,
+    /// The member that acted, or was acted upon.
+    pub actor_did: Option<NodeId>,
+    /// The vote, or the outcome: `passed` or `rejected`.
+    pub decision: Option<&'static str>,
+    /// Everything else, by name.
+    pub details: Value,
+}
+
+/// Converts a stream of ledger entries, starting with the founding.
+#[derive(Debug, Default)]
+pub struct AuditLog {
+    state: Option<State>,
+}
+
+impl AuditLog {
+    /// Converts the next entry. The founding gives one audit entry per founder.
+    pub fn read(&mut self, entry: &Entry) -> Vec<AuditEntry> {
+        let at = entry.timestamp;
+        if let Event::LedgerCreated(genesis) = &entry.event {
+            let founding = &genesis.statement;
+            self.state = Some(State::founded(founding, at, Constitution::default()));
+            let founders = founding.content().founders.iter();
+            let added = founders.map(|founder| AuditEntry {
+                timestamp: at,
+                operation: AuditOperation::NodeAdded,
+                proposal_id: None,
+                subject_id: None,
+                kind: None,
+                actor_did: Some(founder.node()),
+                decision: None,
+                details: admitted(&founder.name, founder.weight),
+            });
+            return added.collect();
+        }
+        let Some(state) = &mut self.state else {
+            return Vec::new();
+        };
+        state.apply(at, &entry.event);
+        audited(state, entry).into_iter().collect()
+    }
+}
+
+fn audited(state: &State, entry: &Entry) -> Option<AuditEntry> {
+    let event = &entry.event;
+    let proposal = event.proposal().and_then(|id| state.proposals.get(id));
+    let action = proposal.map(|proposal| &proposal.content.action);
+    let (decision, details) = match event {
+        Event::ProposalCreated(signed) => (None, json!({"title": signed.content().title})),
+        Event::VoteCast(signed) => {
+            let vote_id = Digest::of(signed.statement.as_str().as_bytes());
+            (
+                Some(signed.content().decision.name()),
+                json!({"vote_id": vote_id}),
+            )
+        }
+        Event::ConsensusReached(decision) => {
+            let outcome = if decision.has_passed() {
+                "passed"
+            } else {
+                "rejected"
+            };
+            (Some(outcome), counted(decision, proposal?))
+        }
+        Event::ByzantineDetected(evidence) => (None, contradicted(evidence)),
+        Event::NodeAdded { member, .. } => (None, admitted(&member.name, member.weight)),
+        Event::NodeRemoved { .. }
+        | Event::AuthorizationGranted { .. }
+        | Event::AuthorizationRevoked { .. } => (None, json!({})),
+        _ => return None,
+    };
+    Some(AuditEntry {
+        timestamp: entry.timestamp,
+        operation: event.operation().parse().ok()?,
+        proposal_id: event.proposal(),
+        subject_id: action.and_then(Action::subject),
+        kind: action.map(Action::kind),
+        actor_did: match event {
+            Event::NodeAdded { member, .. } => Some(member.keys.node),
+            Event::NodeRemoved { node, .. } => Some(*node),
+            _ => event.actor(),
+        },
+        decision,
+        details,
+    })
+}
+
+fn admitted(name: &Slug, weight: Weight) -> Value {
+    json!({"name": name, "weight": weight})
+}
+
+/// The ledger's entry omits abstentions and the number of ballots, so they come from the state.
+fn counted(decision: &Consensus, proposal: &ProposalState) -> Value {
+    let votes = || {
+        let electorate = proposal.electorate.values();
+        electorate.filter_map(|elector| Some((elector.weight.get(), elector.vote.as_ref()?)))
+    };
+    let abstains = |(_, vote): &(u64, &CastVote)| {
+        vote.ballot.content().decision == Decision::Abstain && !vote.is_contradicted
+    };
+    let abstaining: u64 = votes().filter(abstains).map(|(weight, _)| weight).sum();
+    let missing: Vec<String> = (decision.shortfalls.iter())
+        .map(ToString::to_string)
+        .collect();
+    let reason = match missing.as_slice() {
+        [] => "all requirements met".to_owned(),
+        missing => missing.join("; "),
+    };
+    json!({
+        "abstain_weight": abstaining,
+        "approve_weight": decision.approve,
+        "reason": reason,
+        "reject_weight": decision.reject,
+        "total_weight": decision.total,
+        "vote_count": votes().count(),
+    })
+}
+
+fn contradicted(evidence: &Evidence) -> Value {
+    match evidence {
+        Evidence::Ballots(found) => json!({
+            "conflicting_decision": found.second.content().decision,
+            "prior_decision": found.first.content().decision,
+        }),
+        Evidence::Consensus(found) => json!({"height": found.height}),
+        Evidence::Heads(found) => json!({"term": found.origin.term}),
+    }
+}

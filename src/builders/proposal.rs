@@ -1,0 +1,169 @@
+//! Builds proposals from plain strings.
+
+use serde_json::Map;
+
+use super::{StatementFailure, invalid, parse};
+use crate::ledger::signing::ProposalDraft;
+use crate::rules::action::RevocationTerms;
+use crate::values::label::{Prose, Title};
+use crate::values::time::Seconds;
+use crate::{Action, GrantId, GrantKind, GrantTerms, Proposal, Subject, SubjectName, Timestamp};
+
+/// Builds a proposal for [`Ledger::propose`](crate::Ledger::propose). The first invalid value is
+/// reported there, or by [`build`](Self::build).
+#[derive(Debug)]
+#[must_use]
+pub struct ProposalBuilder(Result<ProposalDraft, StatementFailure>);
+
+fn subject_of(kind: GrantKind, name: &str) -> Result<Subject, StatementFailure> {
+    Ok(parse::<SubjectName>("subject", name)?.subject(kind))
+}
+
+fn terms_for(kind: GrantKind, name: &str) -> Result<GrantTerms, StatementFailure> {
+    subject_of(kind, name).map(GrantTerms::unlimited)
+}
+
+impl Proposal {
+    /// Proposes any action. The default title names its kind and subject.
+    pub fn builder(action: Action) -> ProposalBuilder {
+        ProposalBuilder::new(Ok(action))
+    }
+
+    /// Proposes to let a model run. A bare name stands for `urn:model:NAME`.
+    pub fn authorize_model(model: &str) -> ProposalBuilder {
+        ProposalBuilder::new(terms_for(GrantKind::Model, model).map(Action::AuthorizeModel))
+    }
+
+    /// Proposes to let an agent act. A bare name stands for `urn:agent:NAME`.
+    pub fn authorize_agent(agent: &str) -> ProposalBuilder {
+        ProposalBuilder::new(terms_for(GrantKind::Agent, agent).map(Action::AuthorizeAgent))
+    }
+
+    /// Proposes to delegate part of an agent's grant to another agent.
+    pub fn delegate(parent: GrantId, agent: &str) -> ProposalBuilder {
+        ProposalBuilder::new(
+            terms_for(GrantKind::Delegation, agent)
+                .map(|terms| Action::Delegation { parent, terms }),
+        )
+    }
+
+    /// Proposes to revoke all of a subject's grants of one kind.
+    pub fn revoke(kind: GrantKind, subject: &str) -> ProposalBuilder {
+        let terms = subject_of(kind, subject).map(|subject| RevocationTerms {
+            grant_id: None,
+            subject,
+        });
+        ProposalBuilder::new(terms.map(|terms| Action::revocation(kind, terms)))
+    }
+
+    /// Proposes to freeze a DID or URN, or `*` for everything, for at most three days.
+    pub fn freeze(target: &str, duration_seconds: Seconds) -> ProposalBuilder {
+        ProposalBuilder::new(
+            parse("target", target).map(|target| Action::EmergencyFreeze {
+                duration_seconds,
+                target,
+            }),
+        )
+    }
+
+    /// Proposes to end a freeze early.
+    pub fn lift_freeze(target: &str) -> ProposalBuilder {
+        ProposalBuilder::new(parse("target", target).map(|target| Action::LiftFreeze { target }))
+    }
+}
+
+impl ProposalBuilder {
+    fn new(action: Result<Action, StatementFailure>) -> Self {
+        Self(action.and_then(|action| {
+            let mut title = format!("{} {}", action.kind(), action.subject().unwrap_or_default());
+            // Subjects are ASCII, so this cannot split a character.
+            title.truncate(Title::MAX_BYTES);
+            Ok(ProposalDraft {
+                action,
+                title: parse("title", title.trim_end())?,
+                description: Prose::default(),
+                parameters: Map::new(),
+            })
+        }))
+    }
+
+    fn edit(self, edit: impl FnOnce(&mut ProposalDraft) -> Result<(), StatementFailure>) -> Self {
+        Self(
+            self.0
+                .and_then(|mut draft| edit(&mut draft).map(|()| draft)),
+        )
+    }
+
+    fn term(self, field: &'static str, edit: impl FnOnce(&mut GrantTerms)) -> Self {
+        self.edit(|draft| grant_terms(draft, field).map(edit))
+    }
+
+    /// Sets the title.
+    pub fn title(self, title: &str) -> Self {
+        self.edit(|draft| parse("title", title).map(|title| draft.title = title))
+    }
+
+    /// Sets the description that voters see.
+    pub fn description(self, text: &str) -> Self {
+        self.edit(|draft| parse("description", text).map(|text| draft.description = text))
+    }
+
+    /// Restricts a grant to a value. Repeat a key to allow several; `max_` keys set numeric limits.
+    pub fn scope(self, key: &str, value: &str) -> Self {
+        self.edit(|draft| {
+            grant_terms(draft, "scope")?
+                .scope
+                .allow(key, value)
+                .map_err(|error| invalid("scope", error))
+        })
+    }
+
+    /// Lets a grant expire this long after the decision.
+    pub fn duration(self, duration: Seconds) -> Self {
+        self.term("duration", |terms| terms.duration_seconds = Some(duration))
+    }
+
+    /// Lets a grant expire at a fixed time, which must be after the voting deadline.
+    pub fn expires_at(self, time: Timestamp) -> Self {
+        self.term("expiry", |terms| terms.expires_at = Some(time))
+    }
+
+    /// Delays the start of a grant.
+    pub fn not_before(self, time: Timestamp) -> Self {
+        self.term("start", |terms| terms.not_before = Some(time))
+    }
+
+    /// Sets how stale a replica may be and still allow the subject.
+    pub fn fresh_within(self, age: Seconds) -> Self {
+        self.term("freshness", |terms| terms.fresh_within = Some(age))
+    }
+
+    /// Ends an earlier grant when this one passes. Use it for renewals.
+    pub fn replaces(self, grant: GrantId) -> Self {
+        self.term("replacement", |terms| terms.replaces.extend([grant]))
+    }
+
+    /// Returns the unsigned draft, to sign and submit by other means.
+    ///
+    /// # Errors
+    /// The first invalid value.
+    pub fn build(self) -> Result<ProposalDraft, StatementFailure> {
+        self.0
+    }
+}
+
+fn grant_terms<'a>(
+    draft: &'a mut ProposalDraft,
+    field: &'static str,
+) -> Result<&'a mut GrantTerms, StatementFailure> {
+    let kind = draft.action.kind();
+    match &mut draft.action {
+        Action::AuthorizeModel(terms)
+        | Action::AuthorizeAgent(terms)
+        | Action::Delegation { terms, .. } => Ok(terms),
+        _ => Err(invalid(
+            field,
+            format_args!("it applies to grants, not to {kind}"),
+        )),
+    }
+}

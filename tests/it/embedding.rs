@@ -1,0 +1,197 @@
+//! What a program that embeds a ledger uses: builders, subscriptions and audit entries.
+
+use std::time::Duration;
+
+use althing::Decision::Approve;
+use althing::audit::{self, AuditFilter, AuditOperation};
+use althing::authorization::Installation;
+use althing::rules::grants::{CheckReason, Grants};
+use althing::testing::{TestGroup, actions, options_at};
+use althing::{
+    Context, Founder, Founding, GrantKind, Head, KeyStore, Ledger, Proposal, ProposalStatus,
+    Refusal, Seconds, Subscription,
+};
+
+#[test]
+fn builders_found_a_group_and_decide() {
+    let dir = tempfile::tempdir().unwrap();
+    let keys = KeyStore::new(dir.path().join("keys"));
+    let [mut alice, mut bob] = ["alice", "bob"].map(|name| keys.create_signer(name).unwrap());
+    let founding = Founding::builder("Clinics")
+        .founder(keys.public("alice").unwrap())
+        .founder(
+            Founder::builder(keys.public("bob").unwrap())
+                .weight(2)
+                .role("safety"),
+        );
+    assert_eq!(
+        founding.clone().sign([&alice]).unwrap_err().to_string(),
+        "invalid keys: bob must sign too"
+    );
+    let ledger = Ledger::found(
+        dir.path().join("ledger"),
+        &founding.sign([&bob, &alice]).unwrap(),
+    )
+    .unwrap();
+    let mut pass = |proposal| {
+        let id = ledger.propose(&alice, proposal).unwrap();
+        assert_eq!(
+            ledger.vote(&mut alice, id, Approve, "").unwrap(),
+            ProposalStatus::Open
+        );
+        assert_eq!(
+            ledger.vote(&mut bob, id, Approve, "Fine.").unwrap(),
+            ProposalStatus::Passed
+        );
+        id
+    };
+    let reason = || {
+        ledger
+            .check(
+                GrantKind::Delegation,
+                &actions::agent("helper"),
+                &Context::default(),
+            )
+            .unwrap()
+            .reason
+    };
+    let parent = pass(Proposal::authorize_agent("scribe").duration(Seconds::DAY));
+    let open = pass(Proposal::delegate(parent, "helper"));
+    pass(Proposal::freeze("*", Seconds::HOUR));
+    assert_eq!(reason(), CheckReason::Frozen);
+    pass(Proposal::lift_freeze("*"));
+    assert_eq!(reason(), CheckReason::Granted);
+    pass(
+        Proposal::delegate(parent, "helper")
+            .scope("environment", "prod")
+            .replaces(open),
+    );
+    assert_eq!(reason(), CheckReason::OutOfScope);
+    pass(Proposal::revoke(GrantKind::Agent, "scribe"));
+    assert_eq!(reason(), CheckReason::ParentNotLive);
+}
+
+#[test]
+fn builders_name_the_first_invalid_value() {
+    for (proposal, message) in [
+        (Proposal::authorize_model("").title(""), "invalid subject"),
+        (
+            Proposal::authorize_model("triage").title(""),
+            "invalid title",
+        ),
+        (
+            Proposal::authorize_model("triage").scope("max_amount", "many"),
+            "invalid scope",
+        ),
+        (
+            Proposal::revoke(GrantKind::Model, "triage").scope("site", "a"),
+            "not to revoke-model",
+        ),
+    ] {
+        let error = proposal.build().unwrap_err().to_string();
+        assert!(error.contains(message), "{error}");
+    }
+    assert!(
+        Proposal::authorize_model(&format!("urn:model:{}", "x".repeat(246)))
+            .build()
+            .is_ok()
+    );
+    assert!(Founding::builder("Nobody").build().is_err());
+}
+
+fn drain(mut entries: Subscription) -> Vec<&'static str> {
+    let entries = std::iter::from_fn(|| entries.next_within(Duration::ZERO).unwrap());
+    entries.map(|entry| entry.event.operation()).collect()
+}
+
+#[test]
+fn after_a_restart_subscribers_hear_what_deadlines_decided() {
+    let mut group = TestGroup::of(&[1; 5]);
+    group.pass(&[0, 1, 2], actions::authorize("triage"));
+    for place in ["host", "copy", "export"] {
+        let dir = tempfile::tempdir().unwrap();
+        let saved = serde_json::to_string(group.writer_in(dir.path()).head()).unwrap();
+        let seen: Head = serde_json::from_str(&saved).unwrap();
+        match place {
+            "copy" => Installation::at(dir.path()).mark_copy().unwrap(),
+            "export" => Installation::at(dir.path()).mark_export(seen.seq).unwrap(),
+            _ => {}
+        }
+        let ledger = Ledger::open_with(
+            dir.path(),
+            options_at(group.now.saturating_add(Seconds::days(8))),
+        )
+        .unwrap();
+        let verdict = ledger.check(
+            GrantKind::Model,
+            &actions::model("triage"),
+            &Context::default(),
+        );
+        assert!(drain(ledger.subscribe(seen).read_only()).is_empty());
+        let heard = drain(ledger.subscribe(seen));
+        let expected: &[&str] = if place == "host" {
+            &["consensus_reached", "authorization_granted"]
+        } else {
+            &[]
+        };
+        assert_eq!(heard, expected, "{place}");
+        assert_eq!(verdict.unwrap().is_allowed(), !heard.is_empty(), "{place}");
+        assert!(
+            ledger
+                .subscribe(Head::GENESIS)
+                .next_within(Duration::MAX)
+                .unwrap()
+                .is_some()
+        );
+    }
+}
+
+#[test]
+fn audit_entries_are_filtered_and_exported() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    let grant = group.pass(&[0, 1], actions::authorize("triage"));
+    group.pass(&[1, 2], actions::revoke("triage"));
+    drop(group.writer_in(dir.path()));
+    let ledger = Ledger::open_with(dir.path(), options_at(group.now)).unwrap();
+    let all = AuditFilter::default;
+    let entries = ledger.audit(&all()).unwrap();
+    for (filter, positions) in [
+        (
+            all().operation(AuditOperation::VoteCast),
+            &[4, 5, 9, 10][..],
+        ),
+        (all().proposal(grant), &[3, 4, 5, 6, 7]),
+        (all().actor(group.id(1)).limit(3), &[1, 5, 8]),
+        (all().actor(group.id(1)).limit(3).newest_first(), &[9, 8, 5]),
+        (all().newest_first().limit(0), &[]),
+    ] {
+        let expected: Vec<_> = positions
+            .iter()
+            .map(|index: &usize| entries[*index].clone())
+            .collect();
+        assert_eq!(ledger.audit(&filter).unwrap(), expected, "{filter:?}");
+    }
+    let json: serde_json::Value = serde_json::from_str(&audit::to_json(&entries)).unwrap();
+    assert_eq!(json[12]["operation"], "authorization_revoked");
+    assert_eq!(json[12]["subject_id"], "urn:model:triage");
+}
+
+#[test]
+fn the_way_out_of_a_thousand_expired_grants_works() {
+    let mut group = TestGroup::of(&[1]);
+    let grant = Proposal::authorize_model("triage")
+        .duration(Seconds::MINUTE)
+        .build()
+        .unwrap()
+        .action;
+    for _ in 0..Grants::MAX_GRANTS {
+        group.pass(&[0], grant.clone());
+        group.wait(3_600);
+    }
+    let refusal = group.try_propose(0, grant.clone()).unwrap_err();
+    assert_eq!(refusal, Refusal::TooManyGrants);
+    assert!(refusal.to_string().contains("revoke the expired ones"));
+    group.pass(&[0], actions::revoke("triage"));
+    assert!(group.try_propose(0, grant).is_ok());
+}
