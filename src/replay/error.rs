@@ -51,7 +51,7 @@ pub enum ReplayProblem {
     #[error(transparent)]
     Illegal(IllegalEvent),
     /// The ledger ends before the end of a batch.
-    #[error("the ledger ends before the end of a batch")]
+    #[error("the ledger ends in the middle of a batch")]
     Incomplete,
 }
 
@@ -59,22 +59,22 @@ pub enum ReplayProblem {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum IllegalEvent {
     /// The rules refuse the cause.
-    #[error("the rules refuse this entry: {0}")]
+    #[error("this entry breaks the rules: {0}")]
     Refused(#[from] Refusal),
     /// The first entry is no founding, or a later one is.
     #[error("expected a founding as the first entry, and nowhere else")]
     Founding,
     /// Nobody can have caused the event, and nothing calls for it.
-    #[error("nothing before this entry calls for {operation}")]
+    #[error("{operation} does not follow from the earlier entries")]
     NoCause {
         /// The operation found.
         operation: &'static str,
     },
     /// A statement that is recorded already.
-    #[error("this entry records what is recorded already")]
+    #[error("this entry duplicates an earlier statement")]
     AlreadyRecorded,
     /// Another event, or another content, than state and time call for.
-    #[error("expected {expected} of {at}, which is due; found {found}")]
+    #[error("the rules require {expected} at {at}, but this {found} entry differs")]
     Due {
         /// The operation that is due.
         expected: &'static str,

@@ -233,7 +233,7 @@ impl Event {
         let has_one_text = event.write().is_ok_and(|(_, again)| again == data);
         has_one_text
             .then_some(event)
-            .ok_or_else(|| wrong("a value is written in another way".to_owned()))
+            .ok_or_else(|| wrong("a value is not in canonical form".to_owned()))
     }
 
     /// The fast path for ballots and proposals, which make up most of a ledger. Signatures and

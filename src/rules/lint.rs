@@ -19,7 +19,7 @@ use crate::values::scope::{ScopeDimension, ScopeKey};
 pub enum Remark {
     /// One member has more than half of the weight.
     #[error(
-        "Without {name}, who has {share} of all votes, nothing is decided but freezes. If its key is lost, nobody can replace it."
+        "Without {name}, who has {share} of all votes, only freezes can pass. If its key is lost, nobody can replace it."
     )]
     Indispensable {
         /// The member.
@@ -28,15 +28,13 @@ pub enum Remark {
         share: String,
     },
     /// The others can't replace a member's key.
-    #[error(
-        "If {name} loses its key, the others have too little weight, or are too few, to give it another one."
-    )]
+    #[error("If {name} loses its key, the others do not have enough votes to replace it.")]
     FinalKey {
         /// The member.
         name: String,
     },
     /// One member can stop grants, and its own removal.
-    #[error("{name} alone can stop every grant, and its own removal.")]
+    #[error("{name} alone can block every grant and its own removal.")]
     Veto {
         /// The member.
         name: String,
@@ -48,14 +46,14 @@ pub enum Remark {
         name: String,
     },
     /// Whoever writes the ledger has left.
-    #[error("{name} still writes the ledger, and is no member any more: let another one write it.")]
+    #[error("{name} is still the host but no longer a member: fail over to another host.")]
     Host {
         /// Its name.
         name: String,
     },
     /// Too few members have a role.
     #[error(
-        "No grant passes that needs {requirement}: {expected} with the role {role} must approve, and {found} have it."
+        "No grant can meet the requirement {requirement}: {expected} with the role {role} must approve, and {found} have it."
     )]
     Role {
         /// The requirement.
@@ -114,7 +112,7 @@ impl State {
         }
         if let Some(subject) = stopped_by(action).filter(|it| self.never_heard_of(it)) {
             let warning =
-                format!("The group never granted anything to {subject}: is that its name?");
+                format!("The group never granted anything to {subject}. Check the spelling.");
             return vec![warning];
         }
         // Remarks depend only on the members and the policy.
@@ -128,7 +126,7 @@ impl State {
         after.carry_out(&event);
         let known = self.remarks();
         let new = after.remarks().into_iter().filter(|it| !known.contains(it));
-        new.map(|it| format!("Then: {it}")).collect()
+        new.map(|it| format!("If this passes: {it}")).collect()
     }
 
     fn never_heard_of(&self, subject: &Subject) -> bool {
@@ -160,7 +158,7 @@ impl State {
             {
                 let known = known.join(", ");
                 unknown.push(format!(
-                    "No requirement is about {key} {value}, only about {known}."
+                    "No requirement covers {key} {value}, only {known}."
                 ));
             }
         }

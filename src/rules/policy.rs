@@ -152,16 +152,16 @@ pub enum PolicyFault {
     #[error("expected at most {} requirements", Policy::MAX_REQUIREMENTS)]
     TooMany,
     /// Two requirements have one name.
-    #[error("expected a name of its own for each requirement, found {0} twice")]
+    #[error("expected a unique name for each requirement, found {0} twice")]
     Name(Slug),
     /// A requirement is for nothing, or for proposals that give no grant.
     #[error("expected authorize-model, authorize-agent or delegation as the kinds of {0}")]
     Kinds(Slug),
     /// A requirement's time for voting is too long.
-    #[error("expected at most 90 days for voting, found more for {0}")]
+    #[error("the voting period of {0} must be at most 90 days")]
     Voting(Slug),
     /// A requirement asks for more than everything.
-    #[error("expected a weight that the whole group reaches for {0}")]
+    #[error("{0} requires more than the total weight")]
     Weight(Slug),
     /// A requirement's scope has a limit, which says nothing about where it applies.
     #[error("expected values in the scope of {0}, found a limit")]

@@ -72,7 +72,8 @@ impl State {
                     .get(*parent)
                     .map(|it| it.terms.subject.to_string());
                 let from = from.unwrap_or_else(|| "nobody".to_owned());
-                let passed_on = format!("{sentence} It gets this from {from}, by grant {parent}.");
+                let passed_on =
+                    format!("{sentence} This is delegated from {from} under grant {parent}.");
                 (passed_on, vec![])
             }
             Action::RevokeModel(terms) => self.revoked("run", GrantKind::Model, terms),
@@ -87,10 +88,10 @@ impl State {
                 let time = duration(*duration_seconds);
                 let sentence = match target {
                     FreezeTarget::Everything => {
-                        format!("Nothing may run or act for {time}, whatever was granted.")
+                        format!("Freeze all models and agents for {time}.")
                     }
                     FreezeTarget::Subject(subject) => {
-                        format!("{subject} may do nothing for {time}, whatever it was granted.")
+                        format!("Freeze {subject} for {time}.")
                     }
                 };
                 (sentence, vec![])
@@ -100,10 +101,7 @@ impl State {
                     FreezeTarget::Everything => "everything",
                     FreezeTarget::Subject(subject) => subject.as_str(),
                 };
-                (
-                    format!("The freeze of {whose} ends: what was granted holds again."),
-                    vec![],
-                )
+                (format!("Lift the freeze on {whose}."), vec![])
             }
             Action::AddNode(new) => {
                 let after = self.members.total_weight() + new.weight.get();
@@ -118,7 +116,7 @@ impl State {
                         self.members.iter().count(),
                         self.members.iter().count() + 1,
                     ),
-                    row("weight of all", self.members.total_weight(), after),
+                    row("total weight", self.members.total_weight(), after),
                     row("its weight", NOTHING, new.weight),
                     row("its roles", NOTHING, roles(&new.roles)),
                     row("its domain", NOTHING, text(new.domain.as_ref())),
@@ -132,20 +130,17 @@ impl State {
                 let weight = member.map_or(0, |it| it.weight.get());
                 let total = self.members.total_weight();
                 let count = self.members.iter().count();
-                let sentence = format!(
-                    "{} leaves the group and votes no more.",
-                    self.name_of(*node)
-                );
+                let sentence = format!("Remove {} from the group.", self.name_of(*node));
                 let changes = vec![
                     row("members", count, count.saturating_sub(1)),
-                    row("weight of all", total, total - weight),
+                    row("total weight", total, total - weight),
                 ];
                 (sentence, changes)
             }
             Action::ReplaceKey { keys: new } => {
                 let name = self.name_of(new.node);
                 let sentence = format!(
-                    "{name} gets other keys, whoever has the old ones. What it approved before counts when it approves again."
+                    "Replace the keys of {name}. It must approve open proposals again with the new key."
                 );
                 (sentence, keys(self.members.present(new.node), new))
             }
@@ -178,10 +173,10 @@ impl State {
             (Some(end), _) => drop(write!(sentence, ", until {end}")),
             (None, Some(time)) => drop(write!(
                 sentence,
-                ", for {} from the decision on",
+                ", for {} from the decision",
                 duration(time)
             )),
-            (None, None) => sentence += ", without an end",
+            (None, None) => sentence += ", with no expiry",
         }
         if let Some(time) = terms.fresh_within {
             let _ = write!(
@@ -197,7 +192,7 @@ impl State {
                 .get(*grant)
                 .map(|it| it.terms.subject.to_string());
             let whose = whose.unwrap_or_else(|| "nobody".to_owned());
-            let _ = write!(sentence, " Grant {grant} of {whose} ends with it.");
+            let _ = write!(sentence, " This replaces grant {grant} of {whose}.");
         }
         sentence
     }
@@ -211,11 +206,11 @@ impl State {
         let subject = &terms.subject;
         let standing = self.grants.standing_count(kind, subject);
         let (sentence, after) = match terms.grant_id {
-            None => (format!("{subject} may not {may} any more."), 0),
+            None => (format!("{subject} may no longer {may}."), 0),
             Some(grant) => {
                 let ends = usize::from(self.grants.stands(grant));
                 (
-                    format!("Grant {grant} of {subject} ends."),
+                    format!("Revoke grant {grant} of {subject}."),
                     standing - ends.min(standing),
                 )
             }
@@ -227,12 +222,12 @@ impl State {
         let name = self.name_of(change.node);
         let Some(member) = self.members.present(change.node) else {
             return (
-                format!("{name} is no member, so that nothing changes."),
+                format!("{name} is not a member, so nothing changes."),
                 vec![],
             );
         };
         let total = self.members.total_weight();
-        let mut sentence = format!("{name} stays a member, with changes.");
+        let mut sentence = format!("Update the details of {name}.");
         let mut changes = Vec::new();
         if let Some(weight) = change.weight {
             let after = total - member.weight.get() + weight.get();
@@ -242,7 +237,7 @@ impl State {
             );
             sentence = format!("{name} has {then} of all votes instead of {today}.");
             changes.push(row("its weight", member.weight, weight));
-            changes.push(row("weight of all", total, after));
+            changes.push(row("total weight", total, after));
         }
         if let Some(new) = &change.name {
             changes.push(row("its name", &member.name, new));
@@ -368,7 +363,7 @@ impl fmt::Display for Rule {
             needs.push(format!("{} for voting", duration(self.voting)));
         }
         if self.runs_in_full {
-            needs.push("no end before the deadline".to_owned());
+            needs.push("no decision before the deadline".to_owned());
         }
         if needs.is_empty() {
             needs.push("nothing".to_owned());

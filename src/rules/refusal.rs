@@ -8,22 +8,22 @@ use crate::values::time::Timestamp;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The statement is for another group.
-    #[error("the statement names another ledger")]
+    #[error("the statement was signed for a different ledger")]
     WrongLedger,
     /// Nobody with this id is a member.
-    #[error("{} is no member", node.short())]
+    #[error("{} is not a member", node.short())]
     UnknownMember {
         /// The id.
         node: NodeId,
     },
     /// The signature is not that of the key which the member has now.
-    #[error("the signature is not that of the key which {} has now", node.short())]
+    #[error("the signature does not match the current key of {}", node.short())]
     Signature {
         /// The member.
         node: NodeId,
     },
     /// The statement is dated later than its entry.
-    #[error("expected a statement of {at} or earlier, found {found}")]
+    #[error("the statement is dated {found}, which is after the current time, {at}")]
     FromTheFuture {
         /// The time of the entry.
         at: Timestamp,
@@ -31,7 +31,7 @@ pub enum Refusal {
         found: Timestamp,
     },
     /// An entry would be earlier than the last one.
-    #[error("expected a time from {last} on, found {found}")]
+    #[error("the time {found} is before the last entry, at {last}")]
     Time {
         /// The time of the last entry.
         last: Timestamp,
@@ -39,40 +39,40 @@ pub enum Refusal {
         found: Timestamp,
     },
     /// The member has recorded as much as it may today.
-    #[error("{} has recorded its 100 statements of today; the next day begins at midnight UTC", node.short())]
+    #[error("{} has reached the limit of 100 statements a day, which resets at midnight UTC", node.short())]
     BudgetSpent {
         /// The member.
         node: NodeId,
     },
     /// No proposal has this statement.
-    #[error("there is no proposal with this statement")]
+    #[error("the ledger has no such proposal")]
     UnknownProposal,
     /// The vote is over.
     #[error("the vote is over")]
     VoteOver,
     /// The voter was no member when the vote was opened.
-    #[error("{} was no member when the vote was opened", node.short())]
+    #[error("{} was not a member when the vote opened", node.short())]
     NotInElectorate {
         /// The voter.
         node: NodeId,
     },
     /// The member has signed a later ballot, which counts.
-    #[error("a ballot that was signed later, at {latest}, counts")]
+    #[error("this member already cast a newer ballot, at {latest}")]
     OlderBallot {
         /// When the ballot that counts was signed.
         latest: Timestamp,
     },
     /// Only the proposer takes a proposal back.
-    #[error("only its proposer withdraws a proposal")]
+    #[error("only the proposer can withdraw a proposal")]
     NotProposer,
     /// Somebody else has voted.
-    #[error("somebody else has voted, so that the vote goes on")]
+    #[error("the proposal cannot be withdrawn because another member has voted")]
     OthersVoted,
     /// The statements don't contradict each other, or not by a member's fault.
-    #[error("expected two statements of one member that time can't explain")]
+    #[error("the two statements do not prove equivocation")]
     NoContradiction,
     /// Two histories convict nobody but the host.
-    #[error("{} does not write this ledger; whoever signs what the host shows it is not to blame", node.short())]
+    #[error("{} was not the host, and a fork is evidence only against the host", node.short())]
     NotHost {
         /// The member that signed both.
         node: NodeId,
@@ -84,13 +84,13 @@ pub enum Refusal {
         node: NodeId,
     },
     /// The member's id is not that of its key.
-    #[error("{} is not the id of its key", node.short())]
+    #[error("{} is not the id derived from the member's key", node.short())]
     KeyMismatch {
         /// The id.
         node: NodeId,
     },
     /// The key was registered before.
-    #[error("expected a key that was never registered")]
+    #[error("this key has been registered before")]
     KeyUsed,
     /// Another member has the name.
     #[error("another member has this name")]
@@ -104,31 +104,33 @@ pub enum Refusal {
     #[error("the last member can't be removed")]
     LastMember,
     /// The action changes nothing.
-    #[error("expected a change, found none")]
+    #[error("the proposal changes nothing")]
     NothingChanges,
     /// There is no such grant.
-    #[error("there is no such grant, or it is not of this subject and kind")]
+    #[error("there is no such grant, or it has a different subject or kind")]
     UnknownGrant,
     /// A delegation's parent is over, or is a model's.
-    #[error("expected an agent's grant that is not over")]
+    #[error("only an agent's grant that is neither expired nor revoked can be delegated")]
     ParentNotLive,
     /// A delegation's scope is wider than its parent's.
-    #[error("expected a scope within that of the grant that is passed on")]
+    #[error("the delegation's scope is wider than the parent grant's")]
     WiderThanParent,
     /// A chain of delegations would be too long.
-    #[error("expected at most three delegations in a row")]
+    #[error("a chain can have at most three delegations")]
     TooManyDelegations,
     /// The subject has too many grants.
-    #[error("the subject has 1,000 grants; end some first")]
+    #[error(
+        "the subject has reached the limit of 1,000 grants, and expired grants count; revoke the expired ones, or all of them, and propose again"
+    )]
     TooManyGrants,
     /// A grant would be over before it is voted on.
-    #[error("expected one end, after the vote, which lasts until {deadline}")]
+    #[error("give either a duration above zero or an expiry after the voting deadline, {deadline}")]
     GrantEnds {
         /// The end of the vote.
         deadline: Timestamp,
     },
     /// The freeze is too long, or no time at all.
-    #[error("expected a freeze of at most three days")]
+    #[error("a freeze must last at least a second and at most three days")]
     FreezeTooLong,
     /// The target is not frozen.
     #[error("the target is not frozen")]
@@ -138,23 +140,23 @@ pub enum Refusal {
     Policy(#[from] PolicyFault),
     /// A founder is missing, there twice, or has not signed.
     #[error(
-        "expected 1 to 64 founders, each with another name and key and with its signature, the host among them"
+        "a group needs 1 to 64 founders with distinct names and keys; all must sign, and one must be the host"
     )]
     Founders,
     /// A later host writes the ledger already.
-    #[error("expected a term after {term}, which has its host")]
+    #[error("term {term} already has a host; a failover needs a later term")]
     EarlierTerm {
         /// The present term.
         term: u64,
     },
     /// Half of the weight or less wants another host.
-    #[error("expected the signatures of members with more than half of the weight")]
+    #[error("a failover needs signatures from more than half of the weight")]
     TooFewForHost,
     /// The new host does not begin behind the last entry.
-    #[error("expected a change of host behind the last entry")]
+    #[error("the failover does not start from the last entry of this ledger")]
     OtherHistory,
     /// The head continues no earlier one.
-    #[error("expected more entries than the log had")]
+    #[error("the anchor must cover more records than the previous one")]
     RecordsShorter,
 }
 
@@ -205,24 +207,23 @@ impl Refusal {
     #[must_use]
     pub const fn hint(&self) -> Option<&'static str> {
         match self {
-            Self::WrongLedger => Some("name the ledger that it was signed for with --ledger"),
-            Self::Signature { .. } => Some("sign with the member's present voting key"),
+            Self::WrongLedger => Some("use --ledger to select the ledger it was signed for"),
+            Self::Signature { .. } => Some("sign with the member's current voting key"),
             Self::FromTheFuture { .. } => {
                 Some("set the clock of the machine that signed it, or submit it later")
             }
             Self::NotInElectorate { .. } => {
-                Some("members vote on what is proposed once they have joined")
+                Some("members can vote only on proposals opened after they joined")
             }
             Self::VoteOver => Some("propose the opposite: the later decision stands"),
             Self::OthersVoted => Some("vote against it: your last vote counts"),
-            Self::KeyNotClaimed { .. } => Some("let the key's holder run `althing key claim`"),
+            Self::KeyNotClaimed { .. } => Some("ask the key's holder to run `althing key claim`"),
             Self::KeyUsed => Some("make a new key with `althing key new`"),
-            Self::GrantEnds { .. } => {
-                Some("give a duration instead, which begins with the decision")
-            }
-            Self::WiderThanParent => {
-                Some("repeat each limit of the grant that is passed on, or narrow it")
-            }
+            Self::GrantEnds { .. } => Some("use --duration, which counts from the decision"),
+            Self::WiderThanParent => Some("repeat or narrow each limit of the parent grant"),
+            Self::TooManyGrants => Some(
+                "run `althing propose revoke-model SUBJECT --grant ID` (or revoke-agent, revoke-delegation); without --grant it also ends live grants. Then renew with --replaces ID, so that grants do not pile up",
+            ),
             _ => None,
         }
     }

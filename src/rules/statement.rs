@@ -101,7 +101,7 @@ impl<T: StatementContent> Statement<T> {
         // have their members in that order.
         let is_written_so = serde_json::to_string(&content).is_ok_and(|again| again == text);
         if !is_written_so && canonical::canonicalize(&content).map_err(wrong)?.get() != text {
-            return Err(wrong("a value is written in another way".to_owned()));
+            return Err(wrong("a value is not in canonical form".to_owned()));
         }
         let raw = text.into();
         Ok(Self { raw, content })

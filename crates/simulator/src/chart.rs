@@ -73,7 +73,7 @@ pub(crate) fn timeline(report: &Report) -> Markup {
     };
     html! {
         table aria-label="Timeline of the run" {
-            thead { tr { th { "Time to decision" } th { "Duration" } th width="50%" { "Day" (axis.labels()) } } }
+            thead { tr { th { "Time to decision" } th { "Duration" } th width="50%" { "Day" br; (axis.labels()) } } }
             tbody {
                 @for time in &report.decision_times {
                     @if let Some(vote) = report.votes.get(time.vote) {

@@ -211,9 +211,9 @@ impl Report {
             .map(|members| {
                 let times = members
                     .iter()
-                    .map(|exposure| format!("{} {}", exposure.member, exposure.length()));
+                    .map(|exposure| format!("{} for {}", exposure.member, exposure.length()));
                 format!(
-                    "{} was still allowed after its revocation: {}",
+                    "After its revocation, {} was still allowed by {}",
                     members[0].subject,
                     times.collect::<Vec<_>>().join(", ")
                 )

@@ -45,15 +45,14 @@ fn about_grants([old, parent]: [GrantId; 2]) -> Vec<(Action, String)> {
             duration_seconds: Seconds::new(seconds),
             ..GrantTerms::unlimited(model("triage"))
         };
-        let sentence = format!(
-            "The model urn:model:triage may run everywhere, for {time} from the decision on."
-        );
+        let sentence =
+            format!("The model urn:model:triage may run everywhere, for {time} from the decision.");
         (Action::AuthorizeModel(terms), sentence)
     };
     let limits = format!(
         "environment prod or test, max_tokens 500, from 2026-02-01T00:00:00.000000Z, \
          until 2026-03-01T00:00:00.000000Z, if the answer is at most 1 hour old. \
-         Grant {old} of urn:model:old ends with it."
+         This replaces grant {old} of urn:model:old."
     );
     vec![
         (
@@ -66,7 +65,7 @@ fn about_grants([old, parent]: [GrantId; 2]) -> Vec<(Action, String)> {
         lasting(1, "1 second"),
         (
             authorize_agent("planner"),
-            "The agent urn:agent:planner may act everywhere, without an end.".to_owned(),
+            "The agent urn:agent:planner may act everywhere, with no expiry.".to_owned(),
         ),
         (
             Action::Delegation {
@@ -74,7 +73,7 @@ fn about_grants([old, parent]: [GrantId; 2]) -> Vec<(Action, String)> {
                 terms: most,
             },
             format!(
-                "The agent urn:model:triage may act, {limits} It gets this from urn:agent:planner, by grant {parent}."
+                "The agent urn:model:triage may act, {limits} This is delegated from urn:agent:planner under grant {parent}."
             ),
         ),
     ]
@@ -86,40 +85,37 @@ fn about_ends([old, _]: [GrantId; 2]) -> Vec<(Action, String)> {
     let samples = [
         (
             Action::RevokeModel(ended(Some(old), model("old"))),
-            &*format!("Grant {old} of urn:model:old ends.\nits grants: 1 → 0"),
+            &*format!("Revoke grant {old} of urn:model:old.\nits grants: 1 → 0"),
         ),
         (
             revoke("old"),
-            "urn:model:old may not run any more.\nits grants: 1 → 0",
+            "urn:model:old may no longer run.\nits grants: 1 → 0",
         ),
         (
             Action::RevokeAgent(ended(None, agent("planner"))),
-            "urn:agent:planner may not act any more.\nits grants: 1 → 0",
+            "urn:agent:planner may no longer act.\nits grants: 1 → 0",
         ),
         (
             Action::RevokeDelegation(ended(None, agent("helper"))),
-            "urn:agent:helper may not act for others any more.",
+            "urn:agent:helper may no longer act for others.",
         ),
-        (
-            freeze("triage", 2),
-            "urn:model:triage may do nothing for 2 days, whatever it was granted.",
-        ),
+        (freeze("triage", 2), "Freeze urn:model:triage for 2 days."),
         (
             Action::EmergencyFreeze {
                 duration_seconds: Seconds::HOUR,
                 target: everything.clone(),
             },
-            "Nothing may run or act for 1 hour, whatever was granted.",
+            "Freeze all models and agents for 1 hour.",
         ),
         (
             Action::LiftFreeze { target: everything },
-            "The freeze of everything ends: what was granted holds again.",
+            "Lift the freeze on everything.",
         ),
         (
             Action::LiftFreeze {
                 target: FreezeTarget::Subject(model("triage")),
             },
-            "The freeze of urn:model:triage ends: what was granted holds again.",
+            "Lift the freeze on urn:model:triage.",
         ),
     ];
     samples
@@ -140,13 +136,13 @@ fn about_members(group: &mut TestGroup) -> Vec<(Action, String)> {
     };
     let (newcomer, replaced) = (group.add(3), group.replace_key(2));
     let joins = format!(
-        "member-4 joins with 50.0 % of all votes.\nmembers: 3 → 4\nweight of all: 3 → 6\n\
+        "member-4 joins with 50.0 % of all votes.\nmembers: 3 → 4\ntotal weight: 3 → 6\n\
          its weight: – → 3\n\
          its voting key: – → {}",
         key(&newcomer)
     );
     let gets_keys = format!(
-        "member-2 gets other keys, whoever has the old ones. What it approved before counts when it approves again.\n\
+        "Replace the keys of member-2. It must approve open proposals again with the new key.\n\
          its voting key: {} → {}",
         print(group.signers[2].key()),
         key(&replaced)
@@ -163,17 +159,16 @@ fn about_members(group: &mut TestGroup) -> Vec<(Action, String)> {
         ..group.change(0, 7)
     };
     let changes = "member-1 has 77.7 % of all votes instead of 33.3 %.\nits weight: 1 → 7\n\
-        weight of all: 3 → 9\nits name: member-1 → clinic\nits roles: – → pharmacy, safety\n\
+        total weight: 3 → 9\nits name: member-1 → clinic\nits roles: – → pharmacy, safety\n\
         its domain: – → clinic.example";
-    let leaves =
-        "member-1 leaves the group and votes no more.\nmembers: 3 → 2\nweight of all: 3 → 2";
+    let leaves = "Remove member-1 from the group.\nmembers: 3 → 2\ntotal weight: 3 → 2";
     vec![
         (newcomer, joins),
         (replaced, gets_keys),
         (Action::ChangeNode(most), changes.to_owned()),
         (
             Action::ChangeNode(least),
-            "member-0 stays a member, with changes.\nits roles: safety → –".to_owned(),
+            "Update the details of member-0.\nits roles: safety → –".to_owned(),
         ),
         (group.remove(1), leaves.to_owned()),
     ]
@@ -195,7 +190,7 @@ fn about_the_policy() -> Vec<(Action, String)> {
         ..requirement()
     });
     let own = "own: – → for authorize-model, authorize-agent, delegation, region eu: approval by at least 2/3 of \
-        the weight, by 3 members, by 2 with the role safety, 9 days for voting, no end before the deadline";
+        the weight, by 3 members, by 2 with the role safety, 9 days for voting, no decision before the deadline";
     let samples = [
         (Policy::default(), "The policy stays as it is.".to_owned()),
         (
@@ -295,13 +290,11 @@ fn remarks(policy: Policy, weights: &[u64]) -> Vec<String> {
 #[test]
 fn a_group_hears_who_can_stop_it() {
     let final_key = |name: &str| {
-        format!(
-            "If {name} loses its key, the others have too little weight, or are too few, to give it another one."
-        )
+        format!("If {name} loses its key, the others do not have enough votes to replace it.")
     };
-    let veto = |name: &str| format!("{name} alone can stop every grant, and its own removal.");
+    let veto = |name: &str| format!("{name} alone can block every grant and its own removal.");
     let brake = |name: &str| format!("{name} alone can freeze everything for three days.");
-    let indispensable = "Without member-0, who has 66.6 % of all votes, nothing is decided but freezes. \
+    let indispensable = "Without member-0, who has 66.6 % of all votes, only freezes can pass. \
         If its key is lost, nobody can replace it.";
     let [one, two] = ["member-0", "member-1"];
     let both = [one, two]
@@ -324,7 +317,7 @@ fn a_group_hears_who_can_stop_it() {
         (
             "pharmacy",
             vec![
-                "No grant passes that needs own: 1 with the role pharmacy must approve, and 0 have it.",
+                "No grant can meet the requirement own: 1 with the role pharmacy must approve, and 0 have it.",
             ],
         ),
     ] {
@@ -404,15 +397,14 @@ fn an_action_is_shown_with_what_it_means_for_the_group() {
         approvers: 3,
         ..doctors
     };
-    let nobody =
-        "No grant passes that needs own: 1 with the role doctor must approve, and 0 have it.";
+    let nobody = "No grant can meet the requirement own: 1 with the role doctor must approve, and 0 have it.";
     let removal = group.remove(1);
     for (action, changes, warnings) in [
         (granted(&[("environment", "prod")]), 0, vec![nobody]),
         (
             granted(&[("environment", "production")]),
             0,
-            vec!["No requirement is about environment production, only about prod."],
+            vec!["No requirement covers environment production, only prod."],
         ),
         (
             Action::UpdatePolicy {
@@ -425,7 +417,7 @@ fn an_action_is_shown_with_what_it_means_for_the_group() {
         (
             freeze("triag", 1),
             0,
-            vec!["The group never granted anything to urn:model:triag: is that its name?"],
+            vec!["The group never granted anything to urn:model:triag. Check the spelling."],
         ),
         (freeze("triage", 1), 0, vec![]),
         (revoke("triage"), 1, vec![]),
@@ -433,9 +425,9 @@ fn an_action_is_shown_with_what_it_means_for_the_group() {
             Action::ChangeNode(group.change(0, 9)),
             2,
             vec![
-                "Then: Without member-0, who has 75.0 % of all votes, nothing is decided but freezes. If its key is lost, nobody can replace it.",
-                "Then: member-0 alone can stop every grant, and its own removal.",
-                "Then: member-0 alone can freeze everything for three days.",
+                "If this passes: Without member-0, who has 75.0 % of all votes, only freezes can pass. If its key is lost, nobody can replace it.",
+                "If this passes: member-0 alone can block every grant and its own removal.",
+                "If this passes: member-0 alone can freeze everything for three days.",
             ],
         ),
     ] {

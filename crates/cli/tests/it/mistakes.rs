@@ -54,7 +54,7 @@ const MISTAKES: &[(&str, i32, &str, &str)] = &[
         "init --name New --founder ada --founder ada --ledger new",
         3,
         "founding.founders",
-        "another name and key",
+        "distinct names and keys",
     ),
     (
         "init --name New --founder ada --role bob=doctor --ledger new",
@@ -86,7 +86,7 @@ const MISTAKES: &[(&str, i32, &str, &str)] = &[
         "propose authorize-model did:example:x --title T --as ada --expires 2020-05-05T00:00:00Z",
         3,
         "grant.end",
-        "give a duration instead",
+        "use --duration",
     ),
     (
         "propose revoke-model did:example:x --grant 1 --title T --as ada",
@@ -165,7 +165,7 @@ const MISTAKES: &[(&str, i32, &str, &str)] = &[
         "withdraw ID --as bea",
         4,
         "proposal.proposer",
-        "only its proposer",
+        "only the proposer",
     ),
     (
         "withdraw ID --as ada",
@@ -177,7 +177,7 @@ const MISTAKES: &[(&str, i32, &str, &str)] = &[
         "vote ID approve --as ada --now 2020-05-01T00:00:00Z",
         2,
         "entry.time",
-        "expected a time from 2020-05-04",
+        "is before the last entry, at 2020-05-04",
     ),
     // Questions
     (
@@ -312,7 +312,7 @@ fn whoever_signs_sees_what_it_does() {
         ),
         (
             "emergency-freeze * --duration 12h",
-            "Nothing may run or act for 12 hours",
+            "Freeze all models and agents for 12 hours",
         ),
         (
             "add-node eve --weight 5",
@@ -322,7 +322,7 @@ fn whoever_signs_sees_what_it_does() {
             "change-node bea --weight 3",
             "bea has 42.8 % of all votes instead of 20.0 %",
         ),
-        ("remove-node bea", "bea leaves the group"),
+        ("remove-node bea", "Remove bea from the group"),
     ] {
         let line = format!("propose {what} --title 'Nothing to see' --as ada");
         let proposed = place.ok(&line);

@@ -129,30 +129,27 @@ fn events_speak_of_what_they_do() {
         ("ledger_created", "A group, by 3 founders"),
         (
             "proposal_created",
-            "member-0 proposes: The model urn:model:x may run everywhere, without an end. Its title: \"authorize-model\"",
+            "member-0 proposes: The model urn:model:x may run everywhere, with no expiry. Its title: \"authorize-model\"",
         ),
         (
             "vote_cast",
-            "member-2 abstains: The model urn:model:x may run everywhere, without an end.",
+            "member-2 abstains: The model urn:model:x may run everywhere, with no expiry.",
         ),
         (
             "consensus_reached",
-            "passed, 3 of 4 approving: The model urn:model:x may run everywhere, without an end.",
+            "passed, 3 of 4 approving: The model urn:model:x may run everywhere, with no expiry.",
         ),
-        ("authorization_revoked", "urn:model:x may not run any more."),
+        ("authorization_revoked", "urn:model:x may no longer run."),
         (
             "freeze_imposed",
-            "until 2026-01-02 00:00:00 UTC: urn:model:x may do nothing for 1 day, whatever it was granted.",
+            "until 2026-01-02 00:00:00 UTC: Freeze urn:model:x for 1 day.",
         ),
         (
             "byzantine_detected",
-            "member-2 signed two different ballots for one instant. The model urn:model:y may run everywhere, without \
-             an end.",
+            "member-2 signed two different ballots for one instant. The model urn:model:y may run everywhere, with \
+             no expiry.",
         ),
-        (
-            "node_removed",
-            "member-2 leaves the group and votes no more.",
-        ),
+        ("node_removed", "Remove member-2 from the group."),
         ("key_rotated", "member-0 changes its own keys"),
     ] {
         assert_eq!(said(operation), expected);

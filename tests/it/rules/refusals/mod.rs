@@ -67,14 +67,14 @@ fn a_refusal_helps() {
     let refused = attempts().filter_map(|(_, attempt, _)| attempt(&mut founded.clone()));
     let hints: BTreeMap<&str, Option<&str>> = refused.map(|it| (it.code(), it.hint())).collect();
     for (code, word) in [
-        ("grant.end", "a duration"),
+        ("grant.end", "--duration"),
         ("grant.scope", "each limit"),
         ("key.claim", "key claim"),
         ("key.used", "key new"),
         ("proposal.voted", "vote against"),
         ("statement.future", "clock"),
         ("statement.ledger", "--ledger"),
-        ("statement.signature", "present"),
+        ("statement.signature", "current"),
         ("vote.electorate", "joined"),
         ("vote.over", "the opposite"),
     ] {
