@@ -18,4 +18,5 @@ mod hostile;
 mod mistakes;
 mod operations;
 mod records;
+mod released;
 mod story;

@@ -1,0 +1,170 @@
+//! Files written by each release open, give the same answers and accept new writes.
+//!
+//! `tests/compat/tour.py` shows what the fixtures hold. Those that need a server are tested beside it.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+
+use althing::values::digest::Digest;
+use serde_json::Value;
+
+use crate::harness::{Place, Ran, TRIAGE};
+
+const RELEASES: [&str; 1] = ["6b16a9d"];
+
+/// Two hours after the fixtures were written.
+const NOW: &str = "2025-02-01T03:00:00Z";
+
+fn fixtures(release: &str) -> PathBuf {
+    let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/golden/releases");
+    releases.join(release)
+}
+
+fn host(release: &str) -> Place {
+    let place = Place::empty();
+    copy_private(&fixtures(release).join("host"), place.dir.path());
+    place
+}
+
+/// Git does not store permissions, and secrets that others can read are refused.
+fn copy_private(from: &Path, to: &Path) {
+    let mode = if from.is_dir() {
+        fs::create_dir_all(to).unwrap();
+        for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+            copy_private(&entry.path(), &to.join(entry.file_name()));
+        }
+        0o700
+    } else {
+        fs::copy(from, to).unwrap();
+        0o600
+    };
+    fs::set_permissions(to, Permissions::from_mode(mode)).unwrap();
+}
+
+fn run(host: &Place, line: &str) -> Ran {
+    host.run(&format!("{line} --json --now {NOW}"))
+}
+
+/// Objects may have gained fields; everything else must be equal.
+fn assert_contains(found: &Value, expected: &Value, path: &str) {
+    match (found, expected) {
+        (Value::Object(found), Value::Object(expected)) => {
+            for (name, expected) in expected {
+                assert!(found.contains_key(name), "{path}.{name} is missing");
+                assert_contains(&found[name], expected, &format!("{path}.{name}"));
+            }
+        }
+        (Value::Array(found), Value::Array(expected)) if found.len() == expected.len() => {
+            for (index, (found, expected)) in found.iter().zip(expected).enumerate() {
+                assert_contains(found, expected, &format!("{path}[{index}]"));
+            }
+        }
+        _ => assert_eq!(found, expected, "{path}"),
+    }
+}
+
+fn assert_same_answers(host: &Place, release: &str) {
+    let answers = fs::read_to_string(fixtures(release).join("answers.jsonl")).unwrap();
+    for line in answers.lines() {
+        let answer: Value = serde_json::from_str(line).unwrap();
+        let command = answer["command"].as_str().unwrap();
+        let ran = run(host, command);
+        assert_eq!(answer["exit"], ran.code, "{ran:#?}");
+        let documents = serde_json::Deserializer::from_str(&ran.stdout).into_iter::<Value>();
+        let output = documents.map(Result::unwrap).collect();
+        assert_contains(&output, &answer["output"], command);
+    }
+}
+
+#[test]
+fn every_answer_is_the_one_that_the_release_gave() {
+    for release in RELEASES {
+        assert_same_answers(&host(release), release);
+    }
+}
+
+#[test]
+fn files_that_macos_leaves_behind_change_no_answer() {
+    fn litter(dir: &Path) {
+        let entries: Vec<_> = fs::read_dir(dir).unwrap().map(Result::unwrap).collect();
+        for entry in entries {
+            if entry.path().is_dir() {
+                litter(&entry.path());
+            }
+            let attributes = format!("._{}", entry.file_name().display());
+            fs::write(dir.join(attributes), b"\0\x05\x16\x07").unwrap();
+        }
+        fs::write(dir.join(".DS_Store"), b"\0\0\0\x01Bud1").unwrap();
+    }
+    let host = host(RELEASES[0]);
+    litter(host.dir.path());
+    assert_same_answers(&host, RELEASES[0]);
+}
+
+#[test]
+fn released_keys_and_statements_extend_the_ledger() {
+    for host in RELEASES.map(host) {
+        let before = fs::read(host.segment()).unwrap();
+        let check = "check did:example:open --kind agent";
+        run(&host, "submit ballot.json").exits(0);
+        run(&host, check).exits(3);
+        run(&host, "vote did:example:open approve --as bea").exits(0);
+        run(&host, check).exits(0);
+        run(&host, "rotate-key locked --as bea --passphrase-file passphrase").exits(0);
+        run(&host, "checkpoint create --as ada --out later.txt").exits(0);
+        run(&host, "verify --checkpoint checkpoint.txt").exits(0);
+        assert!(fs::read(host.segment()).unwrap().starts_with(&before));
+    }
+}
+
+#[test]
+fn the_journal_still_prevents_two_ballots_for_one_instant() {
+    for host in RELEASES.map(host) {
+        let cast_at = |file| {
+            let ballot: Value = serde_json::from_slice(&fs::read(host.path(file)).unwrap()).unwrap();
+            ballot["vote"]["statement"]["cast_at"].as_str().unwrap().to_owned()
+        };
+        // This ballot was never submitted, so only the journal knows about it.
+        let first = cast_at("ballot.json");
+        host.ok(&format!("vote did:example:open reject --as bea --out second.json --now {first}"));
+        assert!(cast_at("second.json") > first);
+    }
+}
+
+#[test]
+fn new_records_keep_pseudonyms_except_for_the_forgotten() {
+    for host in RELEASES.map(host) {
+        let record = format!("record prediction --subject {TRIAGE} --person patient --now {NOW}");
+        for (person, records) in [("kept", 3), ("forgotten", 1)] {
+            let line = format!("{{\"patient\":\"{person}\"}}\n");
+            host.run_with(&record, line.as_bytes()).exits(0);
+            let found = run(&host, &format!("records find --person {person}")).exits(0);
+            assert_eq!(found.stdout.lines().count(), records, "{person}");
+        }
+        run(&host, "records anchor --as ada").exits(0);
+        assert_eq!(run(&host, "records verify").exits(0).json()["anchored"], 8);
+    }
+}
+
+#[test]
+fn either_pinned_head_still_exposes_a_rollback() {
+    for unused in ["paths", "ledgers"] {
+        for host in RELEASES.map(host) {
+            let state = host.path(".local/state/althing");
+            // One pin is named after the ledger's path, which has changed.
+            let ledger = host.path("althing-ledger").canonicalize().unwrap();
+            let name = Digest::of(ledger.as_os_str().as_encoded_bytes());
+            let mut files = fs::read_dir(state.join("paths")).unwrap().map(|file| file.unwrap().path());
+            let pin = files.find(|file| file.extension().is_some()).unwrap();
+            fs::rename(pin, state.join(format!("paths/{name}.json"))).unwrap();
+            fs::remove_dir_all(state.join(unused)).unwrap();
+            fs::remove_file(ledger.join("checkpoint.txt")).unwrap();
+
+            let history = fs::read_to_string(host.segment()).unwrap();
+            fs::write(host.segment(), history.split_inclusive('\n').next().unwrap()).unwrap();
+            let refused = run(&host, "node list").exits(12).json();
+            assert_eq!(refused["error"]["code"], "checkpoint.truncated");
+        }
+    }
+}

@@ -1,0 +1,93 @@
+"""Writes the fixtures and the surface snapshot of a release, using that release's programs. Never overwrites."""
+
+import argparse
+import json
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+import surface
+import tour
+from database import database, tool
+from machine import RELEASES, RESUMED, Machine, clock_at, free_port, restore, wait_for
+
+WRITTEN = "2025-02-01T01:00:00Z"
+
+
+def is_prose(value):
+    return (
+        any(map(is_prose, value))
+        if isinstance(value, list)
+        else isinstance(value, str) and (" " in value or value[:1] == "/")
+    )
+
+
+def without_prose(value):
+    """Sentences for people may be reworded and absolute paths vary, so neither is frozen."""
+    if isinstance(value, dict):
+        return {key: without_prose(inner) for key, inner in value.items() if not is_prose(inner)}
+    return [without_prose(inner) for inner in value] if isinstance(value, list) else value
+
+
+def write(path, lines):
+    with path.open("x") as file:
+        file.writelines(f"{line}\n" for line in lines)
+
+
+def files(args, work, out):
+    transcript = tour.run(args.althing, args.source, work)
+    shutil.copytree(work / "saved", out)
+    write(out / "surface.txt", sorted(surface.of(args.althing, args.source, transcript)))
+    host = Machine(args.althing, restore(out / "host", work / "restored"))
+    answers = [
+        {"command": line, "exit": code, "output": without_prose(host.lines(f"{line} --now {RESUMED}", code))}
+        for line, code in tour.QUESTIONS.items()
+    ]
+    write(out / "answers.jsonl", map(json.dumps, answers))
+
+
+def postgres(args, work, out):
+    port = free_port()
+    with database(port) as url:
+        machine = Machine(args.althing, work, clock_at(WRITTEN) | {"ALTHING_LEDGER": url})
+        machine.run("key new ada --algorithm ML-DSA-44")
+        machine.run("init --name Clinic --founder ada")
+        tour.decide(machine, f"authorize-model {tour.MODEL}")
+        write(work / "verified.json", [json.dumps(without_prose(machine.run("verify")))])
+        write(work / "port", [port])
+        subprocess.run([tool("pg_dump"), "--no-owner", "--file", work / "dump.sql", url], check=True)
+    shutil.copytree(work, out / "postgres")
+
+
+def cluster(args, work, out):
+    clock = clock_at(WRITTEN)
+    node, member = Machine(args.cluster, work, clock), Machine(args.althing, work, clock)
+    node.run(f"init nodes --nodes 1 --port {free_port()}")
+    authorize_in_cluster(node, member, tour.MODEL)
+    write(work / "verified.json", [json.dumps(without_prose(node.run("verify nodes/node1")))])
+    facts = {*surface.commands(args.cluster), *surface.answers(node.transcript[1:])}
+    write(work / "surface.txt", sorted(facts))
+    shutil.copytree(work, out / "cluster", ignore=shutil.ignore_patterns("*.sock", "statements.json"))
+
+
+def authorize_in_cluster(node, member, model):
+    with node.background("run nodes/node1"):
+        wait_for(lambda: node.attempt("status nodes/node1").returncode == 0, "the node")
+        signer = "--ledger nodes/node1 --keys nodes/node1/keys --as node1"
+        member.run(f"propose authorize-model {model} --title Title --approve {signer} --out statements.json")
+        node.run("submit nodes/node1 statements.json")
+        node.run("status nodes/node1")
+
+
+if __name__ == "__main__":
+    parts = {part.__name__: part for part in (files, postgres, cluster)}
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("commit")
+    parser.add_argument("parts", nargs="+", choices=parts)
+    for option, meaning in [("source", "source tree"), ("althing", "program"), ("cluster", "althing-cluster")]:
+        parser.add_argument(f"--{option}", type=lambda path: Path(path).absolute(), help=f"the release's {meaning}")
+    arguments = parser.parse_args()
+    for part in arguments.parts:
+        with tempfile.TemporaryDirectory() as directory:
+            parts[part](arguments, Path(directory), RELEASES / arguments.commit)

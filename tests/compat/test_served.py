@@ -1,0 +1,68 @@
+"""Fixtures that need a running server. `crates/cli/tests/it/released.rs` covers the others."""
+
+import json
+import re
+from urllib.parse import quote
+
+import pytest
+import tour
+from machine import CURRENT, RESUMED, ROOT, Machine, clock_at, restore, wait_for
+
+
+@pytest.fixture
+def restored(release, tmp_path):
+    clock = clock_at(RESUMED)
+    return lambda name: Machine(CURRENT, restore(release / name, tmp_path / name), clock)
+
+
+def port_in(machine, file):
+    """Addresses are signed, so servers have to listen on the same ports again."""
+    return re.search(r"127\.0\.0\.1:(\d+)", (machine.home / tour.LEDGER / file).read_text())[1]
+
+
+def test_a_token_keeps_exactly_its_scopes(restored):
+    host = restored("host")
+    host.run("token create another --scope read")
+    with host.serve("--access tokens --sign-as ada") as server:
+        server.ask(f"/v1/check?{tour.QUERY}", status=401)
+        server.token = (host.home / "token").read_text()
+        assert server.ask(f"/v1/check?{tour.QUERY}")["allowed"]
+        server.ask("/v1/proposals", {}, status=403)
+
+
+def test_the_spool_is_delivered(restored):
+    host = restored("host")
+    with host.serve() as server:
+        (spool,) = (host.home / ".local/state/althing/spool").iterdir()
+        spool.rename(spool.with_name(quote(server.url, safe="")))
+        token = (host.home / "token").read_text()
+        host.python(ROOT, "assert althing.deliver() == 0", ALTHING_URL=server.url, ALTHING_TOKEN=token)
+    (record,) = host.lines("records find --request spooled")
+    assert json.loads(record["output"]) == 0.5
+
+
+def test_a_replica_sends_its_outbox_and_keeps_following(restored):
+    host, replica = restored("host"), restored("replica")
+    with host.serve(port=port_in(replica, "host.json")):
+        status = replica.run("status")
+        assert (status["trouble"], status["kept"], status["missing"]) == (None, [], [])
+        assert host.run("proposal show did:example:open")["reject_weight"] == 1
+        replica.run(tour.CHECK)
+        tour.decide(host, f"revoke-model {tour.MODEL}")
+        assert replica.run(tour.CHECK, 3)["reason"] == "revoked"
+
+
+def test_a_failover_begun_before_the_upgrade_completes(restored):
+    host, candidate = restored("host"), restored("candidate")
+    with candidate.serve(port=port_in(candidate, "candidacy.json")) as server:
+        host.run(f"host sign {server.url} --as ada")
+        tour.decide(host, f"revoke-model {tour.MODEL}")
+    assert candidate.run(tour.CHECK, 3)["reason"] == "revoked"
+
+
+def test_an_elected_host_tells_its_predecessor_and_keeps_writing(restored):
+    former, successor, candidate = restored("host"), restored("successor"), restored("candidate")
+    with former.serve(port=port_in(candidate, "host.json")), successor.serve(port=port_in(candidate, "candidacy.json")):
+        wait_for((former.home / tour.LEDGER / "host.json").exists, "the former host to follow")
+        proposal = successor.run("propose authorize-agent did:example:next --title Next")["proposal_id"]
+        wait_for(lambda: former.attempt(f"proposal show {proposal}").returncode == 0, "the proposal")

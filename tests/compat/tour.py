@@ -1,0 +1,215 @@
+"""A script written against the released commands and routes.
+
+Run with a release, it leaves that release's fixtures in `saved`. Run with any version, its transcript shows the
+JSON fields that the version returns. User data has no spaces here, which is how `freeze.py` tells it from prose.
+"""
+
+import json
+import shutil
+
+from machine import Machine, clock_at, free_port
+
+MODEL = "did:example:triage"
+CHECK = f"check {MODEL} --kind model --context environment=prod"
+QUERY = f"subject={MODEL}&kind=model&context=environment=prod"
+RECORD = f"record prediction --subject {MODEL} --context environment=prod --person patient --input input"
+LEDGER = "althing-ledger"
+
+# Read-only commands for the host's fixture, with their exit codes.
+QUESTIONS = {
+    "verify --checkpoint checkpoint.txt": 0,
+    "replay": 0,
+    "node list": 0,
+    "node show cid": 0,
+    "proposal list": 0,
+    "proposal show did:example:open": 0,
+    "authorization list": 0,
+    "policy show": 0,
+    CHECK: 0,
+    f"{CHECK} --why": 0,
+    f"check {MODEL} --kind model --context environment=test": 3,
+    "check did:example:helper --kind delegation": 3,
+    "check did:example:frozen --kind model": 3,
+    f"{CHECK} --receipt receipt.json --members members.json": 0,
+    "receipt show record-receipt.json --members members.json": 0,
+    "checkpoint verify checkpoint.txt": 0,
+    "key list": 0,
+    "token list": 0,
+    "records verify": 0,
+    "records export": 0,
+    "records find --person kept": 0,
+}
+
+
+def decide(machine, what):
+    proposal = machine.run(f"propose {what} --title Title --approve --as ada")
+    if proposal["status"] == "open":
+        assert machine.run(f"vote {proposal['proposal_id']} approve --as bea")["status"] == "passed"
+    return proposal["proposal_id"]
+
+
+def found(host, replica, options=""):
+    """Founds a group in which ada and bea, both on the host, can decide without cid on the replica."""
+    host.run("key new ada --algorithm ML-DSA-44")
+    host.run("key new bea --algorithm ML-DSA-44")
+    replica.run("key new cid")
+    replica.run("key show cid --out ../cid.json")
+    founders = "--founder ada:2 --founder bea:2 --founder ../cid.json --role bea=doctor"
+    host.run(f"init --name Clinics {founders} {options} --out ../founding.json")
+    replica.run("founding show ../founding.json")
+    replica.run("founding sign ../founding.json")
+    return host.run("init --from ../founding.json")["ledger"]
+
+
+def run(program, source, work):
+    """Returns every (command or path, answer) of the tour."""
+    clock = clock_at("2025-01-31T23:00:00Z")
+    host, replica = Machine(program, work / "host", clock), Machine(program, work / "replica", clock)
+
+    def save(machine, name):
+        shutil.copytree(machine.home, work / "saved" / name)
+
+    port = free_port()
+    found(host, replica, f"--url http://127.0.0.1:{port}")
+    grant = grants(host)
+    # Each month starts a records file, and only whole files are pruned.
+    clock.update(clock_at("2025-02-01T01:00:00Z"))
+    records(host)
+    keys_and_proofs(host, grant)
+    with host.serve(port=port) as server:
+        replica.run(f"join {server.url}")
+        replica.run("status")
+    assert replica.run("vote did:example:open reject", 1)["error"]["code"] == "host.kept"
+    spooled = f"althing.audited('{MODEL}', request=lambda: 'spooled', environment='prod')(lambda: 0.5)()"
+    host.python(source, spooled, ALTHING_URL=server.url)
+    (host.home / "token").write_text(host.run("token create app --scope read --scope check --scope record")["secret"])
+    host.run("status --as bea")
+    save(host, "host")
+    save(replica, "replica")
+
+    for line, code in QUESTIONS.items():
+        host.run(line, code)
+    equivocate(host)
+    with host.serve("--sign-as ada", port) as server:
+        server.token = host.run(
+            "token create all --scope read --scope check --scope record --scope submit --scope sign"
+        )["secret"]
+        routes(host, server, grant)
+        replica.run("status")
+    tools(host, source)
+    failures(host)
+
+    port = free_port()
+    replica.run(f"host stand --url http://127.0.0.1:{port}")
+    save(replica, "candidate")
+    with replica.serve(port=port) as server:
+        server.ask("/v1/candidacy")
+        host.run(f"host sign {server.url} --as ada")
+    save(replica, "successor")
+    return host.transcript + replica.transcript
+
+
+def grants(host):
+    (host.home / "policy.json").write_text('[{"kinds":["authorize-model"],"name":"doctors","roles":{"doctor":1}}]')
+    decide(host, "update-policy policy.json")
+    grant = decide(host, f"authorize-model {MODEL} --scope environment=prod --duration 10d")
+    agent = decide(host, "authorize-agent did:example:agent")
+    decide(host, f"delegation did:example:helper --parent {agent}")
+    decide(host, "revoke-agent did:example:agent")
+    decide(host, "emergency-freeze did:example:frozen --duration 2d")
+    host.run("propose authorize-agent did:example:open --title Open --approve --as ada")
+    host.run(RECORD, stdin='{"request":"pruned","patient":"kept","score":0.1}\n')
+    return grant
+
+
+def records(host):
+    for person in ("kept", "forgotten"):
+        host.run(RECORD, stdin=f'{{"request":"for-{person[0]}","patient":"{person}","input":[1],"score":0.9}}\n')
+    host.run("record action --subject did:example:agent", stdin='{"tool":"book"}\n')
+    host.run("record follow-up", stdin='{"about":"for-k","outcome":"recovered"}\n')
+    host.run("records anchor --as ada")
+    host.run("records forget forgotten")
+    host.run("records prune --before 2025-02-01T00:00:00Z")
+
+
+def keys_and_proofs(host, grant):
+    (host.home / "passphrase").write_text("only-for-tests\n")
+    host.run("key new locked --algorithm ML-DSA-87 --passphrase --passphrase-file passphrase")
+    host.run(f"receipt create {grant} --as ada --as bea --out receipt.json")
+    host.run("receipt create --record 2 --as ada --as bea --out record-receipt.json")
+    (host.home / "members.json").write_text(json.dumps(host.run("receipt members")))
+    host.run("checkpoint create --as ada --out checkpoint.txt")
+    host.run("checkpoint sign checkpoint.txt --as bea")
+    host.run("vote did:example:open abstain --as bea --out ballot.json")
+
+
+def equivocate(host):
+    proposal = host.run("propose authorize-agent did:example:twice --title Twice --as ada")
+    shutil.copytree(host.home / ".local/share/althing/keys", host.home / "stolen")
+    vote = f"vote did:example:twice --as bea --now {proposal['opened_at']}"
+    host.run(f"{vote} reject --keys stolen --out second.json")
+    host.run(f"{vote} approve")
+    host.run("submit second.json", 3)
+    host.run(f"evidence show {host.run('evidence list')['evidence'][0]['seq']}")
+    host.run("status --as ada")
+
+
+def routes(host, server, grant):
+    action = {"kind": "authorize-agent", "subject": "did:example:http"}
+    server.ask("/v1/preview", {"action": action, "title": "Title"})
+    proposal = server.ask("/v1/proposals", {"action": action, "title": "Title"})["proposals"][0]["proposal_id"]
+    server.ask(f"/v1/proposals/{proposal}/votes", {"decision": "approve"})
+    server.ask(f"/v1/proposals/{proposal}/withdraw", {})
+    server.ask("/v1/statements", json.loads((host.home / "ballot.json").read_text()))
+    server.ask(f"/v1/records/prediction?subject={MODEL}", {"score": 1})
+    server.ask("/v1/receipts", {"grant": grant, "checkpoint": (host.home / "checkpoint.txt").read_text()})
+    server.ask("/v1/state-records", {})
+    server.ask("/v1/check", status=400)
+    server.ask("/v1/log/9999", status=404)
+    paths = f"""
+        /v1/check?{QUERY} /v1/why?{QUERY} /v1/status /v1/ledger /v1/policy /v1/nodes /v1/authorizations /v1/evidence
+        /v1/proposals /v1/proposals/{grant} /v1/log /v1/log/2 /v1/segments /v1/checkpoint /v1/proofs/inclusion?entry=2
+        /v1/proofs/consistency?from=2 /.well-known/althing /feed.atom /calendar.ics /grants.csv /uses.csv /healthz
+        /readyz /openapi.json /metrics / /timeline /proposals /proposals/{grant} /propose /nodes /search?q=triage
+        /authorizations /evidence /verify /login"""
+    for path in paths.split():
+        server.ask(path)
+
+
+def tools(host, source):
+    host.run(f"{RECORD} --dry-run", stdin='{"patient":"kept","input":1}\n')
+    host.run(f"token revoke {host.run('token list')['tokens'][0]['id']}")
+    for line in [
+        "log",
+        "export --format audit-json",
+        "verify --explain",
+        "policy lint",
+        "replay --without bea",
+        "artifact policy.json",
+        "receipt show receipt.json --members members.json",
+        f"import {LEDGER} --ledger imported",
+        f"diff {LEDGER} imported",
+        f"record older-log '{source}/tests/vectors/older-log.jsonl'",
+        f"simulate run '{source}/examples/scenarios/one-liar.toml'",
+        f"simulate sweep '{source}/examples/scenarios/one-liar.toml'",
+        "simulate search --runs 1",
+        "demo",
+    ]:
+        host.run(line)
+
+
+def failures(host):
+    segment = next((host.home / "imported/ledger").glob("*.jsonl"))
+    segment.write_text(segment.read_text().replace('"Twice"', '"Other"'))
+    for line, code, error in [
+        ("verify --ledger missing", 1, "ledger.not-found"),
+        ("vote", 2, "usage"),
+        ("proposal show missing", 3, "proposal.unknown"),
+        ("proposal show ''", 3, "proposal.ambiguous"),
+        ("node show missing", 3, "member.unknown"),
+        ("vote did:example:open approve --as missing", 4, "key.not-found"),
+    ]:
+        assert host.run(line, code)["error"]["code"] == error, line
+    host.run("verify --ledger imported", 10)
+    host.run("verify --explain --ledger imported", 10)
+    host.run("repair --ledger imported --out repaired --state other-state")
