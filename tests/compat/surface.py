@@ -38,7 +38,7 @@ def commands(program, path=()):
         for listed in re.findall(r"\[possible\s+values:([^]]*)", description):
             values += listed.replace(",", " ").split()
         yield from (f"{name} {flag}={value}" for value in values)
-    for command in re.findall(r"^  (\S+)", text.partition("Commands:\n")[2].partition("\n\n")[0], re.M):
+    for command in re.findall(r"^  ([a-z][\w-]*)  ", text, re.M):
         if command == "cluster":  # A program of its own, with its own snapshot.
             yield "command cluster"
         elif command != "help":
