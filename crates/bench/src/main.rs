@@ -9,6 +9,7 @@
 )]
 
 mod clients;
+mod growth;
 mod pages;
 mod program;
 mod records;
@@ -38,8 +39,9 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --profile dist -p althing-bench [-- PART]
 
-PART is ledgers, votes, clients, pages or records; all of them by default, which takes eight minutes and 2 GB of disk.
-Needs openssl and Python 3.";
+PART is ledgers, growth, cedar, summaries, votes, clients, pages or records;
+all of them by default, which takes eight minutes and 2 GB of disk.
+Needs openssl and Python 3, and cedarpy for the comparison with Cedar.";
 
 /// Number of members, each of whom votes once on each proposal.
 const MEMBERS: usize = 64;
@@ -73,8 +75,11 @@ fn main() -> ExitCode {
 }
 
 fn run() -> Outcome {
-    let parts: [Part; 5] = [
+    let parts: &[Part] = &[
         ("ledgers", start),
+        ("growth", growth::ledgers),
+        ("cedar", growth::cedar),
+        ("summaries", growth::summaries),
         ("votes", write),
         ("clients", clients::record),
         ("pages", pages::show),

@@ -45,7 +45,7 @@ pub fn show() -> Outcome {
     Ok(())
 }
 
-fn page(address: SocketAddr, path: &str) -> Outcome<String> {
+pub fn page(address: SocketAddr, path: &str) -> Outcome<String> {
     let mut stream = TcpStream::connect(address)?;
     write!(
         stream,

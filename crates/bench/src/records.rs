@@ -75,7 +75,7 @@ fn growth(dir: &Path) -> Outcome {
     Ok(())
 }
 
-fn write_log(dir: &Path, lines: usize, persons: usize) -> Outcome<PathBuf> {
+pub fn write_log(dir: &Path, lines: usize, persons: usize) -> Outcome<PathBuf> {
     let path = dir.join("log.jsonl");
     let mut file = BufWriter::new(File::create(&path)?);
     for number in 0..lines {
@@ -92,7 +92,7 @@ fn write_log(dir: &Path, lines: usize, persons: usize) -> Outcome<PathBuf> {
 }
 
 /// Records a log in the place of all records so far. The grant has to allow each line.
-fn record(dir: &Path, log: &Path) -> Outcome<f64> {
+pub fn record(dir: &Path, log: &Path) -> Outcome<f64> {
     if dir.join("records").exists() {
         fs::remove_dir_all(dir.join("records"))?;
     }
