@@ -2,11 +2,14 @@
 
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::replica::Connection;
 use crate::{CopyError, HostConnection, HostError, HttpHost, outbox, place, set_followed_host};
 use althing::keys::{JournalError, MlDsaVerifier};
+use althing::ledger::clock::system_time;
 use althing::ledger::proofs::{consistency, root_at};
 use althing::ledger::signing::{JournaledKey, SignError};
 use althing::ledger::{LedgerError, LedgerView};
@@ -146,18 +149,25 @@ impl Candidacy {
     /// # Errors
     /// If that can't be written down.
     pub fn take_over(dir: &Path, election: &HostElection, old: &Host) -> io::Result<Vec<Command>> {
-        let sent = outbox::sent(dir)?.into_iter().map(|it| it.command);
-        set_followed_host(dir, None)?;
+        Self::finish(dir, election, old)?;
+        let _lock = place::Lock::side_files(dir)?;
+        let sent = outbox::in_term(dir, election.statement.content().term, system_time())?;
         outbox::keep(dir, &[])?;
-        Self::withdraw(dir)?;
-        if let Some(url) = &old.url {
+        Ok(sent.into_iter().map(|sent| sent.command).collect())
+    }
+
+    /// Makes `dir` the host's. The candidacy goes last, so that a crash leaves the sign that this has to be repeated.
+    pub(crate) fn finish(dir: &Path, election: &HostElection, old: &Host) -> io::Result<()> {
+        let new = &election.statement.content().host;
+        if let Some(url) = old.url.as_ref().filter(|_| old.url != new.url) {
             let news = Succession {
                 election: election.clone(),
                 url: url.to_string(),
             };
             place::write(dir, SUCCESSION, &serde_json::to_string(&news)?)?;
         }
-        Ok(sent.collect())
+        set_followed_host(dir, None)?;
+        Self::withdraw(dir)
     }
 
     /// Tells the old host that another member writes the ledger, until it has answered.
@@ -168,14 +178,19 @@ impl Candidacy {
         dir: &Path,
         connect: impl FnOnce(&str) -> Result<HttpHost, CopyError>,
     ) -> Result<(), CopyError> {
+        Self::announce(dir, |url| Ok(Arc::new(connect(url)?)))
+    }
+
+    pub(crate) fn announce(
+        dir: &Path,
+        connect: impl FnOnce(&str) -> Result<Connection, CopyError>,
+    ) -> Result<(), CopyError> {
         let Some(text) = place::read(dir, SUCCESSION)? else {
             return Ok(());
         };
         let news: Succession = serde_json::from_str(&text).map_err(io::Error::from)?;
-        if !matches!(
-            connect(&news.url)?.elect(&news.election),
-            Err(HostError::Unreachable { .. })
-        ) {
+        let told = connect(&news.url)?.elect(&news.election);
+        if !told.as_ref().is_err_and(HostError::is_transient) {
             files::remove_if_there(&dir.join(SUCCESSION))?;
         }
         Ok(())

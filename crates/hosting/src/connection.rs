@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::RestoredEntries;
 use althing::rules::statements::HostElection;
 use althing::values::merkle::ConsistencyProof;
 use althing::{Checkpoint, Command};
@@ -34,6 +35,21 @@ pub trait HostConnection {
 
     /// Hands in signatures for it. With enough of them it is carried out.
     fn elect(&self, election: &HostElection) -> Result<HostElection, HostError>;
+
+    /// Returns entries to a host that lost them, and learns how many it has now. `None` if it doesn't support that.
+    fn restore(&self, _entries: &RestoredEntries) -> Result<Option<u64>, HostError> {
+        Ok(None)
+    }
+
+    /// The random id of the server process that answers, if it states one.
+    fn instance(&self) -> Option<String> {
+        None
+    }
+
+    /// How many seconds the server's clock was ahead of this machine's in its last reply, if known.
+    fn clock_offset(&self) -> Option<i64> {
+        None
+    }
 }
 
 /// Why a host did not answer as it should.
@@ -48,7 +64,7 @@ pub enum HostError {
         problem: String,
     },
     /// It says no.
-    #[error("{url} says: {detail} [{code}]")]
+    #[error("{url}{}{detail} [{code}]", if url.is_empty() { "" } else { " says: " })]
     Refused {
         /// The address.
         url: String,
@@ -60,7 +76,7 @@ pub enum HostError {
         hint: Option<String>,
     },
     /// Its answer is not one to the question.
-    #[error("{url} gave an answer that is none: {problem}")]
+    #[error("{url} returned an invalid response: {problem}")]
     Malformed {
         /// The address.
         url: String,
@@ -87,5 +103,35 @@ impl HostError {
             Self::Malformed { .. } => "host.malformed",
             Self::Address { .. } => "host.address",
         }
+    }
+
+    /// Returns whether the same request may succeed later: the host was down, busy or misconfigured, and the rules
+    /// refused nothing.
+    #[must_use]
+    pub fn is_transient(&self) -> bool {
+        const TRANSIENT: [&str; 13] = [
+            "access.token-",
+            "clock.",
+            "file.",
+            "host.behind",
+            "host.kept",
+            "host.standing",
+            "host.starting",
+            "host.trouble",
+            "ledger.",
+            "limit.",
+            "server.",
+            "session.",
+            "statement.future",
+        ];
+        match self {
+            Self::Refused { code, .. } => TRANSIENT.iter().any(|start| code.starts_with(start)),
+            _ => true,
+        }
+    }
+
+    pub(crate) fn is_login_refused(&self) -> bool {
+        let code = self.code();
+        code.starts_with("session.") || code.starts_with("access.")
     }
 }

@@ -1,8 +1,10 @@
 //! The host's side of checkpoints: it signs how far the ledger has grown, and collects who has seen the same.
 
+use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 
 use crate::place;
+use crate::time::{TOLERANCE, seconds};
 use althing::chain::checkpoint::CheckpointError;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
@@ -15,8 +17,11 @@ use althing::{Checkpoint, State, Timestamp};
 #[derive(Debug)]
 pub struct SignedHeads {
     dir: PathBuf,
-    key: Option<JournaledKey>,
+    pub(crate) key: Option<JournaledKey>,
+    /// Only verified signatures, so that a request costs one verification however many members there are.
     last: Option<Checkpoint>,
+    /// The head, number of signatures and minute of the last write. Fresher signatures alone aren't worth a sync.
+    stored: Option<(TreeHead, usize, u64)>,
 }
 
 impl SignedHeads {
@@ -24,23 +29,36 @@ impl SignedHeads {
     #[must_use]
     pub fn open(dir: &Path, key: Option<JournaledKey>) -> Self {
         Self {
-            last: place::known_checkpoint(dir),
             dir: dir.to_owned(),
             key,
+            last: None,
+            stored: None,
         }
     }
 
-    /// The present head, signed within the last minute, with all other signatures that there are.
+    /// The present head, signed in this second, with all other signatures that there are.
     ///
     /// # Errors
     /// [`SignError`] where the key does not sign it.
     pub fn present(&mut self, view: &LedgerView, now: Timestamp) -> Result<Checkpoint, SignError> {
-        let head = view.tree_head();
-        let mut all: Vec<Checkpoint> = self.last.take().into_iter().collect();
-        if let Some(key) = &mut self.key {
-            all.push(sign_head(key, &head, &view.state, &self.dir, now)?);
+        let (head, state) = (view.tree_head(), &view.state);
+        let mut others = Vec::new();
+        if self.last.is_none() {
+            others.extend(place::known_checkpoint(&self.dir));
         }
-        self.keep(merged(&head, &all, &view.state)?)
+        let last = self.last.as_ref().filter(|last| *last.head() == head);
+        if let Some(key) = &mut self.key {
+            let node = key.head_signer(state)?;
+            let own = last.and_then(|last| last.cosignature_of(node, key.key.public_key()));
+            if let (Some(last), Some(own)) = (last, own)
+                && own.posix_seconds == seconds(now)
+            {
+                return Ok(last.clone());
+            }
+            others.push(sign_head(key, &head, state, &self.dir, now)?);
+        }
+        let all = merge(&head, last, &others, state, now)?;
+        Ok(self.keep(all, now))
     }
 
     /// Adds the signatures of members to the present head.
@@ -54,21 +72,25 @@ impl SignedHeads {
         now: Timestamp,
     ) -> Result<Checkpoint, SignError> {
         let present = self.present(view, now)?;
-        let head = *present.head();
-        self.keep(merged(&head, &[present, given], &view.state)?)
+        let all = merge(present.head(), Some(&present), &[given], &view.state, now)?;
+        Ok(self.keep(all, now))
     }
 
-    fn keep(&mut self, checkpoint: Checkpoint) -> Result<Checkpoint, SignError> {
-        if self.last.as_ref() != Some(&checkpoint) {
-            // Where it can't be kept, members sign it once more.
-            let _ = place::write(&self.dir, place::CHECKPOINT, &checkpoint.to_string());
+    fn keep(&mut self, checkpoint: Checkpoint, now: Timestamp) -> Checkpoint {
+        let signatures = checkpoint.note().signatures().len();
+        let summary = Some((*checkpoint.head(), signatures, seconds(now) / 60));
+        // If it can't be stored, members sign it once more.
+        if self.stored != summary
+            && place::write(&self.dir, place::CHECKPOINT, &checkpoint.to_string()).is_ok()
+        {
+            self.stored = summary;
         }
         self.last = Some(checkpoint.clone());
-        Ok(checkpoint)
+        checkpoint
     }
 }
 
-/// A checkpoint of a head of the ledger in `dir`, signed by one key.
+/// A checkpoint of a head of the ledger in `dir`, signed by one key and dated `now`.
 pub(crate) fn sign_head(
     key: &mut JournaledKey,
     head: &TreeHead,
@@ -76,7 +98,13 @@ pub(crate) fn sign_head(
     dir: &Path,
     now: Timestamp,
 ) -> Result<Checkpoint, SignError> {
-    let cosignature = key.sign_head(head, state, &LedgerFiles::of_dir(dir), now)?;
+    let mut cosignature = key.sign_head(head, state, &LedgerFiles::of_dir(dir), now)?;
+    if cosignature.posix_seconds != seconds(now) {
+        // The journal has approved this head and returned an earlier signature of it. Only the date changes.
+        cosignature.posix_seconds = seconds(now);
+        let message = head.message(cosignature.signer, seconds(now));
+        cosignature.signature = key.key.sign_message(&message)?;
+    }
     let mut checkpoint = Checkpoint::unsigned(*head)?;
     let signed = checkpoint.sign(&cosignature, key.key.public_key());
     signed.map_err(CheckpointError::from)?;
@@ -92,15 +120,37 @@ pub fn merged(
     checkpoints: &[Checkpoint],
     state: &State,
 ) -> Result<Checkpoint, SignError> {
+    merge(head, None, checkpoints, state, Timestamp::MAX)
+}
+
+/// As [`merged`], without checking the signatures in `verified` again. A signature from the future never displaces
+/// another, or it would stay the latest long after the clock was corrected.
+pub(crate) fn merge(
+    head: &TreeHead,
+    verified: Option<&Checkpoint>,
+    others: &[Checkpoint],
+    state: &State,
+    now: Timestamp,
+) -> Result<Checkpoint, SignError> {
     let mut all = Checkpoint::unsigned(*head)?;
     for member in state.head_signers() {
-        let same = checkpoints.iter().filter(|it| it.head() == head);
-        let signatures = same.filter_map(|it| it.cosignature_of(member.node, &member.key));
-        let good = |it: &Cosignature| head.is_signed_by(it, &member.key, &MlDsaVerifier);
-        let last = signatures.filter(good).max_by_key(|it| it.posix_seconds);
-        if let Some(last) = last {
-            let signed = all.sign(&last, &member.key);
-            signed.map_err(CheckpointError::from)?;
+        let signature_in = |checkpoint: &Checkpoint| {
+            let found = checkpoint.cosignature_of(member.node, &member.key);
+            found.filter(|_| checkpoint.head() == head)
+        };
+        let known = verified.and_then(signature_in);
+        let mut found: Vec<_> = others.iter().filter_map(signature_in).collect();
+        found.extend(known.clone());
+        found.sort_by_key(|signed| {
+            let at = signed.posix_seconds;
+            (at > seconds(now) + TOLERANCE, Reverse(at))
+        });
+        let is_good = |signed: &&Cosignature| {
+            known.as_ref() == Some(*signed)
+                || head.is_signed_by(signed, &member.key, &MlDsaVerifier)
+        };
+        if let Some(best) = found.iter().find(is_good) {
+            all.sign(best, &member.key).map_err(CheckpointError::from)?;
         }
     }
     Ok(all)

@@ -1,48 +1,28 @@
 //! The way to a host over HTTPS.
 
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::sync::Mutex;
+use std::time::{Duration, UNIX_EPOCH};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use ureq::Agent;
-use ureq::http::Uri;
-use ureq::tls::{Certificate, RootCerts, TlsConfig};
+use ureq::{Agent, RequestBuilder};
+use zeroize::Zeroizing;
 
-use crate::{HostConnection, HostError};
-use althing::keys::SigningKey;
+use crate::login::{self, HostLogin};
+use crate::time::seconds;
+use crate::transport::{CONNECT, PATIENCE, connect};
+use crate::{HostConnection, HostError, RestoredEntries, keyring, lock};
+use althing::keys::{KeyStore, SigningKey};
 use althing::ledger::clock::system_time;
-use althing::rules::statement::{Statement, StatementContent};
+use althing::rules::statement::Statement;
 use althing::rules::statements::HostElection;
 use althing::values::digest::Digest;
 use althing::values::merkle::ConsistencyProof;
-use althing::{Checkpoint, Command, PublicKey, Timestamp};
-
-/// "This is a machine of the member with this key": signed with it, for one host and moment (SIGN-9).
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct HostLogin {
-    /// When it was signed.
-    pub at: Timestamp,
-    /// The host's name and port, as in the header `host`.
-    pub audience: String,
-    /// The key that signs heads for the member.
-    pub key: PublicKey,
-}
-
-impl StatementContent for HostLogin {
-    const DOMAIN: &'static str = "althing/login/v1";
-    const MAX_BYTES: usize = 8 * 1024;
-}
+use althing::{Checkpoint, Command, Timestamp};
 
 /// The most bytes of an answer: the longest batch, and more.
 const MAX_BYTES: u64 = 80 << 20;
-
-/// Time that an answer may take, besides what was asked to wait for.
-const PATIENCE: Duration = Duration::from_secs(20);
-
-const CONNECT: Duration = Duration::from_secs(5);
 
 /// A host at an address.
 pub struct HttpHost {
@@ -50,7 +30,14 @@ pub struct HttpHost {
     url: String,
     audience: String,
     keys: Vec<SigningKey>,
-    token: Mutex<Option<String>>,
+    /// Read again at every login, so that a rotated key is found.
+    pub(crate) key_store: Option<KeyStore>,
+    /// Used while no member is logged in.
+    pub(crate) read_token: Option<Zeroizing<String>>,
+    /// The longest silence. A transfer that makes progress may take any time.
+    pub(crate) timeout: Duration,
+    session: Mutex<Option<Zeroizing<String>>>,
+    clock_offset: Mutex<Option<i64>>,
 }
 
 impl std::fmt::Debug for HttpHost {
@@ -80,21 +67,30 @@ impl HttpHost {
             url: url.trim_end_matches('/').to_owned(),
             audience: authority.unwrap_or_default(),
             keys,
-            token: Mutex::default(),
+            key_store: None,
+            read_token: None,
+            timeout: PATIENCE,
+            session: Mutex::default(),
+            clock_offset: Mutex::default(),
         })
     }
 
     fn ask(&self, path: &str, body: Option<&str>, wait: Duration) -> Result<Vec<u8>, HostError> {
+        #[derive(Deserialize)]
+        struct Session {
+            token: String,
+        }
         let mut answer = self.send(path, body, wait)?;
-        if answer.status == 401 {
-            for key in &self.keys {
-                answer = match self.log_in(key)? {
-                    Some(refused) => refused,
-                    None => self.send(path, body, wait)?,
-                };
-                if answer.status != 401 {
-                    break;
+        if matches!(answer.status, 401 | 403) {
+            *lock(&self.session) = None;
+            match self.send_login("/v1/session")? {
+                Some(login) if login.status == 200 => {
+                    let Session { token } = self.read(&Zeroizing::new(login.body))?;
+                    *lock(&self.session) = Some(Zeroizing::new(token));
+                    answer = self.send(path, body, wait)?;
                 }
+                Some(refused) if self.read_token.is_none() => answer = refused,
+                _ => {}
             }
         }
         if answer.status == 200 {
@@ -112,6 +108,12 @@ impl HttpHost {
         }
         let url = self.url.clone();
         match serde_json::from_slice(&answer.body) {
+            // Overload and failures say nothing about the request, so it must not count as refused.
+            Ok(Problem { code, detail, hint }) if matches!(answer.status, 408 | 429 | 500..) => {
+                let hint = hint.map_or_else(String::new, |hint| format!("; {hint}"));
+                let problem = format!("{detail} [{code}]{hint}");
+                HostError::Unreachable { url, problem }
+            }
             Ok(Problem { code, detail, hint }) => HostError::Refused {
                 url,
                 code,
@@ -131,32 +133,13 @@ impl HttpHost {
         body: Option<&str>,
         wait: Duration,
     ) -> Result<Answer, HostError> {
-        let token = self
-            .token
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
-        let bearer = token.map(|token| format!("Bearer {token}"));
-        let (url, patience) = (format!("{}{path}", self.url), Some(wait + PATIENCE));
+        let url = format!("{}{path}", self.url);
         let sent = match body {
-            None => {
-                let mut request = self.agent.get(url);
-                if let Some(bearer) = &bearer {
-                    request = request.header("authorization", bearer);
-                }
-                request.config().timeout_global(patience).build().call()
-            }
-            Some(body) => {
-                let mut request = self
-                    .agent
-                    .post(url)
-                    .header("content-type", "application/json");
-                if let Some(bearer) = &bearer {
-                    request = request.header("authorization", bearer);
-                }
-                let request = request.config().timeout_global(patience).build();
-                request.send(body)
-            }
+            None => self.prepare(self.agent.get(url), wait).call(),
+            Some(body) => self
+                .prepare(self.agent.post(url), wait)
+                .header("content-type", "application/json")
+                .send(body),
         };
         let failed = |error: ureq::Error| HostError::Unreachable {
             url: self.url.clone(),
@@ -164,6 +147,8 @@ impl HttpHost {
         };
         let mut response = sent.map_err(failed)?;
         let status = response.status().as_u16();
+        let date = response.headers().get("date").filter(|_| status == 200);
+        *lock(&self.clock_offset) = date.and_then(|date| offset_of(date.to_str().ok()?));
         let body = response
             .body_mut()
             .with_config()
@@ -175,26 +160,54 @@ impl HttpHost {
         })
     }
 
-    /// Shows that this is a machine of a member. Returns the answer where it is a no.
-    fn log_in(&self, key: &SigningKey) -> Result<Option<Answer>, HostError> {
-        #[derive(Deserialize)]
-        struct Session {
-            token: String,
+    fn prepare<B>(&self, mut request: RequestBuilder<B>, wait: Duration) -> RequestBuilder<B> {
+        if let Some(token) = lock(&self.session).as_ref().or(self.read_token.as_ref()) {
+            request = request.header("authorization", format!("Bearer {}", token.as_str()));
         }
+        let connect = Some(self.timeout.min(CONNECT));
+        request
+            .config()
+            .timeout_resolve(connect)
+            .timeout_connect(connect)
+            .timeout_per_write(Some(self.timeout))
+            .timeout_per_read(Some(wait.saturating_add(self.timeout)))
+            .build()
+    }
+
+    /// Posts a login with one key after another until the host knows one. `None` if there is no key.
+    fn send_login(&self, path: &str) -> Result<Option<Answer>, HostError> {
+        let stored: Vec<_> = self
+            .key_store
+            .iter()
+            .flat_map(keyring::login_keys)
+            .collect();
+        let mut last = None;
+        for key in self.keys.iter().chain(&stored) {
+            let mut answer = self.send_login_at(path, key, login::own_time(system_time()))?;
+            if let Some(at) = login::stated_time(&self.refusal(&answer)) {
+                answer = self.send_login_at(path, key, at)?;
+            }
+            if answer.status != 401 {
+                return Ok(Some(answer));
+            }
+            last = Some(answer);
+        }
+        Ok(last)
+    }
+
+    fn send_login_at(
+        &self,
+        path: &str,
+        key: &SigningKey,
+        at: Timestamp,
+    ) -> Result<Answer, HostError> {
         let login = Statement::new(HostLogin {
-            at: system_time(),
+            at,
             audience: self.audience.clone(),
             key: key.public_key().clone(),
         });
         let signed = login.ok().and_then(|login| key.sign(login).ok());
-        let body = self.text(&signed)?;
-        let answer = self.send("/v1/session", Some(&body), Duration::ZERO)?;
-        if answer.status != 200 {
-            return Ok(Some(answer));
-        }
-        let Session { token } = self.read(&answer.body)?;
-        *self.token.lock().unwrap_or_else(PoisonError::into_inner) = Some(token);
-        Ok(None)
+        self.send(path, Some(&self.text(&signed)?), Duration::ZERO)
     }
 
     pub(crate) fn malformed(&self, problem: &dyn ToString) -> HostError {
@@ -231,7 +244,16 @@ impl HttpHost {
 impl HostConnection for HttpHost {
     fn entries(&self, after: u64, wait: Duration) -> Result<Vec<u8>, HostError> {
         let path = format!("/v1/entries?after={after}&wait={}", wait.as_secs());
-        self.ask(&path, None, wait)
+        match self.ask(&path, None, wait) {
+            // A removed member may still read up to its removal. Old hosts don't have this route.
+            Err(error) if error.code() == login::NO_MEMBER => {
+                match self.send_login(&format!("/v1/removal?after={after}"))? {
+                    Some(Answer { status: 200, body }) if !body.is_empty() => Ok(body),
+                    _ => Err(error),
+                }
+            }
+            lines => lines,
+        }
     }
 
     fn checkpoint(&self) -> Result<Checkpoint, HostError> {
@@ -281,95 +303,33 @@ impl HostConnection for HttpHost {
         let body = self.text(election)?;
         self.read(&self.ask("/v1/candidacy", Some(&body), Duration::ZERO)?)
     }
-}
 
-/// A service that is told something now and then, and says whether it has taken it.
-#[derive(Debug)]
-pub struct HttpReceiver {
-    agent: Agent,
-    url: String,
-}
-
-impl HttpReceiver {
-    /// The receiver at an address.
-    ///
-    /// # Errors
-    /// [`HostError::Address`] for anything but HTTPS, or HTTP on this machine.
-    pub fn new(url: &str) -> Result<Self, HostError> {
-        let (agent, _) = connect(url)?;
-        let url = url.to_owned();
-        Ok(Self { agent, url })
-    }
-
-    /// The address.
-    #[must_use]
-    pub fn url(&self) -> &str {
-        &self.url
-    }
-
-    /// Hands in a JSON text.
-    ///
-    /// # Errors
-    /// [`HostError`] unless the receiver says that it has taken it: a status from 200 to 299.
-    pub fn tell(&self, headers: &[(&str, &str)], body: &str) -> Result<(), HostError> {
-        let mut request = self.agent.post(&self.url);
-        request = request.header("content-type", "application/json");
-        for (name, value) in headers {
-            request = request.header(*name, *value);
+    fn restore(&self, entries: &RestoredEntries) -> Result<Option<u64>, HostError> {
+        #[derive(Deserialize)]
+        struct Restored {
+            entries: u64,
         }
-        let request = request.config().timeout_global(Some(PATIENCE)).build();
-        let unreachable = |problem| HostError::Unreachable {
-            url: self.url.clone(),
-            problem,
-        };
-        let answer = request.send(body);
-        let status = answer
-            .map_err(|error| unreachable(error.to_string()))?
-            .status();
-        if status.is_success() {
-            return Ok(());
+        let answer = self.ask("/v1/restore", Some(&self.text(entries)?), Duration::ZERO)?;
+        Ok(Some(self.read::<Restored>(&answer)?.entries))
+    }
+
+    fn instance(&self) -> Option<String> {
+        #[derive(Deserialize)]
+        struct Instance {
+            instance: String,
         }
-        Err(unreachable(format!("status {status}")))
+        let answer = self.ask("/v1/instance", None, Duration::ZERO).ok()?;
+        Some(self.read::<Instance>(&answer).ok()?.instance)
+    }
+
+    fn clock_offset(&self) -> Option<i64> {
+        *lock(&self.clock_offset)
     }
 }
 
-/// The way to an address that others can't read along.
-fn connect(url: &str) -> Result<(Agent, Uri), HostError> {
-    let wrong = |problem| HostError::Address {
-        url: url.to_owned(),
-        problem,
-    };
-    let uri: Uri = url
-        .parse()
-        .map_err(|_| wrong("expected an address such as https://ledger.example"))?;
-    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-    let is_here = host == "localhost"
-        || host
-            .parse()
-            .is_ok_and(|it: std::net::IpAddr| it.is_loopback());
-    match uri.scheme_str() {
-        Some("https") => {}
-        Some("http") if is_here => {}
-        _ => return Err(wrong("expected https://, as others could read along")),
-    }
-    Ok((agent(uri.scheme_str() == Some("https")), uri))
-}
-
-/// Follows no redirection, which could lead a login elsewhere, and trusts the authorities that the system trusts.
-fn agent(has_tls: bool) -> Agent {
-    let agent = Agent::config_builder()
-        .http_status_as_error(false)
-        .max_redirects(0)
-        .timeout_connect(Some(CONNECT));
-    if !has_tls {
-        return agent.build().into();
-    }
-    let found = rustls_native_certs::load_native_certs().certs.into_iter();
-    let roots = found.map(|it| Certificate::from_der(&it).to_owned());
-    let provider = rustls::crypto::aws_lc_rs::default_provider();
-    let tls = TlsConfig::builder()
-        .root_certs(RootCerts::from(roots.collect::<Vec<_>>()))
-        .unversioned_rustls_crypto_provider(Arc::new(provider))
-        .build();
-    agent.tls_config(tls).build().into()
+/// How many seconds a `Date` header is ahead of this machine's clock.
+fn offset_of(date: &str) -> Option<i64> {
+    let stated = httpdate::parse_http_date(date).ok()?;
+    let stated = i64::try_from(stated.duration_since(UNIX_EPOCH).ok()?.as_secs()).ok()?;
+    stated.checked_sub_unsigned(seconds(system_time()))
 }

@@ -1,22 +1,20 @@
-//! Statements that were sent, until they are recorded.
+//! Statements that were sent, until the local ledger shows them.
+//!
+//! From then on the ledger itself keeps them: if a failover drops them, they move to [`dropped`].
 
 use std::io;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::place;
-use althing::keys::MlDsaVerifier;
-use althing::rules::decide;
-use althing::rules::statements::id_of;
-use althing::values::time::Seconds;
-use althing::{Command, Refusal, State, Timestamp};
+use crate::place::{self, Lock};
+use crate::{dropped, fate};
+use althing::{Command, Timestamp};
 
-/// The file in the ledger's directory.
 const OUTBOX: &str = "outbox.json";
 
-/// Time after which a statement that is missing is mentioned no more.
-const REMEMBERED: Seconds = Seconds::days(90);
+/// The term in which the outbox was filled. It has its own file because old versions reject unknown fields.
+const TERM: &str = "outbox-term.json";
 
 /// A statement that was sent to the host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,38 +24,6 @@ pub struct SentStatement {
     pub command: Command,
     /// When it was first sent.
     pub sent_at: Timestamp,
-}
-
-/// The outcome of a statement, as far as the copy shows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SentFate {
-    /// It is recorded, or something newer has taken its place.
-    Recorded,
-    /// It could still be recorded.
-    Awaited,
-    /// It was sent in time, and is not recorded.
-    Missing,
-}
-
-impl SentStatement {
-    pub(crate) fn fate(&self, state: &State, now: Timestamp) -> SentFate {
-        let (now, verifier) = (now.max(state.now), &MlDsaVerifier);
-        let decided = decide(&state.settled(now), &self.command, now, verifier);
-        match (decided, &self.command) {
-            (Ok(Some(_)), _) => SentFate::Awaited,
-            (Err(Refusal::VoteOver), Command::Vote(ballot)) => {
-                let vote = state.proposals.get(id_of(&ballot.content().proposal));
-                let was_in_time = vote.is_some_and(|it| self.sent_at < it.deadline);
-                let is_kept = now < self.sent_at.saturating_add(REMEMBERED);
-                if was_in_time && is_kept {
-                    SentFate::Missing
-                } else {
-                    SentFate::Recorded
-                }
-            }
-            _ => SentFate::Recorded,
-        }
-    }
 }
 
 /// The statements of the copy in a directory that are not known to be recorded.
@@ -72,4 +38,36 @@ pub fn sent(dir: &Path) -> io::Result<Vec<SentStatement>> {
 
 pub(crate) fn keep(dir: &Path, sent: &[SentStatement]) -> io::Result<()> {
     place::write(dir, OUTBOX, &serde_json::to_string(sent)?)
+}
+
+pub(crate) fn remove(dir: &Path, command: &Command) -> io::Result<()> {
+    let _lock = Lock::side_files(dir)?;
+    let mut all = sent(dir)?;
+    all.retain(|sent| sent.command != *command);
+    keep(dir, &all)
+}
+
+pub(crate) fn set_term(dir: &Path, term: u64) -> io::Result<()> {
+    if place::load(dir, TERM)?.unwrap_or(0) == term {
+        return Ok(());
+    }
+    place::store(dir, TERM, &term)
+}
+
+/// The outbox, without what needs a new signature after a failover. The old host may have recorded any of it. The
+/// caller holds the lock.
+pub(crate) fn in_term(dir: &Path, term: u64, now: Timestamp) -> io::Result<Vec<SentStatement>> {
+    let all = sent(dir)?;
+    if all.is_empty() || place::load(dir, TERM)?.unwrap_or(0) == term {
+        return Ok(all);
+    }
+    let (kept, lost): (Vec<_>, Vec<_>) = all
+        .into_iter()
+        .partition(|sent| fate::survives_failover(&sent.command));
+    for sent in lost {
+        dropped::add_lost(dir, &sent.command, dropped::BY_FAILOVER, now)?;
+    }
+    keep(dir, &kept)?;
+    set_term(dir, term)?;
+    Ok(kept)
 }

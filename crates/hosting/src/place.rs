@@ -1,11 +1,15 @@
 //! Small files beside a copy: whom it follows, and what was signed.
 
+use std::fs::File;
 use std::io;
 use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::copy::host_signature;
+use althing::authorization::{Installation, host_signature};
 use althing::storage::files;
 use althing::{Checkpoint, State, Timestamp};
 
@@ -19,7 +23,7 @@ pub(crate) const CHECKPOINT: &str = "checkpoint.txt";
 pub(crate) const SETTLED: &str = "settled.txt";
 
 /// The most bytes of such a file.
-const MAX_BYTES: u64 = 16 << 20;
+const MAX_BYTES: u64 = 256 << 20;
 
 const MODE: u32 = 0o600;
 
@@ -51,7 +55,10 @@ pub fn set_followed_host(dir: &Path, url: Option<&str>) -> io::Result<()> {
             };
             write(dir, HOST, &serde_json::to_string(&host)?)
         }
-        None => files::remove_if_there(&dir.join(HOST)),
+        None => {
+            Installation::at(dir).mark_host();
+            remove(dir, HOST)
+        }
     }
 }
 
@@ -87,4 +94,80 @@ pub(crate) fn read(dir: &Path, name: &str) -> io::Result<Option<String>> {
 /// Puts a text in its place as a whole.
 pub(crate) fn write(dir: &Path, name: &str, text: &str) -> io::Result<()> {
     files::replace(&dir.join(name), MODE, text.as_bytes())
+}
+
+/// The format of the files that [`load`] and [`store`] handle.
+const VERSION: u32 = 1;
+
+#[derive(Serialize, Deserialize)]
+struct Versioned<T> {
+    version: u32,
+    content: T,
+}
+
+/// Reads a versioned file; `None` if it doesn't exist.
+pub(crate) fn load<T: DeserializeOwned>(dir: &Path, name: &str) -> io::Result<Option<T>> {
+    let Some(text) = read(dir, name)?.map(zeroize::Zeroizing::new) else {
+        return Ok(None);
+    };
+    let invalid = |problem: &str| {
+        let message = format!("{}: {problem}", dir.join(name).display());
+        io::Error::new(io::ErrorKind::InvalidData, message)
+    };
+    // The parser's message could quote a secret.
+    let damaged = |_| invalid("the file is damaged; restore it from a backup or remove it");
+    let header: Versioned<serde::de::IgnoredAny> = serde_json::from_str(&text).map_err(damaged)?;
+    if header.version != VERSION {
+        return Err(invalid("a newer version wrote this file; upgrade Althing"));
+    }
+    let file: Versioned<T> = serde_json::from_str(&text).map_err(damaged)?;
+    Ok(Some(file.content))
+}
+
+/// Replaces a versioned file atomically.
+pub(crate) fn store(dir: &Path, name: &str, content: &impl Serialize) -> io::Result<()> {
+    let version = VERSION;
+    let text = serde_json::to_string(&Versioned { version, content })?;
+    write(dir, name, &zeroize::Zeroizing::new(text))
+}
+
+pub(crate) fn remove(dir: &Path, name: &str) -> io::Result<()> {
+    files::remove_if_there(&dir.join(name))
+}
+
+/// An exclusive lock between the processes that share a ledger directory.
+pub(crate) struct Lock(File);
+
+impl Lock {
+    /// Guards a read-modify-write of the side files. It is never held during a request.
+    pub(crate) fn side_files(dir: &Path) -> io::Result<Self> {
+        Self::acquire(&dir.join("replica.lock"))
+    }
+
+    /// Guards the directory in which another history is assembled.
+    pub(crate) fn staging(dir: &Path) -> io::Result<Self> {
+        Self::acquire(&dir.join("next.lock"))
+    }
+
+    fn acquire(path: &Path) -> io::Result<Self> {
+        let (file, start) = (files::open_lock(path, MODE)?, Instant::now());
+        loop {
+            match file.try_lock().map_err(io::Error::from) {
+                Ok(()) => return Ok(Self(file)),
+                Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
+                Err(error) if start.elapsed() > Duration::from_secs(10) => {
+                    let message = format!("another process holds {}", path.display());
+                    return Err(io::Error::new(error.kind(), message));
+                }
+                Err(_) => thread::sleep(Duration::from_millis(2)),
+            }
+        }
+    }
+}
+
+impl Drop for Lock {
+    fn drop(&mut self) {
+        // Closing is not enough: a child process that is just being started shares the descriptor.
+        let _ = self.0.unlock();
+    }
 }

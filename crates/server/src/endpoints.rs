@@ -201,6 +201,23 @@ fn following() -> Vec<Endpoint> {
             .says("Lets a machine of a member in, by a statement under `althing/login/v1`")
             .reads("signature:string statement:object")
             .gives("althing.session/1", "token:string expires_at:string"),
+        post(
+            "getLinesUntilRemoval",
+            "/v1/removal",
+            hosting::removal,
+            None,
+        )
+        .says("The lines after an entry, up to the removal of the member that signed this login")
+        .takes("after")
+        .reads("signature:string statement:object")
+        .gives_text("application/jsonl"),
+        post("restoreEntries", "/v1/restore", hosting::restore, Read)
+            .says("Returns entries that the host signed and lost; it verifies its own signature")
+            .reads("checkpoint:string lines:string proof:array")
+            .gives("althing.restore/1", "entries:integer"),
+        get("getInstance", "/v1/instance", hosting::instance, Read)
+            .says("The random id of this server process")
+            .gives("althing.instance/1", "instance:string"),
         get("getCandidacy", "/v1/candidacy", hosting::candidacy, Read)
             .says("The change of host that this member asks signatures for")
             .gives("", election),

@@ -1,131 +1,153 @@
-//! A service beside a copy: it keeps it up to date, and hands on what its members say.
+//! The service's replication: the background thread, and submissions that depend on its role.
 
 use std::io;
-use std::sync::{Arc, MutexGuard, PoisonError};
-use std::thread;
+use std::sync::Arc;
 use std::time::Duration;
 
+use axum::http::StatusCode;
 use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 
 use crate::error::HttpError;
 use crate::service::Service;
-use althing::ledger::clock::system_time;
-use althing::{Command, Entry, LedgerError};
-use althing_hosting::{
-    Candidacy, CopyError, HostConnection as _, HostError, HttpHost, LedgerCopy, followed_host,
-    vouched_until,
-};
+use crate::{ServeError, ServerConfig};
+use althing::ledger::signing::JournaledKey;
+use althing::{Command, Entry, Ledger, LedgerError, Member};
+use althing_hosting::internal::{self, Node, NodeError, Settings};
+use althing_hosting::{CopyError, Follower, HostError, MachineKey, followed_host};
 
-/// Time that the host is asked to wait for news, and after which its head is looked at again.
-const NEWS: Duration = Duration::from_secs(25);
+/// How often a submission looks whether a starting host has finished waiting for its replicas.
+const POLL: Duration = Duration::from_millis(100);
 
-/// Pause after a failure, and where the ledger is written here.
-const PAUSE: Duration = Duration::from_secs(2);
-
-/// Starts the thread that follows the host, as long as another member writes the ledger.
-pub(crate) fn start(service: &Arc<Service>) -> io::Result<()> {
-    let service = Arc::downgrade(service);
-    let follow = move || {
-        let mut said = String::new();
-        while let Some(service) = service.upgrade().filter(|it| !*it.ending.borrow()) {
-            let followed = service.follow();
-            let trouble = followed
-                .as_ref()
-                .err()
-                .map(ToString::to_string)
-                .unwrap_or_default();
-            if trouble != said && !trouble.is_empty() {
-                tracing::warn!(trouble, "the copy is not up to date");
-            }
-            said = trouble;
-            drop(service);
-            match followed {
-                // Nobody is kept from ending meanwhile.
-                Ok(Some((host, seen))) => drop(host.entries(seen, NEWS)),
-                _ => thread::sleep(PAUSE),
-            }
-        }
+pub(crate) fn node(
+    config: &ServerConfig,
+    ledger: &Ledger,
+    is_cache: bool,
+) -> Result<Arc<Node>, ServeError> {
+    ledger.pause_deadlines(true);
+    let machine = config.machine.as_ref();
+    let settings = Settings {
+        wait: config.wait,
+        ..Settings::new(&config.ledger, machine.map(|key| key.key_store().clone()))
     };
-    thread::Builder::new().name("copy".into()).spawn(follow)?;
-    Ok(())
+    let key = match machine.map(MachineKey::open).transpose() {
+        // A replica can follow without signing.
+        Err(_) if followed_host(&config.ledger)?.is_some() => None,
+        key => key.map_err(ServeError::Key)?,
+    };
+    Ok(Arc::new(Node::serving(
+        ledger.clone(),
+        settings,
+        key,
+        is_cache,
+    )))
+}
+
+/// Replicates in the background until the result is dropped.
+pub(crate) fn start(service: &Service) -> io::Result<Follower> {
+    internal::spawn(Arc::clone(&service.node), |trouble| {
+        tracing::warn!(trouble, "replication needs attention")
+    })
 }
 
 impl Service {
-    /// The host that this ledger is a copy from; `None` where it is written here.
-    pub(crate) fn host(&self) -> Result<Option<HttpHost>, HttpError> {
-        let url = followed_host(&self.dir)?;
-        let host = url.map(|url| self.connect(&url)).transpose();
-        host.map_err(|error| HttpError::from(&error))
+    /// Runs something that waits for the disk or the network.
+    pub(crate) async fn on_node<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Node) -> Result<T, NodeError> + Send + 'static,
+    ) -> Result<T, HttpError> {
+        let node = Arc::clone(&self.node);
+        let done = spawn_blocking(move || work(&node)).await;
+        Ok(done.map_err(|error| HttpError::internal("server.panic", error))??)
     }
 
-    fn connect(&self, url: &str) -> Result<HttpHost, CopyError> {
-        let key = self.machine.as_ref().map(|key| key.open()).transpose()?;
-        Ok(HttpHost::new(
-            url,
-            key.map(|it| it.key).into_iter().collect(),
-        )?)
-    }
-
-    fn copy(&self) -> MutexGuard<'_, LedgerCopy> {
-        self.copy.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Takes over what is new, unless the member asks to write the ledger itself. Returns the host, and the last entry.
-    fn follow(&self) -> Result<Option<(HttpHost, u64)>, CopyError> {
-        let Some(url) = followed_host(&self.dir)? else {
-            self.vouched.send_replace(None);
-            Candidacy::tell_old_host(&self.dir, |url| self.connect(url))?;
-            return Ok(None);
-        };
-        if Candidacy::of(&self.dir)?.is_some() {
-            return Ok(None);
+    /// Gets the server's voting key ready: follows a rotation, and refuses a clock that is known to be wrong.
+    pub(crate) async fn prepare_signer(&self, key: &mut JournaledKey) -> Result<(), HttpError> {
+        self.on_node(Node::signing_time).await?;
+        let state = Arc::clone(&self.view().await?.state);
+        let member = self
+            .signs_for(&state)
+            .and_then(|member| state.members.get(member));
+        if key.member(&state).is_err()
+            && let (Some(current), Some(machine)) =
+                (member.and_then(Member::voting_key), &self.machine)
+            && let Ok(Some(stored)) = MachineKey::of(machine.key_store(), current)
+        {
+            *key = stored.open().map_err(|error| HttpError::from(&error))?;
         }
-        let host = self.connect(&url)?;
-        let synced = {
-            let mut copy = self.copy();
-            let synced = copy.sync(&host, system_time());
-            if copy.began_anew.replace(false) {
-                self.ledger.begin_anew(&self.dir)?;
-            }
-            synced
-        };
-        // Streams tell what is new.
-        if let Ok(view) = self.ledger.view() {
-            let until = vouched_until(&self.dir, &view.state);
-            self.vouched.send_replace(until);
-        }
-        Ok(Some((host, synced?.view.head.seq)))
+        Ok(())
     }
 
-    /// Has the host record commands, and waits until the copy shows them.
-    pub(crate) async fn submit_to(
+    /// Has commands recorded, here or by the host; one answer for each. No commands only probe the local writer.
+    pub(crate) async fn submit(
         self: &Arc<Self>,
-        host: HttpHost,
-        commands: Vec<Command>,
+        mut commands: Vec<Command>,
     ) -> Result<Vec<Result<Vec<Entry>, Arc<LedgerError>>>, HttpError> {
-        let service = Arc::clone(self);
-        let submitted = spawn_blocking(move || {
-            let submit = |command| service.copy().submit(&host, command, system_time());
-            let submitted = commands.iter().map(|it| Ok(Ok(submit(it)?.1)));
-            let submitted: Result<Vec<_>, CopyError> = submitted.collect();
-            let _ = service.ledger.view();
-            submitted.map_err(|error| HttpError::from(&error))
-        });
-        let submitted = submitted.await;
-        submitted.map_err(|error| HttpError::internal("server.panic", error))?
+        if !self.node.is_host() {
+            if commands.is_empty() {
+                return Ok(Vec::new());
+            }
+            let recorded = self
+                .on_node(move |node| Ok(node.forward(&commands)?))
+                .await?;
+            return Ok(recorded.into_iter().map(Ok).collect());
+        }
+        while !commands.is_empty() {
+            let open;
+            (open, commands) = self
+                .on_node(|node| Ok((node.check_open(&commands), commands)))
+                .await?;
+            match open {
+                Ok(()) => break,
+                Err(error) if error.code() == "host.starting" => sleep(POLL).await,
+                Err(error) => return Err(error.into()),
+            }
+        }
+        self.record_here(commands).await
+    }
+}
+
+impl From<NodeError> for HttpError {
+    fn from(error: NodeError) -> Self {
+        match error {
+            NodeError::Refused {
+                status,
+                code,
+                detail,
+                hint,
+            } => {
+                let status = StatusCode::from_u16(status).unwrap_or(StatusCode::CONFLICT);
+                Self {
+                    hint: hint.map(str::to_owned),
+                    ..Self::new(status, code, detail)
+                }
+            }
+            NodeError::Ledger(error) if matches!(*error, LedgerError::Refused(_)) => error.into(),
+            NodeError::Ledger(error) => Self::busy(error.code(), error),
+            NodeError::Copy(CopyError::Ledger(error @ LedgerError::Refused(_))) => (&error).into(),
+            NodeError::Copy(CopyError::Sign(error)) => error.into(),
+            NodeError::Copy(error) => (&error).into(),
+        }
     }
 }
 
 impl From<&CopyError> for HttpError {
     fn from(error: &CopyError) -> Self {
         match error {
-            CopyError::Host(HostError::Refused {
-                code, detail, hint, ..
-            }) => {
-                let refused = Self::conflict("host.refused", format!("{detail} [{code}]"));
-                match hint {
-                    Some(hint) => refused.hint(hint),
-                    None => refused,
+            CopyError::Host(
+                refusal @ HostError::Refused {
+                    code, detail, hint, ..
+                },
+            ) => {
+                let detail = format!("{detail} [{code}]");
+                let problem = if refusal.is_transient() {
+                    Self::busy("host.trouble", detail)
+                } else {
+                    Self::conflict("host.refused", detail)
+                };
+                Self {
+                    hint: hint.clone(),
+                    ..problem
                 }
             }
             CopyError::Kept(_) => Self::busy("host.kept", error),

@@ -1,39 +1,28 @@
 //! Requests of members whose copies follow this ledger.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use crate::error::HttpError;
 use crate::parameters::{Parameters, RequestBody};
 use crate::service::{Asker, Service};
-use althing::chain::line::Line;
-use althing::keys::MlDsaVerifier;
-use althing::ledger::LedgerView;
+use althing::Checkpoint;
 use althing::ledger::clock::system_time;
-use althing::ledger::signing::SignError;
 use althing::rules::statement::Signed;
 use althing::rules::statements::HostElection;
-use althing::storage::LedgerFiles;
 use althing::values::time::Seconds;
-use althing::{Checkpoint, Command};
-use althing_hosting::{
-    Candidacy, HostLogin, SignedHeads, followed_host, known_checkpoint, set_followed_host,
-};
+use althing_hosting::{Candidacy, HostLogin, RestoredEntries};
 
 /// The longest time that somebody waits for entries.
 const MAX_WAIT: u64 = 30;
-
-/// Bytes of lines that one answer holds, unless a single batch is longer.
-const CHUNK: usize = 4 << 20;
 
 /// Answers with the lines behind an entry, in whole batches. Where there are none, it waits a while for the next ones.
 pub(crate) async fn entries(
@@ -43,16 +32,12 @@ pub(crate) async fn entries(
     let after = parameters.number("after")?.unwrap_or(0);
     let wait = parameters.number("wait")?.unwrap_or(0).min(MAX_WAIT);
     parameters.end()?;
-    let mut head = asker.service.view().await?.head.seq;
-    if after > head {
-        let message = format!("expected an entry up to {head}, found {after}");
-        return Err(HttpError::conflict("entries.after", message));
-    }
+    let head = asker.service.view().await?.head.seq;
     if after == head && wait > 0 {
         let _place = asker.stream().await?;
         let mut news = asker.service.news.head.subscribe();
         let mut ending = asker.service.ending.subscribe();
-        let more = news.wait_for(|seq| *seq > after);
+        let more = news.wait_for(|seq| *seq != after);
         let more = async {
             tokio::select! {
                 _ = more => {}
@@ -60,27 +45,46 @@ pub(crate) async fn entries(
             }
         };
         let _ = timeout(Duration::from_secs(wait), more).await;
-        head = asker.service.view().await?.head.seq;
     }
-    let service = Arc::clone(&asker.service);
-    let lines = asker.read(move || whole_batches(&service.files, after, head));
-    let kind = [(header::CONTENT_TYPE, "application/jsonl")];
-    Ok((kind, lines.await?).into_response())
+    let node = Arc::clone(&asker.service.node);
+    Ok(lines(asker.read(move || Ok(node.entries(after)?)).await?))
 }
 
-fn whole_batches(files: &LedgerFiles, after: u64, head: u64) -> Result<Vec<u8>, HttpError> {
-    let mut lines = Vec::new();
-    for raw in files.range(after + 1, head)? {
-        let raw = raw?;
-        let line = Line::decode(&raw).map_err(|it| HttpError::internal("ledger.damaged", it))?;
-        let ends_batch = line.batch.is_last();
-        lines.extend(raw);
-        lines.push(b'\n');
-        if ends_batch && lines.len() >= CHUNK {
-            break;
-        }
-    }
-    Ok(lines)
+/// Answers a removed member with the lines up to its removal, so that it learns of it.
+pub(crate) async fn removal(
+    State(service): State<Arc<Service>>,
+    mut parameters: Parameters,
+    headers: HeaderMap,
+    body: String,
+) -> Result<Response, HttpError> {
+    let after = parameters.number("after")?.unwrap_or(0);
+    parameters.end()?;
+    let login = login_for(&service, &headers, &body).await?;
+    Ok(lines(
+        service
+            .on_node(move |node| node.entries_until_removal(&login, after))
+            .await?,
+    ))
+}
+
+/// Takes back entries that this host signed and lost.
+pub(crate) async fn restore(asker: Asker, body: RequestBody) -> Result<Json<Value>, HttpError> {
+    let (offered, node): (RestoredEntries, _) = (body.parse()?, Arc::clone(&asker.service.node));
+    let entries = asker
+        .read_through(move || Ok(node.restore(&offered)?))
+        .await?;
+    Ok(Json(
+        json!({"schema": "althing.restore/1", "entries": entries}),
+    ))
+}
+
+/// Answers with the id by which this process recognizes itself behind an address.
+pub(crate) async fn instance(asker: Asker) -> Json<Value> {
+    Json(json!({"schema": "althing.instance/1", "instance": asker.service.node.instance()}))
+}
+
+fn lines(lines: Vec<u8>) -> Response {
+    ([(header::CONTENT_TYPE, "application/jsonl")], lines).into_response()
 }
 
 fn note(checkpoint: &Checkpoint) -> Response {
@@ -88,30 +92,9 @@ fn note(checkpoint: &Checkpoint) -> Response {
     (kind, checkpoint.to_string()).into_response()
 }
 
-/// Does something with the signed heads, which waits for the disk.
-async fn heads(
-    service: &Arc<Service>,
-    work: impl FnOnce(&mut SignedHeads, &LedgerView) -> Result<Checkpoint, SignError> + Send + 'static,
-) -> Result<Response, HttpError> {
-    let (view, heads) = (service.view().await?, Arc::clone(&service.heads));
-    let done = spawn_blocking(move || {
-        let mut heads = heads.lock().unwrap_or_else(PoisonError::into_inner);
-        work(&mut heads, &view)
-    });
-    let done = done.await;
-    Ok(note(&done.map_err(|error| {
-        HttpError::internal("server.panic", error)
-    })??))
-}
-
 /// Answers with the ledger's head as the host signed it within the last minute, and with the signatures of others.
 pub(crate) async fn checkpoint(State(service): State<Arc<Service>>) -> Result<Response, HttpError> {
-    if followed_host(&service.dir)?.is_some()
-        && let Some(known) = known_checkpoint(&service.dir)
-    {
-        return Ok(note(&known));
-    }
-    heads(&service, |heads, view| heads.present(view, system_time())).await
+    Ok(note(&service.on_node(|node| node.checkpoint(None)).await?))
 }
 
 /// A checkpoint with signatures of members.
@@ -126,15 +109,60 @@ pub(crate) async fn cosign(asker: Asker, body: RequestBody) -> Result<Response, 
     let CosignRequest { checkpoint } = body.parse()?;
     let given = Checkpoint::parse(checkpoint.as_bytes());
     let given = given.map_err(|error| HttpError::bad_request(error.code(), error))?;
-    let add = |heads: &mut SignedHeads, view: &LedgerView| heads.add(given, view, system_time());
-    heads(&asker.service, add).await
+    Ok(note(
+        &asker
+            .service
+            .on_node(|node| node.checkpoint(Some(given)))
+            .await?,
+    ))
 }
 
 /// Time that a machine of a member stays logged in.
 const SESSION: Seconds = Seconds::HOUR;
 
-/// The greatest difference between the clocks of a member and the host.
-const MAX_DIFFERENCE: Seconds = Seconds::MINUTE;
+/// Parses a login that is addressed to this server. A proxy may rewrite the `Host` header, so the public address and
+/// the host's address in the ledger count too.
+async fn login_for(
+    service: &Service,
+    headers: &HeaderMap,
+    body: &str,
+) -> Result<Signed<HostLogin>, HttpError> {
+    let signed: Signed<HostLogin> = serde_json::from_str(body)
+        .map_err(|error| HttpError::bad_request("body.malformed", error))?;
+    let audience = signed.content().audience.as_str();
+    let header = headers
+        .get(header::HOST)
+        .and_then(|value| value.to_str().ok());
+    let hosted = service
+        .view()
+        .await?
+        .state
+        .host
+        .url
+        .as_ref()
+        .map(ToString::to_string);
+    let urls = [
+        service.url.of(""),
+        hosted.filter(|_| service.node.is_host()),
+    ];
+    let mut urls = urls
+        .iter()
+        .flatten()
+        .filter_map(|url| url.parse::<Uri>().ok());
+    if header == Some(audience)
+        || urls.any(|url| url.authority().is_some_and(|own| own == audience))
+    {
+        return Ok(signed);
+    }
+    let message = format!(
+        "the login is for {audience}, but this server is {}",
+        header.unwrap_or_default()
+    );
+    Err(
+        HttpError::new(StatusCode::UNAUTHORIZED, "session.audience", message)
+            .hint("behind a proxy, start the server with --url and its public address"),
+    )
+}
 
 /// Lets a machine of a member in, which signs with the key that is registered for it.
 pub(crate) async fn log_in(
@@ -142,41 +170,10 @@ pub(crate) async fn log_in(
     headers: HeaderMap,
     body: String,
 ) -> Result<Json<Value>, HttpError> {
-    let signed: Signed<HostLogin> = serde_json::from_str(&body)
-        .map_err(|error| HttpError::bad_request("body.malformed", error))?;
-    let no = |code, message: String| HttpError::new(StatusCode::UNAUTHORIZED, code, message);
-    let (login, now) = (signed.content(), system_time());
-    let host = headers.get(header::HOST).and_then(|it| it.to_str().ok());
-    if host != Some(&login.audience) {
-        let message = format!(
-            "the login is for {}, and this is {}",
-            login.audience,
-            host.unwrap_or_default()
-        );
-        return Err(no("session.audience", message));
-    }
-    let is_now = login.at <= now.saturating_add(MAX_DIFFERENCE)
-        && now <= login.at.saturating_add(MAX_DIFFERENCE);
-    if !is_now {
-        let message = format!(
-            "the login is of {}, and here it is {now}: one clock is wrong",
-            login.at
-        );
-        return Err(no("session.clock", message));
-    }
-    let state = Arc::clone(&service.view().await?.state);
-    let member = state
-        .head_signers()
-        .into_iter()
-        .find(|it| it.key == login.key);
-    let member = member.filter(|it| signed.is_signed_by(&it.key, &MlDsaVerifier));
-    let member = member.ok_or_else(|| {
-        let message = "no member signs heads of ledgers with this key".to_owned();
-        no("session.no-member", message)
-            .hint("`althing node list` shows the members, where there is a copy")
-    })?;
-    let end = now.saturating_add(SESSION);
-    let token = service.cookies.sign(&member.node.to_string(), end);
+    let login = login_for(&service, &headers, &body).await?;
+    let member = service.on_node(move |node| node.log_in(&login)).await?;
+    let end = system_time().saturating_add(SESSION);
+    let token = service.cookies.sign(&member.to_string(), end);
     Ok(Json(
         json!({"schema": "althing.session/1", "token": token, "expires_at": end}),
     ))
@@ -186,7 +183,7 @@ pub(crate) async fn log_in(
 pub(crate) async fn candidacy(asker: Asker) -> Result<Json<Value>, HttpError> {
     let election = Candidacy::of(&asker.service.dir)?;
     let election = election.ok_or_else(|| {
-        HttpError::not_found("host.no-candidate", "nobody asks to write the ledger here")
+        HttpError::not_found("host.no-candidate", "this member is not standing for host")
     })?;
     shown(&election)
 }
@@ -202,40 +199,17 @@ fn shown(election: &HostElection) -> Result<Json<Value>, HttpError> {
 /// such signatures for another member writes no more.
 pub(crate) async fn elect(asker: Asker, body: RequestBody) -> Result<Json<Value>, HttpError> {
     let given: HostElection = body.parse()?;
-    let (service, view) = (&asker.service, asker.service.view().await?);
-    let is_won = |election| Candidacy::is_won(election, &view.state, view.time());
-    if let Some(election) = Candidacy::add(&service.dir, &given, &view.state)? {
-        if is_won(&election) {
-            take_over(service, &election, &view).await?;
+    let was_host = asker.service.node.is_host();
+    let election = asker
+        .service
+        .on_node(move |node| node.elect(&given))
+        .await?;
+    match (was_host, asker.service.node.is_host()) {
+        (false, true) => tracing::info!("this member is now the host"),
+        (true, false) => {
+            tracing::warn!("another member was elected host; this server now follows it")
         }
-        return shown(&election);
+        _ => {}
     }
-    let url = given.statement.content().host.url.as_ref();
-    let Some(url) = url.filter(|_| is_won(&given)) else {
-        let message = "expected signatures for the candidacy that is here";
-        return Err(HttpError::conflict("host.other-candidacy", message));
-    };
-    set_followed_host(&service.dir, Some(url.as_str()))?;
-    service.ledger.rest();
-    tracing::warn!(
-        host = url.as_str(),
-        "another member writes the ledger from now on"
-    );
-    shown(&given)
-}
-
-async fn take_over(
-    service: &Arc<Service>,
-    election: &HostElection,
-    view: &LedgerView,
-) -> Result<(), HttpError> {
-    let change = Command::ChangeHost(Box::new(election.clone()));
-    for recorded in service.record_here(vec![change]).await? {
-        recorded?;
-    }
-    let kept = Candidacy::take_over(&service.dir, election, &view.state.host)?;
-    tracing::info!("this member writes the ledger from now on");
-    // What the rules refuse by now has had its time.
-    drop(service.record_here(kept).await?);
-    Ok(())
+    shown(&election)
 }

@@ -45,6 +45,7 @@ mod routes;
 mod service;
 mod shares;
 mod submit;
+mod tls;
 pub mod tokens;
 mod webhook;
 

@@ -1,9 +1,7 @@
 //! Sockets: where may be listened, connections and their limits, the end.
 
 use std::convert::Infallible;
-use std::fs;
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,12 +14,10 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::pki_types::pem::PemObject as _;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio_rustls::rustls::{self, crypto};
 
 use crate::access::{PeerAddress, block};
 use crate::connections::{ConnectionSeat, Connections};
@@ -29,7 +25,7 @@ use crate::health::{self, Pinner};
 use crate::service::Service;
 use crate::webhook::Webhook;
 use crate::{
-    ServeError, ServerConfig, ServerOptions, TlsFiles, following, mail, records, routes, webhook,
+    ServeError, ServerConfig, ServerOptions, following, mail, records, routes, tls, webhook,
 };
 use althing::ledger::LedgerWriter;
 use althing::storage::FileStore;
@@ -53,7 +49,7 @@ pub(crate) async fn run(
     if config.tls.is_none() && !config.insecure && !address.ip().is_loopback() {
         return Err(ServeError::Insecure(address));
     }
-    let tls = config.tls.as_ref().map(acceptor).transpose()?;
+    let tls = config.tls.as_ref().map(tls::watched).transpose()?;
     let refused = |source| ServeError::Address { address, source };
     let listener = TcpListener::bind(address).await.map_err(refused)?;
     let mut terminated = signal(SignalKind::terminate())?;
@@ -70,7 +66,7 @@ pub(crate) async fn run(
     let pinner = options
         .pinned_heads
         .map(|heads| Pinner::start(heads, &service));
-    following::start(&service)?;
+    let follower = following::start(&service)?;
     // They end where this is dropped.
     let mut besides = JoinSet::new();
     besides.spawn(health::alert(Arc::clone(&service), mail.clone()));
@@ -106,7 +102,7 @@ pub(crate) async fn run(
     if timeout(grace, front.served.shutdown()).await.is_err() {
         tracing::warn!("some connections did not end in time");
     }
-    drop(besides);
+    drop((besides, follower));
     service.denials.flush();
     service.ledger.close();
     Ok(())
@@ -136,7 +132,7 @@ fn allowed(wanted: usize) -> usize {
 
 /// Common parts of all connections.
 struct Front {
-    tls: Option<TlsAcceptor>,
+    tls: Option<watch::Receiver<TlsAcceptor>>,
     router: Router,
     service: Arc<Service>,
     connections: Arc<Connections>,
@@ -176,7 +172,8 @@ impl Front {
         peer: PeerAddress,
         seat: Arc<ConnectionSeat>,
     ) -> impl Future<Output = ()> + Send + use<> {
-        let (tls, patience, address) = (self.tls.clone(), self.service.patience, peer.0);
+        let tls = self.tls.as_ref().map(|current| current.borrow().clone());
+        let (patience, address) = (self.service.patience, peer.0);
         let client = Speaker {
             peer,
             seat,
@@ -245,23 +242,4 @@ impl Speaker {
             tracing::debug!(peer = %address, %error, "connection ended");
         }
     }
-}
-
-fn acceptor(files: &TlsFiles) -> Result<TlsAcceptor, ServeError> {
-    let problem = |path: &PathBuf, problem: &dyn ToString| ServeError::Tls {
-        path: path.clone(),
-        problem: problem.to_string(),
-    };
-    let read = |path: &PathBuf| fs::read(path).map_err(|error| problem(path, &error));
-    let TlsFiles { certificate, key } = files;
-    let chain = CertificateDer::pem_slice_iter(&read(certificate)?).collect::<Result<Vec<_>, _>>();
-    let chain = chain.map_err(|error| problem(certificate, &error))?;
-    let private = PrivateKeyDer::from_pem_slice(&read(key)?);
-    let private = private.map_err(|error| problem(key, &error))?;
-    let provider = Arc::new(crypto::aws_lc_rs::default_provider());
-    let config = rustls::ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .and_then(|it| it.with_no_client_auth().with_single_cert(chain, private));
-    let config = config.map_err(|error| problem(certificate, &error))?;
-    Ok(TlsAcceptor::from(Arc::new(config)))
 }

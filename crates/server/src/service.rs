@@ -18,15 +18,16 @@ use crate::pages::LoginCookies;
 use crate::records::RecordDesk;
 use crate::shares::{FairShares, ShareGuard};
 use crate::tokens::TokenFile;
-use crate::{PublicUrl, ServeError, ServerConfig};
+use crate::{PublicUrl, ServeError, ServerConfig, following};
 use althing::authorization::{Authorizer, Block};
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::JournaledKey;
 use althing::ledger::{LedgerObserver, LedgerOptions, LedgerView, LedgerWriter, WriteTrouble};
 use althing::records::{Records, UseCounts};
 use althing::storage::{FileStore, LedgerFiles};
-use althing::{Command, Entry, Ledger, LedgerError, NodeId, PublicKey, State, Timestamp};
-use althing_hosting::{Candidacy, LedgerCopy, MachineKey, SignedHeads, vouched_until};
+use althing::{Command, Entry, Ledger, LedgerError, NodeId, PublicKey, State};
+use althing_hosting::MachineKey;
+use althing_hosting::internal::Node;
 use althing_views::SettledState;
 use althing_views::status::StatusView;
 
@@ -64,14 +65,9 @@ pub(crate) struct Service {
     pub(crate) ending: watch::Sender<bool>,
     pub(crate) records: RecordDesk,
     pub(crate) denials: althing::DenialLog,
-    /// The last head, and who has seen it.
-    pub(crate) heads: Arc<std::sync::Mutex<SignedHeads>>,
+    pub(crate) node: Arc<Node>,
     pub(crate) machine: Option<MachineKey>,
     uses: std::sync::Mutex<Arc<UseCounts>>,
-    /// The time up to which the host has vouched for the copy; none where the ledger is written here.
-    pub(crate) vouched: watch::Sender<Option<Timestamp>>,
-    /// The copy, where another member writes the ledger.
-    pub(crate) copy: Arc<std::sync::Mutex<LedgerCopy>>,
     signer: Option<Mutex<JournaledKey>>,
     signer_key: Option<PublicKey>,
     reads: FairShares,
@@ -122,29 +118,19 @@ impl Service {
             observer: Arc::clone(&news) as Arc<dyn LedgerObserver>,
             ..LedgerOptions::default()
         };
+        let is_cache = writer
+            .as_ref()
+            .is_some_and(|writer| writer.store().is_copy());
         let ledger = match writer {
             Some(writer) => Ledger::with_writer(writer, options)?,
             None => Ledger::open_with(&config.ledger, options)?,
         };
-        let open = |key: &MachineKey| key.open().map_err(ServeError::Key);
-        let heads = config.machine.as_ref().map(open).transpose()?;
-        let key = config.machine.as_ref().map(open).transpose()?;
+        let node = following::node(&config, &ledger, is_cache)?;
         let records = Records::open(&ledger).map_err(io::Error::other)?;
         Ok(Self {
-            heads: Arc::new(std::sync::Mutex::new(SignedHeads::open(
-                &config.ledger,
-                heads,
-            ))),
-            copy: Arc::new(std::sync::Mutex::new(LedgerCopy::new(
-                &config.ledger,
-                key,
-                config.wait,
-            ))),
+            node,
             machine: config.machine,
             uses: std::sync::Mutex::default(),
-            vouched: watch::Sender::new(
-                (ledger.last_view()).and_then(|it| vouched_until(&config.ledger, &it.state)),
-            ),
             denials: althing::DenialLog::start(records.clone()).map_err(io::Error::other)?,
             records: RecordDesk::start(records),
             ledger,
@@ -189,21 +175,6 @@ impl Service {
 
     /// Has commands recorded in one durable write; one answer for each. Clocks are never quite the same: a statement
     /// of the near future waits until it is of the present.
-    pub(crate) async fn submit(
-        self: &Arc<Self>,
-        commands: Vec<Command>,
-    ) -> Result<Vec<Result<Vec<Entry>, Arc<LedgerError>>>, HttpError> {
-        match self.host()? {
-            Some(host) => self.submit_to(host, commands).await,
-            None if Candidacy::of(&self.dir)?.is_some() && !commands.is_empty() => {
-                let message = "this member asks to write the ledger anew: nothing is recorded until others have signed";
-                Err(HttpError::busy("host.standing", message))
-            }
-            None => self.record_here(commands).await,
-        }
-    }
-
-    /// As [`submit`](Self::submit), where the ledger is written here.
     pub(crate) async fn record_here(
         &self,
         commands: Vec<Command>,
@@ -244,7 +215,7 @@ impl Service {
             code,
             message,
             hint,
-        }) = self.ledger.trouble()
+        }) = self.ledger.trouble().filter(|_| self.node.is_host())
         {
             return Err(HttpError::busy(code, message).hint(hint));
         }
@@ -271,7 +242,12 @@ impl Service {
 
     /// The member that the service signs for, if it does and is one.
     pub(crate) fn signs_for(&self, state: &State) -> Option<NodeId> {
-        let (node, _) = state.members.with_key(self.signer_key.as_ref()?)?;
+        // The member may have rotated the key since the server started.
+        let key = self.signer_key.as_ref()?;
+        let (node, _) = state
+            .members
+            .iter()
+            .find(|(_, member)| member.voting_keys().contains(key))?;
         Some(node)
     }
 

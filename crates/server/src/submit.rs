@@ -138,6 +138,7 @@ async fn sign(
     make: impl FnOnce(&mut JournaledKey, &SettledState<'_>) -> Result<SignResult, HttpError>,
 ) -> Answer {
     let mut key = asker.service.signer()?.lock().await;
+    asker.service.prepare_signer(&mut key).await?;
     let view = asker.service.view().await?;
     let now = Moment::now(&asker.service, &view);
     let state = now.settled();

@@ -228,6 +228,7 @@ fn basis(
     session: &CliSession,
 ) -> Result<(StateAsOf, Option<Authorizer>), CliError> {
     if past.at.is_none() && past.as_known_at.is_none() {
+        session.sync_briefly()?;
         let authorizer = session.ledger()?.authorizer()?;
         return Ok((
             StateAsOf::of(&authorizer, authorizer.now()),

@@ -7,27 +7,46 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{bold, escaped, fields};
-use althing::ledger::LedgerWriter;
+use crate::style::{bold, escaped, fields, plural};
+use althing::rules::State;
 use althing::rules::statements::HostElection;
-use althing::rules::{Command, State};
 use althing::values::label::Label;
-use althing_hosting::{Candidacy, CopyError, HostConnection as _, MachineKey, set_followed_host};
+use althing_hosting::internal::{confirm_time, dismiss_lost};
+use althing_hosting::{Candidacy, CopyError, MachineKey};
 
 /// Let another member write the ledger.
 #[derive(Debug, Subcommand)]
 pub enum HostCommand {
-    /// Offer to write the ledger, and ask the others for their signatures.
+    /// Stand for host, and collect the other members' signatures.
     #[command(after_long_help = help!(
         "  althing host stand --url https://ledger.borealis.example
   althing serve --listen 0.0.0.0:8443 --tls-cert server.pem --tls-key server.key
 
-With the signatures of members who have more than half of the weight the ledger is written here, whatever the old host does."
+This machine becomes the host once members with more than half of the weight have signed.
+The old host's consent is not needed."
     ))]
     Stand(StandArgs),
-    /// Sign that another member writes the ledger from now on.
+    /// Sign for a member that stands for host.
     #[command(after_long_help = help!("  althing host sign https://ledger.borealis.example"))]
     Sign(SignHostArgs),
+    /// Confirm the host's clock after more than a day of downtime.
+    #[command(after_long_help = help!(
+        "  althing host confirm-time
+
+Any other member's login confirms it too. Until then the host records nothing."
+    ))]
+    ConfirmTime,
+    /// Resume hosting from this directory after a restore.
+    #[command(after_long_help = help!(
+        "  althing host resume
+
+Use this only if no other machine is hosting and no replica has entries that this one lacks.
+Otherwise the ledger forks."
+    ))]
+    Resume,
+    /// Stop listing the statements that were lost and need a new signature.
+    #[command(after_long_help = help!("  althing host dismiss"))]
+    Dismiss,
 }
 
 /// Arguments of `host stand`.
@@ -44,7 +63,7 @@ pub struct StandArgs {
 /// Arguments of `host sign`.
 #[derive(Debug, Args)]
 pub struct SignHostArgs {
-    /// The address of the member that offers to write the ledger.
+    /// The address of the candidate's server.
     url: String,
     /// The name of your key. [default: the only one]
     #[arg(long = "as", value_name = "NAME")]
@@ -98,21 +117,34 @@ impl CommandReport for HostReport {
                 "host",
                 format!("{} at {}", bold(&escaped(&self.host)), escaped(&self.url)),
             ),
-            ("behind entry", self.entries.to_string()),
+            ("after entry", self.entries.to_string()),
             (
                 "signed by",
                 format!("{signed_weight} of {total_weight} by weight"),
             ),
         ]);
         let next = if self.has_begun {
-            "The ledger is written there from now on.".to_owned()
+            "The failover is complete: the ledger is written there from now on.".to_owned()
         } else {
             format!(
-                "It takes more than half. Each other member runs `althing host sign {}`, while `althing serve` answers there.",
+                "More than half is needed. Keep `althing serve` running there, and have the other members run `althing host sign {}`.",
                 escaped(&self.url)
             )
         };
         format!("{lines}{next}\n")
+    }
+}
+
+#[derive(Serialize)]
+struct Done {
+    message: String,
+}
+
+impl CommandReport for Done {
+    const SCHEMA: &'static str = "althing.host-action/1";
+
+    fn text(&self) -> String {
+        format!("{}\n", self.message)
     }
 }
 
@@ -122,9 +154,35 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
+    let done = |message| output.report(&Done { message });
     match command {
         HostCommand::Stand(stand) => output.report(&offer(stand, session)?),
         HostCommand::Sign(sign) => output.report(&agree(sign, session)?),
+        HostCommand::ConfirmTime => {
+            if session.followed()?.is_some() {
+                return Err(CliError::usage("ledger.copy", "this is a replica")
+                    .hint("run this on the host"));
+            }
+            let now = session.now();
+            confirm_time(session.dir()?, now).map_err(file_error(session))?;
+            done(format!("Confirmed that the time is {now}."));
+        }
+        HostCommand::Resume => {
+            session.confirm_loss("If another machine is hosting, or a replica has later entries, this forks the ledger. Resume?")?;
+            let view = session.replica()?.resume_hosting(session.now()).map_err(|error| match error {
+                CopyError::Sign(_) => CliError::from(error)
+                    .hint("fetch the missing entries with `althing join MEMBER-URL`, or have another member run `althing host stand`"),
+                error => error.into(),
+            })?;
+            done(format!(
+                "This machine hosts the ledger after entry {}.",
+                view.head.seq
+            ));
+        }
+        HostCommand::Dismiss => {
+            let count = dismiss_lost(session.dir()?).map_err(file_error(session))?;
+            done(format!("Dismissed {}.", plural(count, "lost statement")));
+        }
     }
     Ok(ExitReason::Ok)
 }
@@ -140,7 +198,7 @@ fn offer(stand: &StandArgs, session: &CliSession) -> Result<HostReport, CliError
     let url = stand.url.clone();
     let count = view.head.seq;
     session.confirm(&format!(
-        "You offer to write the ledger at {}, behind entry {count}.\n\n",
+        "You stand for host at {}, after entry {count}.\n\n",
         escaped(url.as_str())
     ))?;
     let mut election = Candidacy::stand(dir, &view, url, &mut key)?;
@@ -154,36 +212,41 @@ fn offer(stand: &StandArgs, session: &CliSession) -> Result<HostReport, CliError
     Candidacy::add(dir, &election, state).map_err(file_error(session))?;
     let is_won = Candidacy::is_won(&election, state, session.now());
     if is_won {
-        let mut writer = LedgerWriter::open_dir(dir, session.wait())?;
-        let change = Command::ChangeHost(Box::new(election.clone()));
-        let now = session.now().max(state.now);
-        writer.submit(&change, now)?;
-        let kept = Candidacy::take_over(dir, &election, &state.host);
-        for kept in kept.map_err(file_error(session))? {
-            // What the rules refuse by now has had its time.
-            let _ = writer.submit(&kept, now);
-        }
+        session
+            .replica()?
+            .starting_at(&view)
+            .take_over(&election, session.now())?;
     }
     Ok(HostReport::of(&election, state, is_won))
 }
 
 fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliError> {
-    let (dir, state) = (session.ledger_dir(), session.view()?.state);
+    // No sync comes first: cosigning a later head of the old host would rule this signature out.
+    session.skip_sync()?;
+    let view = session.view()?;
+    let (mut replica, state) = (session.replica()?.starting_at(&view), view.state);
     let name = session.key_name(sign.signer.as_deref())?;
     let mut key = session.head_key(&name, &state)?;
-    let machine = MachineKey::of(session.keys(), key.key.public_key())?;
-    let (_, candidate) = session.copy_from(&sign.url, machine)?;
+    let candidate = session.replication().connect(&sign.url)?;
     let election = candidate.candidacy().map_err(CopyError::from)?;
     let change = election.statement.content();
     let host = state.members.name_of(change.host.node);
     session.confirm(&format!(
-        "{} writes the ledger from now on, behind entry {}. You sign for no host of an earlier term any more.\n\n",
+        "You elect {} as host, after entry {}. You will no longer cosign for the current host.\n\n",
         bold(&escaped(&host)),
         change.size
     ))?;
-    let signed = Candidacy::sign(dir, &state, election, Some(&candidate), &mut key)?;
-    let election = candidate.elect(&signed).map_err(CopyError::from)?;
-    set_followed_host(dir, Some(&sign.url)).map_err(file_error(session))?;
+    let election = replica.support(&sign.url, election, &mut key).map_err(|error| match error {
+        CopyError::Sign(_) => CliError::from(error)
+            .hint("the candidate catches up with `althing join MEMBER-URL` and runs `althing host stand` again; or stand yourself"),
+        error => error.into(),
+    })?;
+    // The winner's ledger is the proof, and shows who the members are by now.
+    let synced = replica.follow_winner(session.now())?;
+    if let Some(Ok(synced)) = &synced {
+        session.report_sync(&replica, synced)?;
+    }
+    let state = replica.electorate(&election)?;
     let has_begun = Candidacy::is_won(&election, &state, session.now());
     Ok(HostReport::of(&election, &state, has_begun))
 }

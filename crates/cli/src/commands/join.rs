@@ -1,7 +1,12 @@
 //! `althing join`: follow a ledger that another member writes.
 
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
 use clap::Args;
 use serde::Serialize;
+use zeroize::Zeroizing;
 
 use crate::args::parse_ledger;
 use crate::error::CliError;
@@ -11,27 +16,38 @@ use crate::session::CliSession;
 use crate::style::{bold, escaped, fields, plural};
 use althing::ledger::clock::system_time;
 use althing::values::id::LedgerId;
-use althing_hosting::{Candidacy, CopyError, HostError, MachineKey, set_followed_host};
+use althing_hosting::{CopyError, HostError, MachineKey};
 
 /// Arguments of `join`.
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
     "  althing join https://ledger.aurora.example
+  althing join https://ledger.aurora.example --token-file auditor.token
   althing join https://ledger.aurora.example \\
       --group 61919f817a71a6e5bfc99bc974df81e43d880c829320359e3b79054e7da02223
 
-All commands work on the copy from then on: what you sign goes to the host, and each look takes over what is new, checks it,
-and signs that you have seen it. After a change of host, join the new one: the copy stays."
+From then on, every command first fetches and verifies new entries, and sends what you sign to
+the host. Members log in with their machine key. Auditors and check servers use a read token.
+After a failover, join the new host; the replica is kept."
 ))]
 pub struct JoinArgs {
     /// The address of the host's server.
     url: String,
-    /// The ledger's id, as the others have it: no other one is taken.
+    /// Accept only the ledger with this id. Get it from another member.
     #[arg(long, value_name = "LEDGER-ID", value_parser = parse_ledger)]
     group: Option<LedgerId>,
     /// The name of your key. [default: the only one]
     #[arg(long = "as", value_name = "NAME")]
     signer: Option<String>,
+    /// A token with the scope `read`, instead of a member's key. It is stored with the replica.
+    #[arg(long, value_name = "SECRET", conflicts_with = "token_file")]
+    token: Option<String>,
+    /// Read the token from a file, or from standard input for '-', so that `ps` can't show it.
+    #[arg(long, value_name = "FILE")]
+    token_file: Option<PathBuf>,
+    /// Accept the host's history even though it lacks signed entries. The local one is set aside.
+    #[arg(long)]
+    discard_history: bool,
 }
 
 #[derive(Serialize)]
@@ -57,11 +73,11 @@ impl CommandReport for JoinReport {
             ),
             ("ledger id", self.ledger.to_string()),
             ("host", escaped(&self.host)),
-            ("entries", format!("{}, each checked", self.entries)),
+            ("entries", format!("{}, all verified", self.entries)),
             ("directory", escaped(&self.directory)),
         ]);
         if !self.is_known {
-            text += "\nCompare the ledger id with another member's: whoever answers at an address could found a group of the same name.\n";
+            text += "\nCompare the ledger id with another member's: anyone can create a group with the same name.\n";
         }
         text
     }
@@ -73,28 +89,25 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let dir = session.ledger_dir();
-    let names = session.keys().machine_keys().list()?;
-    let key = match (&join.signer, names.as_slice()) {
-        (Some(name), _) => Some(MachineKey::named(session.keys(), name)),
-        (None, [only]) => Some(MachineKey::named(session.keys(), &only.name)),
-        // An auditor has a token, or the ledger is open to all.
-        (None, _) => None,
-    };
-    let (mut copy, host) = session.copy_from(&join.url, key)?;
-    copy.group = join.group;
-    let synced = copy.sync(&host, system_time()).map_err(|error| {
-        let is_away = matches!(error, CopyError::Host(HostError::Unreachable { .. }));
-        let error = CliError::from(error);
-        if is_away {
-            return error
-                .hint("check the address, and whether the host runs `althing serve` there");
-        }
-        error
-    })?;
-    drop(copy);
-    let written = Candidacy::withdraw(dir).and_then(|()| set_followed_host(dir, Some(&join.url)));
-    written.map_err(|error| CliError::file(dir, &error))?;
+    let mut replica = session.replica()?;
+    replica.copy.group = join.group;
+    if let Some(name) = &join.signer {
+        replica.copy.key = Some(MachineKey::named(session.keys(), name).open()?);
+    }
+    if join.discard_history {
+        session.confirm_loss(
+            "Replace this replica's history with the host's, even if it lacks signed entries?",
+        )?;
+    }
+    let from_file = join.token_file.as_deref().map(read_token).transpose()?;
+    let token = from_file
+        .as_deref()
+        .or(join.token.as_ref())
+        .map(String::as_str);
+    let joined = replica.join(&join.url, token, join.discard_history, system_time());
+    let joined = joined.map_err(explain)?;
+    session.report_sync(&replica, &joined)?;
+    let synced = joined.status;
     let state = &synced.view.state;
     session.close(&synced.view);
     output.report(&JoinReport {
@@ -107,4 +120,35 @@ pub fn run(
         is_known: join.group.is_some(),
     });
     Ok(ExitReason::Ok)
+}
+
+fn read_token(path: &Path) -> Result<Zeroizing<String>, CliError> {
+    let read = |source: &mut dyn Read| io::read_to_string(source.take(4096));
+    let text = if path == Path::new("-") {
+        read(&mut io::stdin())
+    } else {
+        File::open(path).and_then(|mut file| read(&mut file))
+    };
+    let text = text.map_err(|error| {
+        CliError::file(path, &error).hint("expected a UTF-8 text file that holds the token")
+    });
+    text.map(Zeroizing::new)
+}
+
+fn explain(error: CopyError) -> CliError {
+    let hint = match &error {
+        CopyError::Host(HostError::Unreachable { problem, .. })
+            if problem.contains("certificate") =>
+        {
+            "for a private CA, set SSL_CERT_FILE to its certificate"
+        }
+        CopyError::Host(HostError::Unreachable { .. } | HostError::Malformed { .. }) => {
+            "check the address, and whether the host runs `althing serve` there"
+        }
+        error if error.code().starts_with("access.token-") || error.code() == "access.scope" => {
+            "ask the host's operator for `althing token create NAME --scope read`, and pass it with --token-file FILE"
+        }
+        _ => return error.into(),
+    };
+    CliError::from(error).hint(hint)
 }

@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
-use crate::session::CliSession;
+use crate::session::{CliSession, LedgerDesk};
 use crate::statement_file;
 use crate::style::{bold, dim, fields, numbers};
 use althing::chain::entry::Entry;
@@ -153,7 +153,7 @@ pub fn sign_both(
         signer.member(state)?;
         statement(signer, state, now)
     };
-    let now = session.now();
+    let now = session.signing_time()?;
     if let Some(path) = &signing.out {
         let state = session.view()?.state;
         let command = statement(&mut signer, &state.settled(now), now)?;
@@ -164,7 +164,18 @@ pub fn sign_both(
     writer.release();
     let mut command = statement(&mut signer, &writer.state().settled(now), now)?;
     writer.resume(session.wait())?;
-    let mut recorded = session.submit(&mut writer, &command)?;
+    let mut recorded = match session.submit(&mut writer, &command) {
+        Err(kept) if kept.code == "host.kept" => {
+            let expected = expected_state(writer.state(), &command, now);
+            if let LedgerDesk::Host(host) = &mut writer
+                && let Some(next) = next(&mut signer, &expected, &command)?
+            {
+                host.keep(next)?;
+            }
+            return Err(kept);
+        }
+        recorded => recorded?,
+    };
     if let Some(next) = next(&mut signer, writer.state(), &command)? {
         recorded.extend(session.submit(&mut writer, &next)?);
         command = next;
@@ -172,4 +183,14 @@ pub fn sign_both(
     output.report(&StatementReport::of(writer.state(), &command, &recorded)?);
     session.close(&writer.view());
     Ok(ExitReason::Ok)
+}
+
+/// The state that `command` will lead to once the host records it.
+fn expected_state(state: &State, command: &Command, now: Timestamp) -> State {
+    let now = now.max(state.now);
+    let mut state = state.settled(now).into_owned();
+    if let Ok(Some(event)) = decide(&state, command, now, &MlDsaVerifier) {
+        state.apply(now, &event);
+    }
+    state
 }

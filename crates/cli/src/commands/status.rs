@@ -19,7 +19,7 @@ use althing::rules::statements::id_of;
 use althing::rules::{Command, State};
 use althing::values::id::NodeId;
 use althing::values::time::Timestamp;
-use althing_hosting::{SentStatement, known_checkpoint, sent};
+use althing_hosting::{SentStatement, dropped_statements, known_checkpoint, sent};
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSubject, StatusView};
 use althing_views::stops::StopReport;
 use althing_views::{View, text};
@@ -46,6 +46,8 @@ struct StatusReport {
     missing: Vec<String>,
     /// Statements that are signed, and sent as soon as the host answers.
     kept: Vec<String>,
+    /// Statements that are being resent after a failover, or need a new signature.
+    dropped_statements: Vec<String>,
     health: Health,
     blocks: Vec<Block>,
     dropped: Vec<DroppedDecision>,
@@ -88,6 +90,10 @@ impl StatusReport {
             trouble,
             missing,
             kept,
+            dropped_statements: match dropped_statements(session.ledger_dir()) {
+                Ok(all) => all.iter().map(|dropped| dropped.describe(state)).collect(),
+                Err(error) => vec![error.to_string()],
+            },
             health: authorizer.health(),
             blocks: authorizer.blocks().to_vec(),
             dropped: authorizer.dropped(),
@@ -188,10 +194,13 @@ impl CommandReport for StatusReport {
         let mut text = self.local_text();
         for missing in &self.missing {
             text += &format!(
-                "{} {}. The host accepted it but has not recorded it.\n\n",
+                "{} {}. The host's ledger does not show it.\n\n",
                 bad("MISSING:"),
                 escaped(missing)
             );
+        }
+        for dropped in &self.dropped_statements {
+            text += &format!("{} {}.\n\n", bad("DROPPED:"), escaped(dropped));
         }
         for kept in &self.kept {
             let kept = escaped(kept);

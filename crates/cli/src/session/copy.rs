@@ -75,7 +75,7 @@ impl CliSession {
     pub fn take_what_is_new(&self) -> Result<(), CliError> {
         let Some(upstream) = &self.upstream else {
             return match self.followed()? {
-                Some(url) => self.follow(&url),
+                Some(_) => self.follow(),
                 None => Ok(()),
             };
         };

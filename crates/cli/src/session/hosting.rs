@@ -1,11 +1,13 @@
 //! A ledger that another member writes: the copy here, and the way to its host.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::CliSession;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::style::escaped;
+use althing::authorization::{Fault, Installation};
 use althing::chain::entry::Entry;
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::{JournaledKey, SignError};
@@ -15,10 +17,15 @@ use althing::rules::{Command, State};
 use althing::storage::FileStore;
 use althing::storage::LockTimeout;
 use althing::values::id::NodeId;
+use althing::{Ledger, Timestamp};
+use althing_hosting::internal::{NodeError, Replica, Settings, Synced, check_history};
 use althing_hosting::{
-    Candidacy, CopyError, CopyStatus, HostConnection as _, HostError, HttpHost, LedgerCopy,
-    MachineKey, compare_published, followed_host, set_followed_host,
+    CopyError, CopyStatus, Follower, HostError, LedgerCopy, MachineKey, compare_published,
+    dropped_statements, followed_host, set_followed_host,
 };
+
+/// How long a check waits for a silent host before it answers from the replica.
+const CHECK_TIMEOUT: Duration = Duration::from_millis(1_800);
 
 /// The way to have something recorded.
 pub enum LedgerDesk {
@@ -30,8 +37,7 @@ pub enum LedgerDesk {
 
 /// A copy, and the host that it follows.
 pub struct HostDesk {
-    copy: LedgerCopy,
-    host: HttpHost,
+    replica: Replica,
     view: LedgerView,
 }
 
@@ -70,14 +76,14 @@ impl LedgerDesk {
 
 impl HostDesk {
     pub(super) fn submit(&mut self, command: &Command) -> Result<Vec<Entry>, CliError> {
-        if matches!(command, Command::RecordState) {
-            self.host.record_state().map_err(CopyError::from)?;
-            self.view = self.copy.sync(&self.host, system_time())?.view;
-            return Ok(Vec::new());
-        }
-        let (status, entries) = self.copy.submit(&self.host, command, system_time())?;
-        self.view = status.view;
+        let (view, entries) = self.replica.submit(command, system_time())?;
+        self.view = view;
         Ok(entries)
+    }
+
+    /// Keeps a statement, to be sent after the one that could not be delivered.
+    pub fn keep(&mut self, command: Command) -> Result<(), CliError> {
+        Ok(self.replica.keep(&[command], system_time())?)
     }
 }
 
@@ -90,24 +96,41 @@ impl CliSession {
         followed_host(&self.ledger).map_err(|error| CliError::file(&self.ledger, &error))
     }
 
-    /// The copy here, and the host at an address.
-    pub fn copy_from(
-        &self,
-        url: &str,
-        key: Option<MachineKey>,
-    ) -> Result<(LedgerCopy, HttpHost), CliError> {
-        // The group may have given the member another key, which the copy here doesn't know yet.
-        let keys = key.iter().cloned().chain(MachineKey::all(&self.keys)?);
-        let keys = keys.map(|it| Ok(it.open()?.key));
-        let keys = keys.collect::<Result<_, CopyError>>()?;
-        let host = HttpHost::new(url, keys).map_err(CopyError::from)?;
-        let key = key.as_ref().map(MachineKey::open).transpose()?;
-        let mut copy = LedgerCopy::new(&self.ledger, key, self.wait());
-        copy.checked = self
+    /// How this user reaches other members.
+    pub fn replication(&self) -> Settings {
+        Settings {
+            wait: self.wait(),
+            ..Settings::new(&self.ledger, Some(self.keys.clone()))
+        }
+    }
+
+    /// The ledger directory as a replica.
+    pub fn replica(&self) -> Result<Replica, CliError> {
+        self.replica_with(self.replication())
+    }
+
+    fn replica_with(&self, settings: Settings) -> Result<Replica, CliError> {
+        let mut replica = Replica::new(settings);
+        replica.copy.checked = self
             .memory
             .of_path(&self.ledger)?
-            .and_then(|it| it.checked());
-        Ok((copy, host))
+            .and_then(|pinned| pinned.checked());
+        Ok(replica)
+    }
+
+    /// Keeps `ledger` up to date until the result is dropped.
+    pub fn follower(&self, ledger: &Ledger) -> Result<Follower, CliError> {
+        let builder = Follower::builder(&self.ledger).keys(self.keys.clone());
+        Ok(builder.ledger(ledger.clone()).start()?)
+    }
+
+    /// The date for a new statement: the one given, or the machine's unless the host shows it to be wrong.
+    pub fn signing_time(&self) -> Result<Timestamp, CliError> {
+        self.catch_up()?;
+        if self.global.now.is_some() || self.followed()?.is_none() {
+            return Ok(self.now());
+        }
+        Ok(self.replica()?.signing_time(system_time())?)
     }
 
     /// The key that signs heads for the member whose machine this is: the host, where that is here.
@@ -115,24 +138,70 @@ impl CliSession {
         let Ok(view) = LedgerView::open(&self.ledger, &UncheckedSignatures) else {
             return Ok(None);
         };
-        Ok(MachineKey::of_member(&self.keys, &view.state)?)
+        match MachineKey::of_member(&self.keys, &view.state)? {
+            // The group may have registered a key that this replica hasn't heard of yet.
+            None if self.followed()?.is_some() => Ok(MachineKey::all(&self.keys)?.pop()),
+            key => Ok(key),
+        }
     }
 
     /// Takes over what the host has written. What is wrong with it is said, and kept for `althing status`; whatever the host
     /// does, the copy can be read.
-    pub(super) fn follow(&self, url: &str) -> Result<(), CliError> {
-        if Candidacy::of(&self.ledger).is_ok_and(|it| it.is_some()) {
+    pub(super) fn follow(&self) -> Result<(), CliError> {
+        self.follow_with(self.replication())
+    }
+
+    /// Does the command's one sync with a short timeout, for callers that someone is waiting on.
+    pub fn sync_briefly(&self) -> Result<(), CliError> {
+        if self.upstream.is_some() || self.followed()?.is_none() || self.is_caught_up.replace(true)
+        {
             return Ok(());
         }
-        let (mut copy, host) = self.copy_from(url, self.machine_key()?)?;
-        let synced = copy.sync(&host, system_time());
-        if let Err(error) = &synced {
-            self.warn(&format!(
-                "{}; what follows is the copy on this machine",
+        let servers = 1 + u32::from(Replica::awaits_election(&self.ledger));
+        self.follow_with(Settings {
+            timeout: CHECK_TIMEOUT / servers,
+            ..self.replication()
+        })
+    }
+
+    /// Lets the command work on the replica as it is.
+    pub fn skip_sync(&self) -> Result<(), CliError> {
+        self.is_caught_up.set(self.followed()?.is_some());
+        Ok(())
+    }
+
+    fn follow_with(&self, settings: Settings) -> Result<(), CliError> {
+        let mut replica = self.replica_with(settings)?;
+        let synced = replica.sync(system_time());
+        match &synced {
+            Ok(synced) => self.report_sync(&replica, synced)?,
+            Err(error) => self.warn(&format!(
+                "{}; using the local replica",
                 escaped(&error.to_string())
-            ));
+            )),
         }
-        *self.synced.borrow_mut() = Some(synced);
+        *self.synced.borrow_mut() = Some(synced.and_then(Synced::strict));
+        Ok(())
+    }
+
+    /// Tells the user what a successful sync could not do, and what a new history lacks.
+    pub fn report_sync(&self, replica: &Replica, synced: &Synced) -> Result<(), CliError> {
+        if let Some(warning) = &synced.warning {
+            self.warn(&escaped(&warning.to_string()));
+        }
+        if replica.has_switched() {
+            let state = &synced.status.view.state;
+            // This process verified the switch itself, so the pinned head moves with it.
+            self.forget(Some(state.ledger))?;
+            self.close(&synced.status.view);
+            self.warn(
+                "the host's history lacks this replica's last entries, which were set aside; the revocations, freezes \
+                 and ballots among them are resent",
+            );
+            for dropped in dropped_statements(&self.ledger).unwrap_or_default() {
+                self.warn(&escaped(&dropped.describe(state)));
+            }
+        }
         Ok(())
     }
 
@@ -158,32 +227,37 @@ impl CliSession {
 
     /// The host's desk, where another member writes the ledger.
     pub(super) fn host_desk(&self) -> Result<Option<LedgerDesk>, CliError> {
-        let Some(url) = self.followed()? else {
+        if self.followed()?.is_none() {
+            self.check_host_health()?;
             return Ok(None);
-        };
+        }
         let view = self.view()?;
-        let (copy, host) = self.copy_from(&url, self.machine_key()?)?;
-        Ok(Some(LedgerDesk::Host(Box::new(HostDesk {
-            copy,
-            host,
-            view,
-        }))))
+        let replica = self.replica()?.starting_at(&view);
+        Ok(Some(LedgerDesk::Host(Box::new(HostDesk { replica, view }))))
+    }
+
+    /// Refuses to write while the host's server has found its history or its clock in doubt.
+    fn check_host_health(&self) -> Result<(), CliError> {
+        let local = Installation::at(&self.ledger);
+        if local.has(Fault::HostBehind) || local.has(Fault::Fork) {
+            check_history(&self.ledger, &self.view()?.state)?;
+        }
+        if local.has(Fault::ClockSkew) && self.global.now.is_none() {
+            let message =
+                "the host's clock has advanced by more than a day, and nobody has confirmed it";
+            return Err(
+                CliError::new(ExitReason::Failure, "clock.unconfirmed", message)
+                    .hint("check the clock, then run `althing host confirm-time`"),
+            );
+        }
+        Ok(())
     }
 
     /// Refuses to write a ledger that another member writes: nobody but its host would ever see it. Where the host has an
     /// address, everything goes there from now on.
     pub(super) fn check_host(&self, state: &State) -> Result<bool, CliError> {
-        let host = state.members.get(state.host.node);
-        let Some(key) = host.and_then(|it| it.head_key()) else {
+        if self.claim_host(&self.ledger, state)? {
             return Ok(true);
-        };
-        for keys in [Some(self.keys.clone()), super::default_keys()]
-            .into_iter()
-            .flatten()
-        {
-            if MachineKey::of(&keys, key)?.is_some() {
-                return Ok(true);
-            }
         }
         if let Some(url) = &state.host.url {
             let set = set_followed_host(&self.ledger, Some(url.as_str()));
@@ -195,8 +269,8 @@ impl CliSession {
             format!("this is a copy: {name} writes the ledger, and its machine key is not here");
         let error = CliError::new(ExitReason::NoAuthority, "ledger.copy", message);
         Err(error.hint(format!(
-            "on a machine of {name}, name the directory of its keys with --keys; elsewhere ask it for the address of its \
-             server and run `althing join`, or sign with --out FILE and let {name} submit it"
+            "on the host's machine, name its key directory with --keys; elsewhere run `althing join URL`, or sign with \
+             --out FILE and let {name} submit the file"
         )))
     }
 
@@ -218,7 +292,7 @@ impl CliSession {
                 node.short()
             );
             CliError::new(ExitReason::NoAuthority, "key.no-machine", message)
-                .hint("it is beside the voting key, in the directory `machines`: copy it from where that was made")
+                .hint("copy the directory `machines` from the key directory in which the voting key was created")
         };
         let key = state.members.get(node).and_then(|it| it.head_key());
         let key = key.ok_or_else(missing)?;
@@ -243,19 +317,32 @@ impl From<CopyError> for CliError {
             CopyError::Ledger(error) => error.into(),
             CopyError::Sign(error) => error.into(),
             CopyError::Key(error) => error.into(),
-            CopyError::Host(HostError::Refused { hint, detail, code, .. }) => {
-                let mut refused = Self::new(ExitReason::Refused, code, detail);
+            CopyError::Host(HostError::Refused { hint, detail, code, url }) => {
+                // Without an address it is a local finding, not the host's refusal.
+                let exit = if url.is_empty() { exit } else { ExitReason::Refused };
+                let mut refused = Self::new(exit, code, detail);
                 refused.hint = hint;
                 refused
             }
             CopyError::Host(HostError::Unreachable { .. }) => Self::new(exit, code, text).hint(
-                "what the copy here holds can still be read; if the host stays away, another member can take its place: \
-                 `althing host stand`",
+                "the local replica can still be read; if the host stays down, start a failover with `althing host stand`",
             ),
             CopyError::Kept(_) => {
-                Self::new(exit, code, text).hint("`althing status` sends it, and says whether it is recorded")
+                Self::new(exit, code, text).hint("`althing status` resends it and shows whether it is recorded")
             }
             _ => Self::new(exit, code, text),
+        }
+    }
+}
+
+impl From<NodeError> for CliError {
+    fn from(error: NodeError) -> Self {
+        let failure = Self::new(ExitReason::Failure, error.code(), error.to_string());
+        match error {
+            NodeError::Refused {
+                hint: Some(hint), ..
+            } => failure.hint(hint),
+            _ => failure,
         }
     }
 }

@@ -1,5 +1,7 @@
 //! A year of five organizations, each with a machine, a clock and keys of its own. They share nothing but HTTP.
 
+mod following;
+
 use std::cell::{Cell, RefCell};
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -509,7 +511,10 @@ fn members_come_and_go(year: &Year) {
     );
     year.decide("remove-node eir", &four);
     let gone = year.run("eir", "status");
-    assert!(gone.stderr.contains("no member signs heads"), "{gone:#?}");
+    assert!(
+        gone.stderr.contains("was removed from the group"),
+        "{gone:#?}"
+    );
 
     // Fjord's line is down for a month, and its backup is older than that.
     let home = &year.one("fjord").home;

@@ -155,7 +155,11 @@ fn every_route_answers_as_it_is_described() {
                     (path.clone(), json!({"subject": "triage"}).to_string())
                 }
                 ("post", "/v1/statements") => (path.clone(), ballot.clone()),
-                ("post", "/v1/session") => (path.clone(), login.clone()),
+                ("post", "/v1/restore") => (
+                    path.clone(),
+                    json!({"checkpoint": note, "lines": "", "proof": []}).to_string(),
+                ),
+                ("post", "/v1/session" | "/v1/removal") => (path.clone(), login.clone()),
                 ("post", "/v1/candidacy") => (path.clone(), election.clone()),
                 ("post", "/v1/checkpoint") => {
                     (path.clone(), json!({"checkpoint": note}).to_string())

@@ -1,20 +1,6 @@
 //! Random lives of groups whose members sync, stand for host, sign for candidates and crash in any order, while deposed hosts
 //! go on writing and answers come late or get lost. No entry that members with more than half of the weight have signed may
 //! ever be missing in the ledger of a later host.
-//!
-//! ```sh
-//! ALTHING_LIVES=20000 cargo test --release -p althing-hosting --test lives
-//! ```
-
-#![allow(
-    clippy::disallowed_methods,
-    clippy::disallowed_types,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::unwrap_used,
-    missing_docs,
-    reason = "tests read and write files and fail loudly"
-)]
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,10 +25,10 @@ use althing_hosting::{Candidacy, HostConnection, HostError, LedgerCopy, SignedHe
 use tempfile::TempDir;
 
 /// A generator of numbers that is the same on every machine (SplitMix64).
-struct Chance(u64);
+pub struct Chance(pub u64);
 
 impl Chance {
-    fn below(&mut self, end: usize) -> usize {
+    pub fn below(&mut self, end: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

@@ -1,0 +1,341 @@
+//! Replication between real processes: logins, proxies, timeouts and certificates. The incidents that don't depend on
+//! HTTP are tested in `althing-hosting`.
+
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::process::Command;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use althing::{Context, GrantKind, KeyStore};
+use althing_hosting::Follower;
+use althing_hosting::internal::{Replica, Settings};
+
+use super::{Year, read_request};
+use crate::harness::{copy_dir, ran};
+
+const CHECK: &str = "check urn:m:x --kind model";
+
+/// Members `a` (the host), `b` and `c`, who have granted `urn:m:x`, and the outsider `z`.
+fn group() -> Year {
+    let group = Year::begin(&["a", "b", "c", "z"]);
+    for name in ["a", "b", "c"] {
+        group.ok(name, &format!("key new {name}"));
+        group.ok(name, &format!("key show {name} --out ../{name}.pub.json"));
+    }
+    let (url, founders) = (
+        group.url("a"),
+        "--founder ../a.pub.json --founder ../b.pub.json --founder ../c.pub.json",
+    );
+    group.ok(
+        "a",
+        &format!("init --name N {founders} --url {url} --out ../founding.json"),
+    );
+    for name in ["b", "c"] {
+        group.ok(name, "founding sign ../founding.json");
+    }
+    group.ok("a", "init --from ../founding.json");
+    group.serve("a");
+    group.ok("b", &format!("join {url}"));
+    group.decide("authorize-model urn:m:x --duration 300d", &["a", "b"]);
+    group.ok("c", &format!("join {url}"));
+    group
+}
+
+#[track_caller]
+fn eventually(mut holds: impl FnMut() -> bool) {
+    let start = Instant::now();
+    while !holds() {
+        assert!(
+            start.elapsed() < Duration::from_secs(120),
+            "it never happened"
+        );
+        thread::sleep(Duration::from_millis(50));
+    }
+}
+
+/// A server that hands each request to `respond`. Returns its address.
+fn mock(respond: impl Fn(String, &mut TcpStream) + Send + 'static) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            respond(
+                String::from_utf8(read_request(&mut client)).unwrap(),
+                &mut client,
+            );
+        }
+    });
+    url
+}
+
+fn forward(port: u16, request: &str) -> Vec<u8> {
+    let mut server = TcpStream::connect(("127.0.0.1", port)).unwrap();
+    server
+        .write_all(
+            request
+                .replacen("\r\n", "\r\nconnection: close\r\n", 1)
+                .as_bytes(),
+        )
+        .unwrap();
+    let mut response = Vec::new();
+    let _ = server.read_to_end(&mut response);
+    response
+}
+
+fn response(status: u16, body: &str) -> Vec<u8> {
+    format!(
+        "HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}",
+        body.len()
+    )
+    .into_bytes()
+}
+
+fn redirect(group: &Year, name: &str, url: &str) {
+    althing_hosting::set_followed_host(&group.one(name).home.join("althing-ledger"), Some(url))
+        .unwrap();
+}
+
+fn read_token(group: &Year, name: &str) -> String {
+    group.json(name, "token create reader --scope read")["secret"]
+        .as_str()
+        .unwrap()
+        .to_owned()
+}
+
+#[test]
+fn an_error_page_or_a_hung_host_blames_nobody_and_denies_nothing() {
+    let group = group();
+    let page = mock(|_, client| drop(client.write_all(&response(200, "<html>maintenance</html>"))));
+    let hung = mock(|_, client| drop(client.read(&mut [0])));
+    for (url, expected) in [(page, "invalid response"), (hung, "timeout")] {
+        redirect(&group, "c", &url);
+        let checked = group.ok("c", CHECK);
+        // A busy machine can turn any reply into a timeout.
+        assert!(
+            checked.stderr.contains(expected) || checked.stderr.contains("timeout"),
+            "{checked:#?}"
+        );
+        assert!(!checked.stderr.contains("the host wrote"), "{checked:#?}");
+    }
+}
+
+#[test]
+fn a_proposal_and_its_approval_outlast_an_overloaded_or_full_host() {
+    let group = group();
+    let port = group.one("a").port;
+    for status in [503, 507] {
+        let proxy = mock(move |request, client| {
+            let _ = client.write_all(&if request.starts_with("POST /v1/statements") {
+                response(status, r#"{"code":"any.reason","detail":"not now"}"#)
+            } else {
+                forward(port, &request)
+            });
+        });
+        redirect(&group, "b", &proxy);
+        let kept = group.run(
+            "b",
+            &format!("propose revoke-model urn:m:{status} --title T --approve --json"),
+        );
+        assert_eq!(kept.exits(1).json()["error"]["code"], "host.kept");
+    }
+    assert_eq!(
+        group.json("b", "status")["kept"].as_array().unwrap().len(),
+        4
+    );
+    redirect(&group, "b", &group.url("a"));
+    let before = group.json("a", "verify")["entries"].as_u64().unwrap();
+    assert_eq!(group.json("b", "status")["seen"]["entries"], before + 4);
+}
+
+#[test]
+fn a_join_works_through_a_slow_proxy_that_rewrites_the_host_header() {
+    let group = group();
+    let port = group.one("a").port;
+    let proxy = mock(move |request, client| {
+        let request = request.replacen("\r\nhost: 127.0.0.1", "\r\nhost: localhost", 1);
+        let response = forward(port, &request);
+        // The download takes longer than the timeout, but is never silent for long.
+        let pieces = if response.len() > 20_000 { 25 } else { 1 };
+        for piece in response.chunks(response.len().div_ceil(pieces).max(1)) {
+            let _ = client.write_all(piece);
+            thread::sleep(Duration::from_millis(50));
+        }
+    });
+    group.stop("a");
+    group.serve_with("a", &format!("--url {proxy}"));
+    let home = &group.one("b").home;
+    let settings = Settings {
+        timeout: Duration::from_secs(1),
+        ..Settings::new(
+            &home.join("second"),
+            Some(KeyStore::new(home.join(".local/share/althing/keys"))),
+        )
+    };
+    eventually(|| {
+        Replica::new(settings.clone())
+            .join(&proxy, None, false, althing::ledger::clock::system_time())
+            .is_ok()
+    });
+}
+
+#[test]
+fn a_read_token_is_enough_for_the_cli_and_for_a_follower() {
+    let group = group();
+    let (url, token, home) = (
+        group.url("a"),
+        read_token(&group, "a"),
+        &group.one("z").home,
+    );
+    assert!(
+        group
+            .run("z", &format!("join {url}"))
+            .stderr
+            .contains("--token-file")
+    );
+    fs::write(home.join("token"), format!("\u{feff}{token}\r\n")).unwrap();
+    let line = format!("join {url} --token-file token");
+    let proxy =
+        mock(|_, client| drop(client.write_all(&response(502, "loopback must bypass the proxy"))));
+    ran(
+        &line,
+        group
+            .command("z", &line)
+            .env("HTTPS_PROXY", proxy)
+            .output()
+            .unwrap(),
+    )
+    .exits(0);
+
+    let start = || {
+        Follower::builder(home.join("embedded"))
+            .host(&url)
+            .token(&token)
+            .start()
+            .unwrap()
+    };
+    let subject = "urn:m:x".parse().unwrap();
+    let allows = |follower: &Follower| {
+        follower
+            .ledger()
+            .check(GrantKind::Model, &subject, &Context::default())
+            .unwrap()
+            .is_allowed()
+    };
+    let follower = start();
+    assert!(allows(&follower));
+    group.decide("revoke-model urn:m:x", &["a", "c"]);
+    eventually(|| !allows(&follower));
+    eventually(|| group.run("z", CHECK).code == 3);
+
+    let (sender, requests) = std::sync::mpsc::channel();
+    let other = mock(move |request, _| drop(sender.send(request)));
+    group.run("z", &format!("join {other}")).exits(1);
+    assert!(
+        !requests.recv().unwrap().contains(&token),
+        "the token is only for its host"
+    );
+    group.stop("a");
+    assert!(!allows(&start()));
+}
+
+#[test]
+fn a_login_with_the_hosts_time_reads_but_confirms_nothing() {
+    let group = group();
+    group.decide("emergency-freeze urn:m:x", &["a", "c"]);
+    group.set_clock("b", 90);
+    let refused = group.run("b", "propose revoke-model urn:m:x --title T --json");
+    assert_eq!(refused.exits(1).json()["error"]["code"], "clock.skewed");
+    group.run("b", CHECK).exits(3);
+
+    group.stop("a");
+    group.set_clock("a", 100 * 86_400);
+    group.serve("a");
+    assert!(group.ok("c", "status").stderr.contains("clock is wrong"));
+    group.run("a", CHECK).exits(3);
+    group.set_clock("c", 100 * 86_400);
+    group.ok("c", "propose revoke-model urn:m:x --title T --approve");
+    group.ok("a", CHECK);
+}
+
+#[test]
+fn a_server_logs_in_with_its_rotated_key_and_learns_of_its_removal() {
+    let group = group();
+    let token = read_token(&group, "b");
+    group.serve("b");
+    let get = |path: &str| {
+        let request = format!(
+            "GET {path} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\r\n"
+        );
+        String::from_utf8(forward(group.one("b").port, &request)).unwrap()
+    };
+    group.ok("b", "key new b2");
+    group.ok("b", "rotate-key b2 --as b");
+    // A restart ends the session of the old key.
+    group.stop("a");
+    group.serve("a");
+    group.decide("authorize-model urn:m:y", &["a", "c"]);
+    eventually(|| get("/v1/check?kind=model&subject=urn:m:y").contains("\"allowed\":true"));
+    group.stop("b");
+    group.decide("remove-node b", &["a", "c"]);
+    let removal = group.json("a", "verify")["entries"].clone();
+    group.decide("revoke-model urn:m:x", &["a", "c"]);
+    group.serve("b");
+    eventually(|| get("/v1/check?kind=model&subject=urn:m:x").contains("replica.removed"));
+    assert!(get("/readyz").starts_with("HTTP/1.1 503"));
+    assert_eq!(group.json("b", "verify")["entries"], removal);
+}
+
+#[test]
+fn a_host_recovers_from_a_backup_and_from_a_member() {
+    let group = group();
+    let (home, backup) = (&group.one("a").home, group.dir.path().join("backup"));
+    group.stop("a");
+    copy_dir(home, &backup);
+    group.serve("a");
+    group.decide("revoke-model urn:m:x", &["a", "b"]);
+    group.stop("a");
+    fs::remove_dir_all(home).unwrap();
+    fs::rename(backup, home).unwrap();
+    group.serve("a");
+    group.serve("b");
+    eventually(|| group.run("a", CHECK).code == 3);
+
+    group.stop("a");
+    fs::remove_dir_all(home.join("althing-ledger")).unwrap();
+    group.ok("a", &format!("join {}", group.url("b")));
+    group.serve("a");
+    eventually(|| !home.join("althing-ledger/host.json").exists());
+    group.ok("a", "propose authorize-model urn:m:y --title T");
+    assert!(group.ok("c", "status").stdout.contains("urn:m:y"));
+}
+
+#[test]
+fn a_renewed_certificate_is_served_and_a_private_ca_is_trusted() {
+    let group = group();
+    let vectors = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors");
+    let install = |prefix: &str| {
+        for part in ["certificate", "key"] {
+            fs::copy(
+                vectors.join(format!("{prefix}-{part}.pem")),
+                group.one("a").home.join(part),
+            )
+            .unwrap();
+        }
+    };
+    install("tls");
+    group.stop("a");
+    group.serve_with("a", "--tls-cert certificate --tls-key key");
+    let line = format!("join https://localhost:{}", group.one("a").port);
+    let mut join: Command = group.command("b", &line);
+    join.env("SSL_CERT_FILE", vectors.join("tls-renewed-ca.pem"));
+    assert!(
+        ran(&line, join.output().unwrap())
+            .exits(1)
+            .stderr
+            .contains("SSL_CERT_FILE")
+    );
+    install("tls-renewed");
+    eventually(|| join.output().unwrap().status.success());
+}

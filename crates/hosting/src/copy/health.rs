@@ -1,0 +1,68 @@
+//! Telling the authorization path how the last sync went.
+
+use super::{LedgerCopy, Synced, check_offset};
+use crate::{CopyError, keyring};
+use althing::State;
+use althing::authorization::Fault;
+
+pub(super) const REMOVED: &str = "replica.removed";
+
+impl LedgerCopy {
+    pub(crate) fn report_health(
+        &self,
+        mut outcome: Result<Synced, CopyError>,
+        clock_offset: Option<i64>,
+    ) -> Result<Synced, CopyError> {
+        let Some(view) = &self.view else {
+            return outcome;
+        };
+        let (local, head) = (self.local(), view.tree_head());
+        match self.is_removed(&view.state) {
+            Some(true) => {
+                let detail = "this member was removed from the group";
+                let hint = "to keep reading, run `althing join URL --token-file FILE` with an empty --keys directory";
+                local.report(Fault::Removed, &head, detail);
+                outcome = Err(CopyError::coded(REMOVED, detail, hint));
+            }
+            Some(false) => local.clear(Fault::Removed),
+            None => {}
+        }
+        let is_skewed = check_offset(clock_offset).is_err();
+        let found = match outcome.as_ref().map(|synced| synced.warning.as_ref()) {
+            Err(error @ CopyError::Host(cause)) if cause.is_login_refused() => {
+                Some((Fault::LoginRefused, error))
+            }
+            Ok(Some(error)) if is_skewed => Some((Fault::ClockSkew, error)),
+            Ok(Some(error @ CopyError::FromTheFuture { .. })) => Some((Fault::ClockSkew, error)),
+            Err(error) | Ok(Some(error @ CopyError::Silent(_))) => {
+                Some((Fault::Unreachable, error))
+            }
+            Ok(_) => None,
+        };
+        if let Some((fault, error)) = found {
+            local.report(fault, &head, &error.to_string());
+        }
+        for fault in [Fault::LoginRefused, Fault::ClockSkew, Fault::Unreachable] {
+            if found.is_none_or(|(found, _)| found != fault) {
+                local.clear(fault);
+            }
+        }
+        outcome
+    }
+
+    /// Returns whether the keys here belong only to removed members. `None` if they don't tell.
+    fn is_removed(&self, state: &State) -> Option<bool> {
+        let is_member = self
+            .key
+            .as_ref()
+            .is_some_and(|key| key.head_signer(state).is_ok());
+        if is_member || state.members.ever().all(|(_, member)| member.is_present()) {
+            return Some(false);
+        }
+        let mut keys: Vec<_> = self.keys.iter().flat_map(keyring::public_keys).collect();
+        keys.extend(self.key.as_ref().map(|key| key.key.public_key().clone()));
+        let members = state.members.ever().map(|(_, member)| member);
+        let own = members.filter(|member| member.head_key().is_some_and(|key| keys.contains(key)));
+        own.map(|member| !member.is_present()).min()
+    }
+}

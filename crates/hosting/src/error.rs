@@ -1,0 +1,169 @@
+//! Why replication failed.
+
+use std::io;
+use std::path::PathBuf;
+
+use crate::HostError;
+use althing::keys::KeyStoreError;
+use althing::ledger::signing::SignError;
+use althing::{LedgerError, LedgerId, State, Timestamp};
+
+/// Why a copy is not up to date, or its host not to be believed.
+#[derive(Debug, thiserror::Error)]
+pub enum CopyError {
+    /// The host does not answer as it should.
+    #[error(transparent)]
+    Host(#[from] HostError),
+    /// The copy can't be used.
+    #[error(transparent)]
+    Ledger(#[from] LedgerError),
+    /// The host's ledger is another group's.
+    #[error("expected the ledger {expected}, found {found}")]
+    OtherGroup {
+        /// The group that was asked for.
+        expected: LedgerId,
+        /// The group that is there.
+        found: LedgerId,
+    },
+    /// Whoever answers was the host once.
+    #[error("that server is no longer the host: the host is {name}{}", url.as_ref().map_or_else(String::new, |url| format!(", at {url}")))]
+    FormerHost {
+        /// The name of the host.
+        name: String,
+        /// The host's address.
+        url: Option<String>,
+    },
+    /// The host shows another history than before.
+    #[error(
+        "the host forked: it shows another history than before{}. Elect a new host with `althing host stand`, \
+         or accept its history with `althing join URL --discard-history`",
+        proof.as_ref().map_or_else(String::new, |file| format!(
+            ", and signed both (`althing submit {}` proves it to the group)", file.display()
+        ))
+    )]
+    OtherHistory {
+        /// The file with the proof, if there is one.
+        proof: Option<PathBuf>,
+    },
+    /// Somebody else answers at a member's domain.
+    #[error(
+        "{domain} publishes a checkpoint that {name} has not signed: someone else may control the domain"
+    )]
+    OtherMember {
+        /// The domain that is registered.
+        domain: String,
+        /// The member's name.
+        name: String,
+    },
+    /// A new host's history lacks what more than half of the weight had signed.
+    #[error(
+        "the new host's history lacks entry {0}, which a majority had cosigned. If the group accepts the loss, \
+         run `althing join URL --discard-history`"
+    )]
+    LostSettled(u64),
+    /// The host wrote something that the rules refuse.
+    #[error("the host wrote an entry that the rules refuse: {0}")]
+    Illegal(#[source] LedgerError),
+    /// The host does not sign how far the ledger has grown.
+    #[error(
+        "the checkpoint has no valid signature of the host: check the address, and that the host has its current machine key"
+    )]
+    Unsigned,
+    /// The host's clock, or this one, is wrong.
+    #[error(
+        "the host's signature is dated {seconds} s in the future: its clock is wrong, or this machine's"
+    )]
+    FromTheFuture {
+        /// The difference.
+        seconds: u64,
+    },
+    /// The host's last word is old.
+    #[error("the host's latest signature is from {0}: it has stopped signing, or a clock is wrong")]
+    Silent(Timestamp),
+    /// The host dates new entries before what members have signed.
+    #[error("the host dated entry {0} before a checkpoint that it had already signed without it")]
+    Backdated(u64),
+    /// The member's key does not sign the host's head.
+    #[error(transparent)]
+    Sign(#[from] SignError),
+    /// The member's key can't be used.
+    #[error(transparent)]
+    Key(#[from] KeyStoreError),
+    /// The host took a statement, and did not record it.
+    #[error("the host accepted the statement twice but did not record it")]
+    Dropped,
+    /// The statement is kept, and sent as soon as the host answers.
+    #[error(
+        "the statement is signed and kept: it will be sent as soon as the host accepts writes ({0})"
+    )]
+    Kept(#[source] HostError),
+    /// A file beside the copy can't be used.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+impl CopyError {
+    pub(crate) fn former(state: &State) -> Self {
+        Self::FormerHost {
+            name: state.members.name_of(state.host.node),
+            url: state.host.url.as_ref().map(ToString::to_string),
+        }
+    }
+
+    /// The stable code.
+    #[must_use]
+    pub fn code(&self) -> &str {
+        match self {
+            Self::Host(error) => error.code(),
+            Self::Ledger(error) => error.code(),
+            Self::OtherGroup { .. } => "host.other-group",
+            Self::FormerHost { .. } => "host.former",
+            Self::OtherHistory { .. } => "host.two-histories",
+            Self::OtherMember { .. } => "member.domain",
+            Self::LostSettled(_) => "host.lost-settled",
+            Self::Illegal(_) => "host.illegal",
+            Self::Unsigned => "host.unsigned",
+            Self::FromTheFuture { .. } => "host.clock",
+            Self::Silent(_) => "host.silent",
+            Self::Backdated(_) => "host.backdated",
+            Self::Sign(error) => error.code(),
+            Self::Key(error) => error.code(),
+            Self::Dropped => "host.dropped",
+            Self::Kept(_) => "host.kept",
+            Self::Io(_) => "copy.io",
+        }
+    }
+
+    /// Returns whether the host broke a rule, as opposed to being out of reach.
+    #[must_use]
+    pub const fn is_misconduct(&self) -> bool {
+        matches!(
+            self,
+            Self::OtherHistory { .. }
+                | Self::LostSettled(_)
+                | Self::Illegal(_)
+                | Self::Dropped
+                | Self::Backdated(_)
+        )
+    }
+}
+
+impl CopyError {
+    /// A reply that no signature of the host covers, so that nobody can be blamed for it.
+    pub(crate) fn unverified(problem: impl ToString) -> Self {
+        Self::Host(HostError::Malformed {
+            url: "the host's address".to_owned(),
+            problem: problem.to_string(),
+        })
+    }
+
+    /// A condition that this exhaustive type has no variant for.
+    pub(crate) fn coded(code: &str, detail: impl ToString, hint: &str) -> Self {
+        Self::Host(HostError::Refused {
+            url: String::new(),
+            code: code.to_owned(),
+            detail: detail.to_string(),
+            hint: Some(hint.to_owned()),
+        })
+    }
+}

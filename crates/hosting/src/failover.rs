@@ -1,0 +1,229 @@
+//! A replica's part in a failover.
+//!
+//! Candidates and their supporters keep following the old host until the election is won, because it may be abandoned.
+//! So a winner's ledger can be longer than the history it was elected on. It then drops the rest, like any replica.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::copy::{Synced, check_offset, contains};
+use crate::place::{self, SETTLED};
+use crate::replica::Replica;
+use crate::restore::read_batches;
+use crate::{Candidacy, CopyError, followed_host, node, set_followed_host};
+use althing::authorization::Fault;
+use althing::ledger::LedgerView;
+use althing::ledger::signing::JournaledKey;
+use althing::replay::{Replay, UncheckedSignatures};
+use althing::rules::statements::{HostChange, HostElection};
+use althing::values::merkle::TreeRoot;
+use althing::{Command, Head, LedgerError, Refusal, State, Timestamp};
+
+const VOTE: &str = "election.json";
+
+/// The candidate that this member signed for.
+#[derive(Serialize, Deserialize)]
+struct Vote {
+    url: String,
+    term: u64,
+    size: u64,
+}
+
+pub(crate) fn forget_vote(dir: &Path) -> io::Result<()> {
+    place::remove(dir, VOTE)
+}
+
+/// The term of the pending election that this member has signed for. The journal knows it too, but only for one key,
+/// and the promise has to outlast a key rotation.
+pub(crate) fn promised_term(dir: &Path) -> io::Result<Option<u64>> {
+    let own = Candidacy::of(dir)?.map(|own| own.statement.content().term);
+    Ok(own.max(place::load::<Vote>(dir, VOTE)?.map(|vote| vote.term)))
+}
+
+impl Replica {
+    /// Returns whether a sync also asks a candidate.
+    #[must_use]
+    pub fn awaits_election(dir: &Path) -> bool {
+        dir.join(VOTE).exists()
+    }
+
+    /// Signs for the candidate at `url`, and returns the election with all its signatures.
+    pub fn support(
+        &mut self,
+        url: &str,
+        election: HostElection,
+        key: &mut JournaledKey,
+    ) -> Result<HostElection, CopyError> {
+        let (state, dir) = (self.copy.current()?.state, &self.settings.dir);
+        let candidate = self.settings.connect(url)?;
+        // The winner dates the change, and nothing can ever be dated before that.
+        candidate.candidacy()?;
+        check_offset(candidate.clock_offset())?;
+        let signed = Candidacy::sign(dir, &state, election, Some(candidate.as_ref()), key)?;
+        let HostChange { term, size, .. } = *signed.statement.content();
+        // Stored first: the signature may arrive although the reply doesn't.
+        place::store(
+            dir,
+            VOTE,
+            &Vote {
+                url: url.to_owned(),
+                term,
+                size,
+            },
+        )?;
+        if Candidacy::of(dir)?.is_none_or(|own| own.statement != signed.statement) {
+            Candidacy::withdraw(dir)?;
+            if followed_host(dir)?.is_none() {
+                // A host that has signed for a successor can't sign heads any more.
+                set_followed_host(dir, Some(url))?;
+            }
+        }
+        Ok(candidate.elect(&signed)?)
+    }
+
+    /// Syncs with the supported candidate if it claims to have won, and forgets elections that can't be won any more.
+    pub fn follow_winner(
+        &mut self,
+        now: Timestamp,
+    ) -> Result<Option<Result<Synced, CopyError>>, CopyError> {
+        let (term, dir) = (self.copy.current()?.state.term, self.settings.dir.clone());
+        // Whoever has cosigned a longer history signs for no shorter one.
+        let is_outgrown = |size| {
+            place::checkpoint(&dir, SETTLED).is_some_and(|settled| settled.head().tree.size > size)
+        };
+        let Some(vote) = place::load::<Vote>(&dir, VOTE)? else {
+            return Ok(None);
+        };
+        let candidate = self.settings.connect(&vote.url)?;
+        let claimed = candidate
+            .checkpoint()
+            .map_or(0, |shown| shown.head().origin.term);
+        let mut outcome = None;
+        if claimed >= vote.term.max(term) {
+            let synced = self.copy.refresh(candidate.as_ref(), now);
+            if self.copy.current()?.state.term >= vote.term && followed_host(&dir)?.is_some() {
+                set_followed_host(&dir, Some(&vote.url))?;
+            }
+            outcome = Some(synced);
+        }
+        if self.copy.current()?.state.term >= vote.term || is_outgrown(vote.size) {
+            forget_vote(&dir)?;
+        }
+        Ok(outcome)
+    }
+
+    /// The state that an election is judged by: the one it continues, or the current one if that is not here.
+    pub fn electorate(&mut self, election: &HostElection) -> Result<Arc<State>, CopyError> {
+        let (view, files) = (self.copy.current()?, self.copy.files());
+        let HostChange { root, size, .. } = *election.statement.content();
+        if size >= view.head.seq || !contains(&view, &files, TreeRoot { size, root })? {
+            return Ok(view.state);
+        }
+        let mut replay = Replay::new(&UncheckedSignatures);
+        for raw in files.range(1, size)? {
+            replay.entry(&raw?).map_err(LedgerError::from)?;
+        }
+        Ok(replay.finish().map_err(LedgerError::from)?.state)
+    }
+
+    /// Records this member's election, and makes the directory the host's.
+    pub fn take_over(&mut self, election: &HostElection, now: Timestamp) -> Result<(), CopyError> {
+        let old = self.copy.current()?;
+        let HostChange { size, term, .. } = *election.statement.content();
+        if term <= old.state.term {
+            return Err(LedgerError::from(Refusal::EarlierTerm {
+                term: old.state.term,
+            })
+            .into());
+        }
+        let change = Command::ChangeHost(Box::new(election.clone()));
+        let record = |copy: &mut crate::LedgerCopy, command: &Command| {
+            copy.write(|writer| writer.submit(command, now.max(writer.state().now)))
+        };
+        if old.head.seq <= size {
+            record(&mut self.copy, &change)?;
+        } else {
+            let (mut staged, mut head) = (self.copy.stage()?, Head::GENESIS);
+            while head.seq < size {
+                let (lines, _) =
+                    read_batches(&self.copy.files(), head.seq, size, size, node::CHUNK)?;
+                staged.copy.store(head, &lines)?;
+                head = staged.copy.current()?.head;
+            }
+            record(&mut staged.copy, &change)?;
+            self.copy.adopt(staged, &old, now)?;
+        }
+        self.become_host(election, &old.state, now)?;
+        for command in self.copy.reconcile(now)? {
+            // The next line reports what the rules refuse.
+            let _ = record(&mut self.copy, &command);
+        }
+        self.copy.reconcile(now).map(drop)
+    }
+
+    pub(crate) fn become_host(
+        &self,
+        election: &HostElection,
+        old: &State,
+        now: Timestamp,
+    ) -> io::Result<()> {
+        self.stop_following()?;
+        node::confirm_time(&self.settings.dir, now)?;
+        Candidacy::finish(&self.settings.dir, election, &old.host)
+    }
+
+    /// Completes a takeover that a crash interrupted, and withdraws a candidacy that another member has beaten.
+    pub(crate) fn settle_candidacy(&mut self, now: Timestamp) -> Result<(), CopyError> {
+        let Some(election) = Candidacy::of(&self.settings.dir)? else {
+            return Ok(());
+        };
+        let (change, state) = (election.statement.content(), self.copy.current()?.state);
+        if (state.term, &state.host) == (change.term, &change.host) {
+            let old = self.electorate(&election)?;
+            self.become_host(&election, &old, now)?;
+        } else if state.term >= change.term {
+            Candidacy::withdraw(&self.settings.dir)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn stop_following(&self) -> io::Result<()> {
+        for fault in [Fault::Unreachable, Fault::LoginRefused, Fault::ClockSkew] {
+            self.copy.local().clear(fault);
+        }
+        forget_vote(&self.settings.dir)
+    }
+
+    /// Makes this directory the host's again, on the operator's word that no other machine hosts and that no replica
+    /// will return missing entries.
+    pub fn resume_hosting(&mut self, now: Timestamp) -> Result<LedgerView, CopyError> {
+        let view = self.copy.current()?;
+        self.check_can_host(now)?;
+        self.stop_following()?;
+        node::confirm_time(&self.settings.dir, now)?;
+        set_followed_host(&self.settings.dir, None)?;
+        self.copy.local().clear(Fault::HostBehind);
+        self.copy.local().clear(Fault::Fork);
+        Ok(view)
+    }
+
+    /// Requires the host's key, and a journal that lets it sign the local head.
+    pub(crate) fn check_can_host(&mut self, now: Timestamp) -> Result<(), CopyError> {
+        let view = self.copy.current()?;
+        let key = self.host_key(&view.state).ok_or_else(|| {
+            let name = view.state.members.name_of(view.state.host.node);
+            let detail = format!("the host is {name}, and its machine key is not here");
+            CopyError::coded(
+                "key.no-machine",
+                detail,
+                "name its key directory with --keys, or run `althing host stand`",
+            )
+        })?;
+        key.open()?
+            .sign_head(&view.tree_head(), &view.state, &self.copy.files(), now)?;
+        Ok(())
+    }
+}

@@ -1,0 +1,159 @@
+//! What became of a signed statement, judged by the local ledger alone.
+
+use std::collections::BTreeSet;
+
+use althing::keys::MlDsaVerifier;
+use althing::rules::decide;
+use althing::rules::statements::hash_of;
+use althing::values::time::Seconds;
+use althing::{Action, Command, Digest, Proposal, ProposalStatus, Refusal, State, Timestamp};
+
+/// How long a statement is resent, and how long its loss is reported.
+pub(crate) const RETENTION: Seconds = Seconds::days(90);
+
+pub(crate) enum Fate {
+    /// It is recorded, or a later statement has replaced it.
+    Recorded,
+    /// It could still be recorded.
+    Awaited,
+    /// A ballot that was sent in time, for a vote that closed without it.
+    Missing,
+    /// It will not be recorded, for this reason.
+    Lost(String),
+}
+
+/// Judges a statement that has waited since `since` and would be sent after `queue`.
+pub(crate) fn of(
+    command: &Command,
+    since: Timestamp,
+    queue: &[Command],
+    state: &State,
+    now: Timestamp,
+) -> Fate {
+    if is_recorded(command, state) {
+        return Fate::Recorded;
+    }
+    if now >= since.saturating_add(RETENTION) {
+        return Fate::Lost("it could not be delivered for 90 days".to_owned());
+    }
+    if let Command::Propose(signed) = command
+        && is_overtaken(signed.content(), state)
+    {
+        return Fate::Lost("it could undo a later decision".to_owned());
+    }
+    let now = now.max(state.now);
+    let is_queued = || {
+        let mut proposals = queue
+            .iter()
+            .filter(|queued| matches!(queued, Command::Propose(_)));
+        proposals.any(|queued| proposal_of(queued) == proposal_of(command))
+    };
+    let was_in_time = || {
+        let proposal = proposal_of(command).and_then(|hash| state.proposals.named(&hash));
+        matches!(command, Command::Vote(_))
+            && proposal.is_some_and(|proposal| since < proposal.deadline)
+    };
+    match decide(&state.settled(now), command, now, &MlDsaVerifier) {
+        Ok(None) => Fate::Recorded,
+        Ok(Some(_)) | Err(Refusal::FromTheFuture { .. }) => Fate::Awaited,
+        Err(Refusal::UnknownProposal) if is_queued() => Fate::Awaited,
+        Err(Refusal::VoteOver) if was_in_time() => Fate::Missing,
+        Err(refusal) => Fate::Lost(refusal.to_string()),
+    }
+}
+
+/// The rules can't answer this: after a key change they refuse the signature of a recorded statement.
+pub(crate) fn is_recorded(command: &Command, state: &State) -> bool {
+    let proposal = proposal_of(command).and_then(|hash| state.proposals.named(&hash));
+    match command {
+        Command::Propose(_) => proposal.is_some(),
+        Command::Vote(signed) => {
+            let ballot = signed.content();
+            let last =
+                proposal.and_then(|proposal| proposal.electorate.get(&ballot.voter)?.last_vote());
+            last.is_some_and(|last| {
+                last.ballot.statement == signed.statement
+                    || last.ballot.content().cast_at > ballot.cast_at
+            })
+        }
+        Command::Withdraw(_) => {
+            proposal.is_some_and(|proposal| proposal.status == ProposalStatus::Withdrawn)
+        }
+        Command::RotateKey(signed) => state.members.knows_key(&signed.content().keys.voting_key),
+        Command::AnchorRecords(signed) => {
+            let anchor = signed.content();
+            let last = state
+                .records
+                .get(&anchor.node)
+                .and_then(|logs| logs.get(&anchor.log));
+            last.is_some_and(|last| last.size >= anchor.size)
+        }
+        Command::ChangeHost(election) => state.term >= election.statement.content().term,
+        Command::Accuse(found) => {
+            let mut known = state.evidence.iter();
+            known.any(|known| known.node == found.node() && known.place == found.place())
+        }
+        Command::RecordState => true,
+    }
+}
+
+/// A decision supersedes only the votes opened before it (CON-15), so a proposal that arrives late would escape it.
+fn is_overtaken(proposal: &Proposal, state: &State) -> bool {
+    let recent = state.proposals.iter().rev();
+    let mut later = recent.take_while(|other| other.opened_at >= proposal.created_at);
+    later.any(|other| {
+        matches!(other.status, ProposalStatus::Open | ProposalStatus::Passed)
+            && other.content.action.overtakes(&proposal.action)
+    })
+}
+
+/// The hash of the proposal that a statement is about.
+pub(crate) fn proposal_of(command: &Command) -> Option<Digest> {
+    match command {
+        Command::Propose(signed) => Some(hash_of(&signed.statement)),
+        Command::Vote(signed) => Some(signed.content().proposal),
+        Command::Withdraw(signed) => Some(signed.content().proposal),
+        _ => None,
+    }
+}
+
+/// Returns whether a later statement takes the place of an earlier one. Of two ballots only the last one counts.
+pub(crate) fn is_replaced(earlier: &Command, later: &Command) -> bool {
+    match (earlier, later) {
+        (Command::Vote(earlier), Command::Vote(later)) => {
+            let (earlier, later) = (earlier.content(), later.content());
+            (earlier.proposal, earlier.voter) == (later.proposal, later.voter)
+                && earlier.cast_at <= later.cast_at
+        }
+        _ => earlier == later,
+    }
+}
+
+const fn stops(action: &Action) -> bool {
+    action.revokes().is_some() || matches!(action, Action::EmergencyFreeze { .. })
+}
+
+/// Returns whether a statement is safe to send to a new host without asking its signer.
+pub(crate) const fn survives_failover(command: &Command) -> bool {
+    match command {
+        Command::Propose(signed) => stops(&signed.content().action),
+        Command::Vote(_) | Command::Accuse(_) => true,
+        _ => false,
+    }
+}
+
+/// Moves revocations, freezes and their ballots ahead of other ballots, so that no grant passes in between. Proposals
+/// keep their order, which decides what supersedes what.
+pub(crate) fn stops_first(queue: &mut [Command], state: &State) {
+    let open = state.proposals.open();
+    let others: BTreeSet<_> = open
+        .filter(|open| !stops(&open.content.action))
+        .map(|open| open.hash)
+        .collect();
+    queue.sort_by_key(|command| match command {
+        Command::Vote(ballot) if others.contains(&ballot.content().proposal) => 1,
+        // It would invalidate the signatures of everything after it.
+        Command::RotateKey(_) => 2,
+        _ => 0,
+    });
+}

@@ -1,0 +1,260 @@
+//! Following a host in the background.
+
+use std::path::Path;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+use std::{fmt, io, slice, thread};
+
+use zeroize::Zeroizing;
+
+use crate::node::{Node, NodeError};
+use crate::replica::{Replica, Settings};
+use crate::{CopyError, HostError, dropped_statements, followed_host};
+use althing::authorization::Role;
+use althing::ledger::LedgerOptions;
+use althing::values::time::Seconds;
+use althing::{Command, Entry, KeyStore, Ledger, LedgerId};
+
+/// The longest time between two syncs. New entries end the wait at once.
+const HEARTBEAT: Duration = Duration::from_secs(5);
+
+/// The shortest one, however fresh a grant wants its answers.
+const MIN_HEARTBEAT: Duration = Duration::from_millis(200);
+
+/// The pause after a failure, and between a host's steps.
+const RETRY: Duration = Duration::from_millis(500);
+
+/// A replica that a background thread keeps up to date until this value is dropped.
+///
+/// ```no_run
+/// use althing::{Context, GrantKind};
+/// use althing_hosting::Follower;
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let token = std::env::var("ALTHING_TOKEN")?;
+/// let follower = Follower::builder("replica").host("https://ledger.example").token(token).start()?;
+/// let verdict = follower.ledger().check(GrantKind::Model, &"urn:model:triage".parse()?, &Context::default())?;
+/// # Ok(())
+/// # }
+/// ```
+#[must_use = "following stops when this is dropped"]
+pub struct Follower {
+    node: Arc<Node>,
+    _stop: Sender<()>,
+}
+
+/// The options of a [`Follower`].
+#[must_use]
+pub struct FollowerBuilder {
+    settings: Settings,
+    host: Option<String>,
+    token: Option<Zeroizing<String>>,
+    group: Option<LedgerId>,
+    ledger: Option<Ledger>,
+}
+
+impl Follower {
+    /// Prepares to follow into the directory `dir`, which need not exist.
+    pub fn builder(dir: impl AsRef<Path>) -> FollowerBuilder {
+        FollowerBuilder {
+            settings: Settings::new(dir.as_ref(), None),
+            host: None,
+            token: None,
+            group: None,
+            ledger: None,
+        }
+    }
+
+    /// The replica, for checks and subscriptions. Its health shows whether following works.
+    #[must_use]
+    pub fn ledger(&self) -> &Ledger {
+        self.node.ledger()
+    }
+
+    /// Has the host record a signed statement, and returns the entries that followed from it.
+    ///
+    /// # Errors
+    /// [`CopyError::Kept`] if the host can't take it now: it is stored and sent later. Otherwise the host's refusal.
+    pub fn submit(&self, command: &Command) -> Result<Vec<Entry>, CopyError> {
+        Ok(self.node.forward(slice::from_ref(command))?.concat())
+    }
+}
+
+impl FollowerBuilder {
+    /// The host's address. By default the directory follows what it followed before, or nobody if it is the host's.
+    pub fn host(mut self, url: impl Into<String>) -> Self {
+        self.host = Some(url.into());
+        self
+    }
+
+    /// A token with the scope `read`. It is stored in the directory and sent to this host only.
+    pub fn token(mut self, token: impl Into<String>) -> Self {
+        self.token = Some(Zeroizing::new(token.into()));
+        self
+    }
+
+    /// A member's keys, to log in and cosign with.
+    pub fn keys(mut self, keys: KeyStore) -> Self {
+        self.settings.keys = Some(keys);
+        self
+    }
+
+    /// The only ledger to accept. Without it, the first ledger that the address serves is trusted.
+    pub const fn group(mut self, ledger: LedgerId) -> Self {
+        self.group = Some(ledger);
+        self
+    }
+
+    /// An open handle of the same directory, to update instead of opening another.
+    pub fn ledger(mut self, ledger: Ledger) -> Self {
+        self.ledger = Some(ledger);
+        self
+    }
+
+    /// Syncs once, unless it was only given an open ledger, and starts the thread.
+    ///
+    /// # Errors
+    /// If the directory can't be used or holds another group's ledger, or if the first join fails. An existing
+    /// replica starts even while its host is down.
+    pub fn start(self) -> Result<Follower, CopyError> {
+        let dir = self.settings.dir.clone();
+        let mut replica = Replica::new(self.settings);
+        replica.copy.group = self.group;
+        if let Some(view) = self.ledger.as_ref().and_then(Ledger::last_view) {
+            replica = replica.starting_at(&view);
+        }
+        let now = self
+            .ledger
+            .as_ref()
+            .map_or_else(althing::ledger::clock::system_time, Ledger::now);
+        let (followed, existing) = (followed_host(&dir)?, replica.copy.existing()?);
+        replica
+            .copy
+            .check_group(existing.as_ref().map(|view| view.state.ledger))?;
+        if self.host.is_some() && existing.is_some() && replica.copy.local().role() == Role::Host {
+            let detail = format!("{} is a host's own ledger", dir.display());
+            return Err(CopyError::coded(
+                "replica.is-host",
+                detail,
+                "follow into another directory",
+            ));
+        }
+        let token = self.token.as_ref().map(|token| token.as_str());
+        match (self.host.or_else(|| followed.clone()), followed) {
+            (Some(url), Some(followed)) if existing.is_some() => {
+                if url == followed {
+                    replica.settings.store_token(&url, token)?;
+                }
+                // After a failover the configured address may be the old host's; the directory knows better.
+                let has_joined = url != followed && replica.join(&url, token, false, now).is_ok();
+                if !has_joined && self.ledger.is_none() {
+                    // The ledger's health reports a failure, and the thread retries.
+                    let _ = replica.sync(now);
+                }
+            }
+            (Some(url), _) => drop(replica.join(&url, token, false, now)?),
+            (None, _) => {}
+        }
+        let ledger = match self.ledger {
+            Some(ledger) => ledger,
+            None => Ledger::from_view(&dir, replica.copy.current()?, LedgerOptions::default()),
+        };
+        Ok(spawn(Arc::new(Node::following(ledger, replica)), |_| {})?)
+    }
+}
+
+/// Runs a node's steps on a thread. `warn` hears of each problem once, when it appears.
+pub fn spawn(node: Arc<Node>, warn: impl Fn(&str) + Send + 'static) -> io::Result<Follower> {
+    let ((stop, stopped), weak) = (channel(), Arc::downgrade(&node));
+    thread::Builder::new()
+        .name("follower".into())
+        .spawn(move || run(&weak, &stopped, &warn))?;
+    Ok(Follower { node, _stop: stop })
+}
+
+fn run(node: &Weak<Node>, stopped: &Receiver<()>, warn: &dyn Fn(&str)) {
+    let mut reported = Vec::new();
+    while let Some(node) = node.upgrade() {
+        let start = Instant::now();
+        let outcome = node.step();
+        let problems = problems(&node, &outcome);
+        for problem in problems
+            .iter()
+            .filter(|problem| !reported.contains(*problem))
+        {
+            warn(problem);
+        }
+        reported = problems;
+        let interval = heartbeat(&node);
+        let mut pause = match &outcome {
+            Ok(_) | Err(NodeError::Copy(CopyError::Host(HostError::Unreachable { .. }))) => {
+                RETRY.min(interval)
+            }
+            // Finding out may have meant downloading a whole history.
+            Err(_) => (start.elapsed() * 4).clamp(RETRY, HEARTBEAT * 6),
+        };
+        let host = outcome.ok().and_then(|_| node.connection());
+        let seen = node.ledger().last_view().map_or(0, |view| view.head.seq);
+        // The wait must not keep the ledger open.
+        drop(node);
+        if let Some(host) = host {
+            let start = Instant::now();
+            pause = match host.entries(seen, interval) {
+                Ok(lines) if !lines.is_empty() => Duration::ZERO,
+                _ => pause.saturating_sub(start.elapsed()),
+            };
+        }
+        if stopped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+            return;
+        }
+    }
+}
+
+fn problems(node: &Node, outcome: &Result<Option<CopyError>, NodeError>) -> Vec<String> {
+    let mut problems = match outcome {
+        Ok(warning) => warning.iter().map(ToString::to_string).collect(),
+        Err(NodeError::Refused {
+            detail,
+            hint: Some(hint),
+            ..
+        }) => vec![format!("{detail}: {hint}")],
+        Err(error) => vec![error.to_string()],
+    };
+    if let (Some(view), Ok(dropped)) = (node.ledger().last_view(), dropped_statements(node.dir())) {
+        problems.extend(dropped.iter().map(|dropped| dropped.describe(&view.state)));
+    }
+    problems
+}
+
+/// A quarter of the strictest freshness limit, so that a healthy host never misses one.
+fn heartbeat(node: &Node) -> Duration {
+    let Some(view) = node.ledger().last_view().filter(|_| !node.is_host()) else {
+        return HEARTBEAT;
+    };
+    let now = node.ledger().now();
+    let grants = view.state.grants.iter().map(|(_, grant)| grant);
+    let live = grants
+        .filter(|grant| grant.ended.is_none() && grant.expires_at.is_none_or(|end| now < end));
+    let limits = live
+        .filter_map(|grant| grant.terms.fresh_within)
+        .chain(node.ledger().max_staleness());
+    let strictest = limits.min().unwrap_or(Seconds::DAY);
+    (Duration::from_secs(strictest.get()) / 4).clamp(MIN_HEARTBEAT, HEARTBEAT)
+}
+
+impl fmt::Debug for Follower {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Follower")
+            .field("dir", &self.node.dir())
+            .finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for FollowerBuilder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FollowerBuilder")
+            .field("host", &self.host)
+            .finish_non_exhaustive()
+    }
+}

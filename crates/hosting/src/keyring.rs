@@ -1,0 +1,43 @@
+//! Finding this member's current keys. They are looked up again when the ledger names another one, so that a running
+//! process survives a key rotation.
+
+use crate::{CopyError, MachineKey};
+use althing::keys::{KeyStore, SigningKey, StoredSecret};
+use althing::ledger::signing::JournaledKey;
+use althing::{PublicKey, State};
+
+/// Every key that may sign heads. No journal is opened, so this works with read-only keys.
+pub(crate) fn login_keys(keys: &KeyStore) -> Vec<SigningKey> {
+    let mut found = Vec::new();
+    for store in [keys.machine_keys(), keys.clone()] {
+        for stored in store.list().unwrap_or_default() {
+            if stored.secret == StoredSecret::Plain && stored.export.machine_key.is_none() {
+                found.extend(store.load(&stored.name, || Ok(None)));
+            }
+        }
+    }
+    found
+}
+
+pub(crate) fn public_keys(keys: &KeyStore) -> Vec<PublicKey> {
+    let stored = [keys.machine_keys().list(), keys.list()];
+    let stored = stored.into_iter().flatten().flatten();
+    stored.map(|stored| stored.export.key).collect()
+}
+
+/// Replaces `key` from the store if it no longer signs heads for a member.
+pub(crate) fn refresh(
+    key: &mut Option<JournaledKey>,
+    keys: Option<&KeyStore>,
+    state: &State,
+) -> Result<(), CopyError> {
+    if key
+        .as_ref()
+        .is_none_or(|key| key.head_signer(state).is_err())
+        && let Some(keys) = keys
+        && let Some(current) = MachineKey::of_member(keys, state)?
+    {
+        *key = Some(current.open()?);
+    }
+    Ok(())
+}

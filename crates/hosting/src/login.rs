@@ -1,0 +1,59 @@
+//! The statement with which a member's machine logs in.
+//!
+//! A replica with a skewed clock retries with the time that the host stated. That login must not confirm the host's
+//! clock, so it is marked inside the signed bytes, in a way that old hosts accept: it states a whole second, which no
+//! other login does.
+
+use serde::{Deserialize, Serialize};
+
+use crate::HostError;
+use crate::time::{from_seconds, seconds};
+use althing::rules::statement::StatementContent;
+use althing::{PublicKey, Timestamp};
+
+pub(crate) const NO_MEMBER: &str = "session.no-member";
+pub(crate) const WRONG_CLOCK: &str = "session.clock";
+
+/// What precedes the host's time in its refusal, in every release.
+const HOST_TIME: &str = "here it is ";
+
+/// "This is a machine of the member with this key": signed with it, for one host and moment (SIGN-9).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct HostLogin {
+    /// When it was signed.
+    pub at: Timestamp,
+    /// The host's name and port, as in the header `host`.
+    pub audience: String,
+    /// The key that signs heads for the member.
+    pub key: PublicKey,
+}
+
+impl StatementContent for HostLogin {
+    const DOMAIN: &'static str = "althing/login/v1";
+    const MAX_BYTES: usize = 8 * 1024;
+}
+
+/// Returns whether a login only repeats the host's time.
+pub(crate) fn is_borrowed(at: Timestamp) -> bool {
+    at == from_seconds(seconds(at))
+}
+
+pub(crate) fn own_time(now: Timestamp) -> Timestamp {
+    if is_borrowed(now) { now.next() } else { now }
+}
+
+pub(crate) fn clock_refusal(at: Timestamp, now: Timestamp) -> String {
+    format!("the login is dated {at}, but {HOST_TIME}{now}: one clock is wrong")
+}
+
+/// The time to retry with, if the host refused a login for its date.
+pub(crate) fn stated_time(error: &HostError) -> Option<Timestamp> {
+    match error {
+        HostError::Refused { code, detail, .. } if code == WRONG_CLOCK => {
+            let (time, _) = detail.split_once(HOST_TIME)?.1.split_once(": ")?;
+            Some(from_seconds(seconds(time.parse().ok()?)))
+        }
+        _ => None,
+    }
+}

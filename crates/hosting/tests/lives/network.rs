@@ -1,0 +1,209 @@
+//! What stands in for HTTP: calls go straight to the other machine's [`Node`].
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::SeqCst};
+use std::sync::{Arc, Mutex, mpsc};
+use std::time::Duration;
+
+use althing::ledger::proofs::{consistency, leaves};
+use althing::rules::statements::HostElection;
+use althing::rules::tree_head::TreeHead;
+use althing::storage::LedgerFiles;
+use althing::values::merkle::{ConsistencyProof, LeafHash};
+use althing::{Checkpoint, Command, KeyStore, LedgerError, Timestamp};
+use althing_hosting::internal::{Node, NodeError};
+use althing_hosting::{Candidacy, CopyError, HostConnection, HostError, RestoredEntries};
+
+pub struct Machine {
+    pub dir: PathBuf,
+    pub keys: KeyStore,
+    /// The running server.
+    pub node: Mutex<Option<Arc<Node>>>,
+    /// Seconds by which its clock is ahead.
+    pub skew: AtomicI64,
+    pub is_cut_off: AtomicBool,
+}
+
+#[derive(Default)]
+pub struct Network {
+    pub machines: Vec<Machine>,
+    /// The true time, in POSIX seconds.
+    pub time: AtomicI64,
+    /// If positive, the number of the next reply that gets lost.
+    pub lost_reply: AtomicI64,
+    /// True once a host has served signatures on two conflicting histories of one term.
+    pub has_forked: AtomicBool,
+    pub signed: Mutex<(Vec<TreeHead>, BTreeMap<u64, Vec<LeafHash>>)>,
+}
+
+impl Network {
+    pub fn clock(&self, machine: usize) -> Timestamp {
+        self.time_plus(self.machines[machine].skew.load(SeqCst))
+    }
+
+    pub fn time_plus(&self, seconds: i64) -> Timestamp {
+        Timestamp::from_micros((self.time.load(SeqCst) + seconds) as u64 * 1_000_000).unwrap()
+    }
+
+    pub fn node(&self, machine: usize) -> Option<Arc<Node>> {
+        self.machines[machine].node.lock().unwrap().clone()
+    }
+
+    pub fn connects(&self, from: usize, to: usize) -> bool {
+        from == to
+            || [from, to]
+                .iter()
+                .all(|end| !self.machines[*end].is_cut_off.load(SeqCst))
+    }
+
+    fn witness(&self, host: usize, head: &TreeHead) {
+        let (seen, longest) = &mut *self.signed.lock().unwrap();
+        if seen.contains(head) {
+            return;
+        }
+        seen.push(*head);
+        let history = leaves(
+            &LedgerFiles::of_dir(&self.machines[host].dir),
+            head.tree.size,
+        )
+        .unwrap();
+        let longest = longest.entry(head.origin.term).or_default();
+        if history.starts_with(longest) {
+            *longest = history;
+        } else if !longest.starts_with(&history) {
+            self.has_forked.store(true, SeqCst);
+        }
+    }
+}
+
+pub fn url(machine: usize) -> String {
+    format!("https://{machine}.example")
+}
+
+pub fn machine_at(url: &str) -> usize {
+    url["https://".len()..url.find('.').unwrap()]
+        .parse()
+        .unwrap()
+}
+
+pub fn unreachable(problem: &str) -> HostError {
+    HostError::Unreachable {
+        url: "there".to_owned(),
+        problem: problem.to_owned(),
+    }
+}
+
+/// Submits as the server does.
+pub fn submit(node: &Node, command: &Command) -> Result<Vec<u64>, NodeError> {
+    let commands = vec![command.clone()];
+    let entries = if node.is_host() {
+        node.check_open(&commands)?;
+        let (sender, results) = mpsc::channel();
+        node.ledger()
+            .submit_then(commands, move |results| sender.send(results).unwrap())
+            .map_err(Arc::new)?;
+        results.recv().unwrap().remove(0)?
+    } else {
+        node.forward(&commands)?.concat()
+    };
+    Ok(entries.iter().map(|entry| entry.seq).collect())
+}
+
+pub struct Wire {
+    pub network: Arc<Network>,
+    pub from: usize,
+    pub to: usize,
+}
+
+impl Wire {
+    fn call<T>(&self, request: impl FnOnce(&Node) -> Result<T, NodeError>) -> Result<T, HostError> {
+        let node = self
+            .network
+            .node(self.to)
+            .filter(|_| self.network.connects(self.from, self.to));
+        let reply = request(&*node.ok_or_else(|| unreachable("no connection"))?);
+        if self.network.lost_reply.fetch_sub(1, SeqCst) == 1 {
+            return Err(unreachable("the reply was lost"));
+        }
+        reply.map_err(|error| {
+            let is_refusal = match &error {
+                NodeError::Refused { status, .. } => *status < 500,
+                NodeError::Ledger(error) => matches!(**error, LedgerError::Refused(_)),
+                NodeError::Copy(error) => {
+                    matches!(error, CopyError::Host(error) if !error.is_transient())
+                }
+            };
+            let (url, code, detail) = (url(self.to), error.code().to_owned(), error.to_string());
+            if is_refusal {
+                HostError::Refused {
+                    url,
+                    code,
+                    detail,
+                    hint: None,
+                }
+            } else {
+                unreachable(&detail)
+            }
+        })
+    }
+
+    fn signed(&self, cosigned: Option<Checkpoint>) -> Result<Checkpoint, HostError> {
+        self.call(|node| {
+            let checkpoint = node.checkpoint(cosigned)?;
+            self.network.witness(self.to, checkpoint.head());
+            Ok(checkpoint)
+        })
+    }
+}
+
+impl HostConnection for Wire {
+    fn entries(&self, after: u64, _: Duration) -> Result<Vec<u8>, HostError> {
+        self.call(|node| node.entries(after))
+    }
+
+    fn checkpoint(&self) -> Result<Checkpoint, HostError> {
+        self.signed(None)
+    }
+
+    fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
+        self.signed(Some(checkpoint.clone()))
+    }
+
+    fn submit(&self, command: &Command) -> Result<Vec<u64>, HostError> {
+        self.call(|node| submit(node, command))
+    }
+
+    fn record_state(&self) -> Result<(), HostError> {
+        self.submit(&Command::RecordState).map(drop)
+    }
+
+    fn consistency(&self, from: u64, to: u64) -> Result<ConsistencyProof, HostError> {
+        let files = LedgerFiles::of_dir(&self.network.machines[self.to].dir);
+        self.call(|_| Ok(consistency(&files, from, to)))?
+            .ok_or_else(|| unreachable("no proof"))
+    }
+
+    fn candidacy(&self) -> Result<HostElection, HostError> {
+        let election = self.call(|_| Ok(Candidacy::of(&self.network.machines[self.to].dir)?))?;
+        election.ok_or_else(|| unreachable("no candidacy"))
+    }
+
+    fn elect(&self, election: &HostElection) -> Result<HostElection, HostError> {
+        self.call(|node| node.elect(election))
+    }
+
+    fn restore(&self, entries: &RestoredEntries) -> Result<Option<u64>, HostError> {
+        self.call(|node| node.restore(entries).map(Some))
+    }
+
+    fn instance(&self) -> Option<String> {
+        self.call(|node| Ok(node.instance().map(str::to_owned)))
+            .ok()?
+    }
+
+    fn clock_offset(&self) -> Option<i64> {
+        let skew = |machine: usize| self.network.machines[machine].skew.load(SeqCst);
+        Some(skew(self.to) - skew(self.from))
+    }
+}

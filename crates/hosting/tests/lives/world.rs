@@ -1,0 +1,405 @@
+//! A group whose members each run a server, and what their operators can do. Member 0 is the first host.
+
+use std::fs;
+use std::ops::{Deref, Range};
+use std::path::Path;
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::{Arc, LazyLock};
+
+use althing::authorization::Question;
+use althing::ledger::signing::{JournaledKey, ProposalDraft, SignError, claim};
+use althing::ledger::{LedgerOptions, LedgerView, LedgerWriter};
+use althing::rules::statements::hash_of;
+use althing::storage::FileStore;
+use althing::testing::{SignatureMode, actions, genesis};
+use althing::{
+    Action, Command, Context, Decision, Digest, Genesis, GrantKind, KeyAlgorithm, KeyStore, Ledger,
+    MlDsaVerifier, NodeId, Policy, Refusal, SigningKey, State, Statement, Timestamp,
+};
+use althing_hosting::internal::{Connection, Node, NodeError, Replica, Settings, Synced};
+use althing_hosting::{Candidacy, CopyError, MachineKey};
+use tempfile::TempDir;
+
+use crate::network::{self, Machine, Network, Wire, url};
+
+pub const DAY: i64 = 86_400;
+
+pub fn seeded_key(number: usize) -> SigningKey {
+    let seed = Digest::of(format!("althing test key {number}").as_bytes());
+    SigningKey::from_seed(KeyAlgorithm::MlDsa44, seed.as_bytes()).unwrap()
+}
+
+fn founding(size: usize) -> Genesis {
+    let plain = genesis(
+        &vec![1; size],
+        Policy::default(),
+        SignatureMode::MlDsa(KeyAlgorithm::MlDsa44),
+    );
+    let mut founding = plain.statement.content().clone();
+    founding.host.url = Some(url(0).parse().unwrap());
+    let statement = Statement::new(founding).unwrap();
+    let signatures = (0..size).map(|member| {
+        seeded_key(member)
+            .sign_message(&statement.message())
+            .unwrap()
+    });
+    Genesis {
+        signatures: signatures.collect(),
+        statement,
+    }
+}
+
+pub struct World {
+    network: Arc<Network>,
+    pub ids: Vec<NodeId>,
+    _dir: TempDir,
+}
+
+impl Deref for World {
+    type Target = Network;
+
+    fn deref(&self) -> &Network {
+        &self.network
+    }
+}
+
+impl Drop for World {
+    fn drop(&mut self) {
+        self.members().for_each(|member| self.stop(member));
+    }
+}
+
+impl World {
+    /// Three or five members, who all know that the model `x` may run.
+    pub fn new(size: usize) -> Self {
+        static FOUNDINGS: LazyLock<[Genesis; 2]> = LazyLock::new(|| [3, 5].map(founding));
+        let genesis = &FOUNDINGS[usize::from(size == 5)];
+        let dir = tempfile::tempdir_in("/dev/shm")
+            .or_else(|_| tempfile::tempdir())
+            .unwrap();
+        let machines = (0..size).map(|member| {
+            let keys = KeyStore::new(dir.path().join(format!("keys-{member}")));
+            keys.import("first", &seeded_key(member), None).unwrap();
+            let dir = dir.path().join(member.to_string());
+            Machine {
+                dir,
+                keys,
+                node: None.into(),
+                skew: 0.into(),
+                is_cut_off: false.into(),
+            }
+        });
+        let founding = genesis.statement.content();
+        let time = ((founding.created_at.as_micros() / 1_000_000) as i64).into();
+        let world = Self {
+            network: Arc::new(Network {
+                machines: machines.collect(),
+                time,
+                ..Network::default()
+            }),
+            ids: founding
+                .founders
+                .iter()
+                .map(|founder| founder.node())
+                .collect(),
+            _dir: dir,
+        };
+        let store = FileStore::create(world.dir(0)).unwrap();
+        drop(LedgerWriter::found(store, genesis, world.clock(0), Arc::new(MlDsaVerifier)).unwrap());
+        world.start(0);
+        world.pass_at(0, &Vec::from_iter(0..size - 1), actions::authorize("x"));
+        for member in 1..size {
+            world.join(member, 0, false).unwrap();
+            world.start(member);
+        }
+        world
+    }
+
+    pub fn members(&self) -> Range<usize> {
+        0..self.machines.len()
+    }
+
+    pub fn dir(&self, member: usize) -> &Path {
+        &self.machines[member].dir
+    }
+
+    pub fn wait(&self, seconds: i64) {
+        self.time.fetch_add(seconds, SeqCst);
+    }
+
+    pub fn skew(&self, member: usize, seconds: i64) {
+        self.machines[member].skew.store(seconds, SeqCst);
+    }
+
+    pub fn cut_off(&self, member: usize, is_cut_off: bool) {
+        self.machines[member].is_cut_off.store(is_cut_off, SeqCst);
+    }
+
+    /// Makes every write to the ledger fail, at the point where a full disk does: noting who holds the write lock.
+    pub fn fill_disk(&self, member: usize, is_full: bool) {
+        let lock = self.dir(member).join("LOCK");
+        let _ = (fs::remove_file(&lock), fs::remove_dir(&lock));
+        // An idle writer may recreate the file in between.
+        while is_full && fs::create_dir(&lock).is_err() {
+            fs::remove_file(&lock).unwrap();
+        }
+    }
+
+    pub fn settings(&self, from: usize) -> Settings {
+        let network = Arc::clone(&self.network);
+        let connect = move |url: &str| -> Connection {
+            Arc::new(Wire {
+                network: Arc::clone(&network),
+                from,
+                to: network::machine_at(url),
+            })
+        };
+        Settings {
+            connector: Some(Arc::new(connect)),
+            ..Settings::new(self.dir(from), Some(self.machines[from].keys.clone()))
+        }
+    }
+
+    /// The member's directory as a command sees it, beside the server.
+    pub fn cli(&self, member: usize) -> Replica {
+        let replica = Replica::new(self.settings(member));
+        match self.node(member).and_then(|node| node.ledger().view().ok()) {
+            Some(view) => replica.starting_at(&view),
+            None => replica,
+        }
+    }
+
+    pub fn start(&self, member: usize) {
+        self.stop(member);
+        let network = Arc::clone(&self.network);
+        let options = LedgerOptions {
+            clock: Arc::new(move || network.clock(member)),
+            ..LedgerOptions::default()
+        };
+        let ledger = Ledger::open_with(self.dir(member), options).unwrap();
+        let node = Node::serving(ledger, self.settings(member), None, false);
+        flush(&node);
+        *self.machines[member].node.lock().unwrap() = Some(Arc::new(node));
+    }
+
+    pub fn stop(&self, member: usize) {
+        let node = self.machines[member].node.lock().unwrap().take();
+        if let Some(node) = node {
+            node.ledger().pause_deadlines(true);
+            flush(&node);
+            node.ledger().close();
+        }
+    }
+
+    pub fn step(&self, member: usize) -> Result<Option<CopyError>, NodeError> {
+        self.wait(1);
+        self.node(member).map_or(Ok(None), |node| node.step())
+    }
+
+    /// Lets every running server take two steps.
+    pub fn settle(&self) {
+        for member in self.members().chain(self.members()) {
+            let _ = self.step(member);
+        }
+    }
+
+    pub fn view(&self, member: usize) -> Arc<LedgerView> {
+        let open = || Arc::new(LedgerView::open(self.dir(member), &MlDsaVerifier).unwrap());
+        self.node(member)
+            .and_then(|node| node.ledger().view().ok())
+            .unwrap_or_else(open)
+    }
+
+    /// The reason of the member's answer, or the code that says why there is none.
+    pub fn answer(&self, member: usize, model: &str) -> &'static str {
+        let (subject, context) = (actions::model(model), Context::default());
+        let answer = self.node(member).unwrap().ledger().authorize(Question::new(
+            GrantKind::Model,
+            &subject,
+            &context,
+        ));
+        answer.map_or_else(|unavailable| unavailable.code(), |answer| answer.reason())
+    }
+
+    fn key(&self, member: usize, state: &State) -> JournaledKey {
+        let key = state
+            .members
+            .get(self.ids[member])
+            .unwrap()
+            .head_key()
+            .unwrap();
+        MachineKey::of(&self.machines[member].keys, key)
+            .unwrap()
+            .unwrap()
+            .open()
+            .unwrap()
+    }
+
+    /// Has `member` sign on the machine `at`.
+    fn sign(
+        &self,
+        member: usize,
+        at: usize,
+        make: impl FnOnce(&mut JournaledKey, &State, Timestamp) -> Result<Command, SignError>,
+    ) -> Result<Command, NodeError> {
+        self.wait(1);
+        let (now, view) = (self.node(at).unwrap().signing_time()?, self.view(at));
+        Ok(make(&mut self.key(member, &view.state), &view.state, now).map_err(CopyError::from)?)
+    }
+
+    pub fn proposal(&self, member: usize, at: usize, action: Action) -> Result<Command, NodeError> {
+        let title = "Title".parse().unwrap();
+        let draft = ProposalDraft {
+            action,
+            title,
+            description: Default::default(),
+            parameters: Default::default(),
+        };
+        self.sign(member, at, |key, state, now| {
+            key.propose(draft, state, now).map(Command::Propose)
+        })
+    }
+
+    pub fn ballot(
+        &self,
+        member: usize,
+        at: usize,
+        proposal: &Command,
+        decision: Decision,
+    ) -> Result<Command, NodeError> {
+        let Command::Propose(signed) = proposal else {
+            panic!("expected a proposal")
+        };
+        self.sign(member, at, |key, state, now| {
+            let proposal = state
+                .proposals
+                .named(&hash_of(&signed.statement))
+                .ok_or(Refusal::UnknownProposal)?;
+            key.vote((decision, Default::default()), proposal, state, now)
+                .map(Command::Vote)
+        })
+    }
+
+    pub fn rotation(&self, member: usize) -> Result<Command, NodeError> {
+        self.sign(member, member, |key, state, now| {
+            let number = self.time.load(SeqCst) as usize;
+            let new = seeded_key(number);
+            self.machines[member]
+                .keys
+                .import(&format!("key-{number}"), &new, None)
+                .unwrap();
+            let keys = claim(&new, None, self.ids[member], state.ledger)?;
+            Ok(Command::RotateKey(Box::new(key.rotate(keys, state, now)?)))
+        })
+    }
+
+    pub fn submit(&self, member: usize, command: &Command) -> Result<Vec<u64>, NodeError> {
+        network::submit(&self.node(member).unwrap(), command)
+    }
+
+    /// Passes a proposal with statements that are all handed in at one machine, so that no other learns of it.
+    pub fn pass_at(&self, at: usize, voters: &[usize], action: Action) {
+        self.try_pass_at(at, voters, action).unwrap();
+    }
+
+    pub fn try_pass_at(
+        &self,
+        at: usize,
+        voters: &[usize],
+        action: Action,
+    ) -> Result<(), NodeError> {
+        let proposal = self.proposal(voters[0], at, action)?;
+        self.submit(at, &proposal)?;
+        for voter in voters {
+            self.submit(at, &self.ballot(*voter, at, &proposal, Decision::Approve)?)?;
+        }
+        Ok(())
+    }
+
+    /// `althing join`
+    pub fn join(
+        &self,
+        member: usize,
+        server: usize,
+        discard_history: bool,
+    ) -> Result<Synced, CopyError> {
+        self.cli(member)
+            .join(&url(server), None, discard_history, self.clock(member))
+    }
+
+    /// `althing host stand`
+    pub fn stand(&self, member: usize) -> Result<(), CopyError> {
+        let view = self.view(member);
+        let mut key = self.key(member, &view.state);
+        Candidacy::stand(
+            self.dir(member),
+            &view,
+            url(member).parse().unwrap(),
+            &mut key,
+        )
+        .map(drop)
+    }
+
+    /// `althing host sign`
+    pub fn support(&self, member: usize, candidate: usize) -> Result<(), CopyError> {
+        let election = self
+            .settings(member)
+            .connect(&url(candidate))?
+            .candidacy()?;
+        let mut key = self.key(member, &self.view(member).state);
+        self.cli(member)
+            .support(&url(candidate), election, &mut key)
+            .map(drop)
+    }
+
+    pub fn elect(&self, candidate: usize, supporters: &[usize]) {
+        self.stand(candidate).unwrap();
+        for member in supporters {
+            self.support(*member, candidate).unwrap();
+        }
+        assert!(self.node(candidate).unwrap().is_host());
+    }
+
+    pub fn back_up(&self, member: usize) {
+        copy_dir(self.dir(member), &self.dir(member).with_extension("backup"));
+    }
+
+    /// Restores the ledger directory and restarts. Without its journal, the key forgets what it has signed.
+    pub fn restore(&self, member: usize, loses_journal: bool) {
+        self.stop(member);
+        copy_dir(&self.dir(member).with_extension("backup"), self.dir(member));
+        if loses_journal {
+            fs::remove_dir_all(self.machines[member].keys.dir().join("journal")).unwrap();
+        }
+        self.start(member);
+    }
+}
+
+/// Waits until a host's writer thread is idle.
+fn flush(node: &Node) {
+    let (done, idle) = std::sync::mpsc::channel::<()>();
+    if node.is_host()
+        && node
+            .ledger()
+            .submit_then(Vec::new(), move |_| drop(done))
+            .is_ok()
+    {
+        let _ = idle.recv();
+    }
+}
+
+pub fn copy_dir(from: &Path, to: &Path) {
+    let _ = fs::remove_dir_all(to);
+    fs::create_dir(to).unwrap();
+    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+        let (source, target) = (entry.path(), to.join(entry.file_name()));
+        if source.is_dir() {
+            copy_dir(&source, &target);
+        } else if source
+            .extension()
+            .is_none_or(|extension| extension != "tmp")
+        {
+            fs::copy(source, target).unwrap();
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! The server's certificate, reloaded when its files are renewed.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::task::block_in_place;
+use tokio::time::sleep;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::pki_types::pem::PemObject as _;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::{self, crypto};
+
+use crate::{ServeError, TlsFiles};
+
+const POLL: Duration = Duration::from_secs(1);
+
+/// Loads the certificate, and watches it until the receiver is dropped.
+pub(crate) fn watched(files: &TlsFiles) -> Result<watch::Receiver<TlsAcceptor>, ServeError> {
+    // Contents are compared, because mounted secrets change through symbolic links.
+    let mut loaded = fs::read(&files.certificate).ok();
+    let ((current, receiver), files) = (watch::channel(acceptor(files)?), files.clone());
+    tokio::spawn(async move {
+        let mut refused = None;
+        while !current.is_closed() {
+            sleep(POLL).await;
+            let found = block_in_place(|| fs::read(&files.certificate).ok());
+            if found == loaded {
+                continue;
+            }
+            match block_in_place(|| acceptor(&files)) {
+                Ok(renewed) => {
+                    current.send_replace(renewed);
+                    loaded = found;
+                    tracing::info!("loaded the renewed TLS certificate");
+                }
+                // The key may simply not have been written yet, so this is tried again.
+                Err(error) if refused.as_ref() != Some(&found) => {
+                    refused = Some(found);
+                    tracing::warn!(%error, "keeping the previous TLS certificate");
+                }
+                Err(_) => {}
+            }
+        }
+    });
+    Ok(receiver)
+}
+
+fn acceptor(files: &TlsFiles) -> Result<TlsAcceptor, ServeError> {
+    let problem = |path: &PathBuf, problem: &dyn ToString| ServeError::Tls {
+        path: path.clone(),
+        problem: problem.to_string(),
+    };
+    let read = |path: &PathBuf| fs::read(path).map_err(|error| problem(path, &error));
+    let TlsFiles { certificate, key } = files;
+    let chain = CertificateDer::pem_slice_iter(&read(certificate)?).collect::<Result<Vec<_>, _>>();
+    let chain = chain.map_err(|error| problem(certificate, &error))?;
+    let private = PrivateKeyDer::from_pem_slice(&read(key)?);
+    let private = private.map_err(|error| problem(key, &error))?;
+    let provider = Arc::new(crypto::aws_lc_rs::default_provider());
+    let config = rustls::ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .and_then(|it| it.with_no_client_auth().with_single_cert(chain, private));
+    let config = config.map_err(|error| problem(certificate, &error))?;
+    Ok(TlsAcceptor::from(Arc::new(config)))
+}
