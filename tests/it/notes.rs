@@ -122,8 +122,8 @@ fn an_error_names_the_signature_line() {
     for (lines, expected) in [
         ([one, "x\n", two], "signature line 2: expected an em dash"),
         ([one, two, "x\n"], "signature line 3: expected an em dash"),
-        ([one, one, two], "signature line 2: the key k has signed"),
-        ([one, two, one], "signature line 3: the key k has signed"),
+        ([one, one, two], "signature line 2: duplicate signature"),
+        ([one, two, one], "signature line 3: duplicate signature"),
     ] {
         let note = format!("a\n\n{}", lines.concat());
         let error = SignedNote::parse(note.as_bytes()).expect_err(&note);

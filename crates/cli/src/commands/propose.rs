@@ -59,7 +59,8 @@ pub enum ProposeCommand {
     RevokeAgent(Proposed<RevocationArgs>),
     /// Let an agent act under a part of another's grant.
     #[command(after_long_help = help!(
-        "  althing propose delegation helper --parent 3f2a --scope ward=7 --title 'Ward 7' --as clinic"
+        "  althing propose delegation helper --parent 3f2a --scope ward=7 \\
+      --title 'Ward 7' --as clinic"
     ))]
     Delegation(Proposed<DelegationArgs>),
     /// Revoke delegations to an agent.
@@ -88,7 +89,8 @@ It takes effect as soon as more than a third of the weight approves."
     AddNode(Proposed<AddNodeArgs>),
     /// Change a member's weight, name, roles or domain.
     #[command(after_long_help = help!(
-        "  althing propose change-node university --weight 2 --role doctor --title 'A second ward' --as clinic"
+        "  althing propose change-node university --weight 2 --role doctor \\
+      --title 'A second ward' --as clinic"
     ))]
     ChangeNode(Proposed<ChangeNodeArgs>),
     /// Remove a member, or let one go that wants to leave.
