@@ -46,16 +46,21 @@ def commands(program, path=()):
 
 
 def error_codes(source):
+    return (f"error {match[1]}" for _, match in code_literals(source))
+
+
+def code_literals(source):
     """Most codes take a rare fault to provoke, so they are read from the string literals of non-test code."""
     no_code = re.compile(
-        r"^(outages|votes|transport)\.|\.(jsonl?|txt|toml|pem|html|css|js|svg|csv|sock|tmp|sig|example|py|log)$"
+        r"^(althing|outages|votes|transport)\.|-$"
+        r"|\.(jsonl?|md|lock|txt|toml|pem|html|css|js|svg|csv|sock|tmp|sig|example|py|log)$"
     )
-    for path in [*source.glob("src/**/*.rs"), *source.glob("crates/*/src/**/*.rs")]:
-        if not re.search("test|crates/(bench|fuzz|model)", str(path.relative_to(source))):
+    for path in sorted(source.glob("src/**/*.rs")) + sorted(source.glob("crates/*/src/**/*.rs")):
+        if not re.search("test|presets|artifact_scope|crates/(bench|fuzz|model)", str(path.relative_to(source))):
             text = re.split(r"^mod tests \{", path.read_text(), flags=re.M)[0]
-            for code in re.findall(r'"([a-z][a-z-]+\.[a-z][a-z0-9-]+)"', re.sub(r"(?m)^\s*//.*", "", text)):
-                if not no_code.search(code):
-                    yield f"error {code}"
+            for match in re.finditer(r'"([a-z][a-z-]+\.[a-z][a-z0-9-]+)"', re.sub(r"(?m)^\s*//.*", "", text)):
+                if not no_code.search(match[1]):
+                    yield path, match
 
 
 def answers(transcript):
