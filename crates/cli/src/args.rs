@@ -143,6 +143,10 @@ pub enum CliCommand {
     Node(commands::node::NodeCommand),
     /// Check a model or agent: exit code 0 means allowed, 3 denied.
     Check(commands::check::CheckArgs),
+    /// Run a command, and stop it when its model or agent is no longer allowed.
+    Run(crate::enforcement::run::RunArgs),
+    /// Check and record the tool calls to a stdio MCP server.
+    Mcp(crate::enforcement::mcp::McpArgs),
     /// Stop a model or agent on this installation at once, without a vote.
     Block(commands::operator::BlockArgs),
     /// Remove a block.

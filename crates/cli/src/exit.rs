@@ -27,6 +27,8 @@ pub enum ExitReason {
     Illegal,
     /// A simulation broke an invariant.
     Violation,
+    /// A wrapped command ended with this code.
+    Command(u8),
 }
 
 /// All exit codes with their meaning, as the help lists them.
@@ -65,6 +67,7 @@ impl ExitReason {
             Self::Mismatch => 12,
             Self::Illegal => 13,
             Self::Violation => 20,
+            Self::Command(code) => code,
         }
     }
 }

@@ -14,6 +14,7 @@ mod artifact;
 mod commands;
 #[cfg(test)]
 mod documented;
+mod enforcement;
 mod error;
 mod exit;
 mod output;
@@ -41,6 +42,9 @@ use session::CliSession;
 /// Runs the command that the process was started with.
 #[must_use]
 pub fn main() -> ExitCode {
+    if let Some(code) = enforcement::helpers::main() {
+        return code;
+    }
     let matches = overview::command().try_get_matches();
     let arguments = match matches.and_then(|matches| CliArgs::from_arg_matches(&matches)) {
         Ok(arguments) => arguments,
@@ -102,6 +106,8 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         CliCommand::Proposal(it) => commands::proposal::run(&it, session, output),
         CliCommand::Node(it) => commands::node::run(&it, session, output),
         CliCommand::Check(it) => commands::check::run(&it, session, output),
+        CliCommand::Run(args) => enforcement::run::run(&args, session),
+        CliCommand::Mcp(args) => enforcement::mcp::run(&args, session),
         CliCommand::Block(args) => commands::operator::block(&args, session, output),
         CliCommand::Unblock(args) => commands::operator::unblock(&args, session, output),
         CliCommand::Override(args) => commands::operator::set_override(&args, session, output),

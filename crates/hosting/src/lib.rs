@@ -29,6 +29,7 @@ mod place;
 mod published;
 mod replica;
 mod restore;
+mod service_client;
 mod time;
 mod transport;
 mod witness;
@@ -49,6 +50,7 @@ pub use outbox::{SentStatement, sent};
 pub use place::{followed_host, known_checkpoint, set_followed_host, vouched_until};
 pub use published::compare_published;
 pub use restore::RestoredEntries;
+pub use service_client::ServiceClient;
 pub use transport::HttpReceiver;
 
 /// Shared with Althing's own server and CLI. Not part of the stable API.

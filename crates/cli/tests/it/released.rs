@@ -111,7 +111,11 @@ fn released_keys_and_statements_extend_the_ledger() {
         run(&host, check).exits(3);
         run(&host, "vote did:example:open approve --as bea").exits(0);
         run(&host, check).exits(0);
-        run(&host, "rotate-key locked --as bea --passphrase-file passphrase").exits(0);
+        run(
+            &host,
+            "rotate-key locked --as bea --passphrase-file passphrase",
+        )
+        .exits(0);
         run(&host, "checkpoint create --as ada --out later.txt").exits(0);
         run(&host, "verify --checkpoint checkpoint.txt").exits(0);
         assert!(fs::read(host.segment()).unwrap().starts_with(&before));
@@ -122,12 +126,18 @@ fn released_keys_and_statements_extend_the_ledger() {
 fn the_journal_still_prevents_two_ballots_for_one_instant() {
     for host in RELEASES.map(host) {
         let cast_at = |file| {
-            let ballot: Value = serde_json::from_slice(&fs::read(host.path(file)).unwrap()).unwrap();
-            ballot["vote"]["statement"]["cast_at"].as_str().unwrap().to_owned()
+            let ballot: Value =
+                serde_json::from_slice(&fs::read(host.path(file)).unwrap()).unwrap();
+            ballot["vote"]["statement"]["cast_at"]
+                .as_str()
+                .unwrap()
+                .to_owned()
         };
         // This ballot was never submitted, so only the journal knows about it.
         let first = cast_at("ballot.json");
-        host.ok(&format!("vote did:example:open reject --as bea --out second.json --now {first}"));
+        host.ok(&format!(
+            "vote did:example:open reject --as bea --out second.json --now {first}"
+        ));
         assert!(cast_at("second.json") > first);
     }
 }
@@ -155,14 +165,20 @@ fn either_pinned_head_still_exposes_a_rollback() {
             // One pin is named after the ledger's path, which has changed.
             let ledger = host.path("althing-ledger").canonicalize().unwrap();
             let name = Digest::of(ledger.as_os_str().as_encoded_bytes());
-            let mut files = fs::read_dir(state.join("paths")).unwrap().map(|file| file.unwrap().path());
+            let mut files = fs::read_dir(state.join("paths"))
+                .unwrap()
+                .map(|file| file.unwrap().path());
             let pin = files.find(|file| file.extension().is_some()).unwrap();
             fs::rename(pin, state.join(format!("paths/{name}.json"))).unwrap();
             fs::remove_dir_all(state.join(unused)).unwrap();
             fs::remove_file(ledger.join("checkpoint.txt")).unwrap();
 
             let history = fs::read_to_string(host.segment()).unwrap();
-            fs::write(host.segment(), history.split_inclusive('\n').next().unwrap()).unwrap();
+            fs::write(
+                host.segment(),
+                history.split_inclusive('\n').next().unwrap(),
+            )
+            .unwrap();
             let refused = run(&host, "node list").exits(12).json();
             assert_eq!(refused["error"]["code"], "checkpoint.truncated");
         }

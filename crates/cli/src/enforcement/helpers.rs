@@ -1,0 +1,70 @@
+//! Helper processes that keep a command from outliving its wrapper, even after SIGKILL.
+
+use std::env;
+use std::ffi::OsString;
+use std::io::{self, Write as _};
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command, ExitCode, Stdio};
+
+use rustix::process::{Pid, Signal, getppid, kill_process_group};
+
+pub(super) const FOREGROUND: &str = "--internal-foreground";
+const LAUNCHER: &str = "--internal-launcher";
+const WATCHDOG: &str = "--internal-watchdog";
+
+/// Runs a helper, if this process was started as one.
+pub fn main() -> Option<ExitCode> {
+    let mut args = env::args_os().skip(1);
+    match args.next()?.to_str()? {
+        FOREGROUND => Some(super::terminal::take()),
+        LAUNCHER => launch(args),
+        WATCHDOG => Some(watch()),
+        _ => None,
+    }
+}
+
+/// A process that turns into `command`, as the leader of a new process group.
+pub(super) fn launcher(command: &[OsString]) -> io::Result<Command> {
+    let mut launcher = Command::new(env::current_exe()?);
+    launcher.arg(LAUNCHER).arg(std::process::id().to_string());
+    launcher.args(command).process_group(0);
+    Ok(launcher)
+}
+
+/// Starts a process that reads a process group's id, and kills that group when its input closes.
+pub(super) fn watchdog() -> io::Result<Child> {
+    let mut watchdog = Command::new(env::current_exe()?);
+    watchdog
+        .arg(WATCHDOG)
+        .process_group(0)
+        .stdin(Stdio::piped());
+    watchdog.stdout(Stdio::null()).stderr(Stdio::null()).spawn()
+}
+
+fn launch(mut args: impl Iterator<Item = OsString>) -> Option<ExitCode> {
+    let (wrapper, program) = (parse_pid(args.next()?.to_str()?), args.next()?);
+    // Covers a kill by name, which hits the watchdog too.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::process::set_parent_process_death_signal(Some(Signal::KILL));
+    if getppid() != wrapper {
+        return Some(ExitCode::FAILURE);
+    }
+    let error = Command::new(&program).args(args).exec();
+    let _ = writeln!(io::stderr(), "error: cannot start {program:?}: {error}");
+    // The exit codes that shells use.
+    let is_missing = error.kind() == io::ErrorKind::NotFound;
+    Some(ExitCode::from(if is_missing { 127 } else { 126 }))
+}
+
+fn watch() -> ExitCode {
+    let input = io::read_to_string(io::stdin()).unwrap_or_default();
+    // To kill(2), group 1 means every process.
+    if let Some(group) = parse_pid(&input).filter(|group| !group.is_init()) {
+        let _ = kill_process_group(group, Signal::KILL);
+    }
+    ExitCode::SUCCESS
+}
+
+pub(super) fn parse_pid(text: &str) -> Option<Pid> {
+    Pid::from_raw(text.parse().ok().filter(|pid| *pid > 0)?)
+}

@@ -1,0 +1,127 @@
+//! Strict parsing of a client's JSON-RPC message. Whatever a server might read differently is refused.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::de::{self, MapAccess, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
+
+/// A JSON object whose values keep their exact text, so that no number is rounded.
+#[derive(Default)]
+pub struct Object<'a>(BTreeMap<String, &'a RawValue>);
+
+impl<'a> Object<'a> {
+    pub fn parse(text: &'a str) -> Result<Self, String> {
+        let fields = serde_json::from_str(text);
+        fields
+            .map(Self)
+            .map_err(|error| format!("expected one JSON object, and no batch: {error}"))
+    }
+
+    /// A field that is not null. Another letter case is an error, because Go's parser would accept it.
+    pub fn get(&self, name: &str) -> Result<Option<&'a RawValue>, String> {
+        let wanted = folded(name);
+        if let Some(key) = self
+            .0
+            .keys()
+            .find(|key| *key != name && folded(key) == wanted)
+        {
+            return Err(format!("expected the key {name:?}, found {key:?}"));
+        }
+        Ok(self
+            .0
+            .get(name)
+            .copied()
+            .filter(|value| value.get() != "null"))
+    }
+
+    pub fn object(&self, name: &str) -> Result<Self, String> {
+        let object = self
+            .get(name)?
+            .map_or_else(|| Ok(Self::default()), |value| Self::parse(value.get()));
+        object.map_err(|_| format!("{name} must be an object"))
+    }
+
+    /// A string, number or boolean as text.
+    pub fn scalar(&self, name: &str) -> Result<Option<String>, String> {
+        match self.get(name)?.map(RawValue::get) {
+            Some(text) if text.starts_with(['[', '{']) => {
+                Err(format!("{name} must be a single value"))
+            }
+            Some(text) if text.starts_with('"') => {
+                serde_json::from_str(text).map_err(|error| error.to_string())
+            }
+            text => Ok(text.map(str::to_owned)),
+        }
+    }
+}
+
+/// Through upper case, so that `ſ` matches `s` as it does in Go. C parsers end a key at NUL.
+fn folded(key: &str) -> String {
+    let key = key.split('\0').next().unwrap_or_default();
+    key.to_uppercase().to_lowercase()
+}
+
+/// Refuses duplicate keys, and keys that differ only in case, at any depth.
+pub fn check_keys(text: &str) -> Result<(), String> {
+    serde_json::from_str(text)
+        .map(|UniqueKeys| ())
+        .map_err(|error| error.to_string())
+}
+
+/// Valid JSON without any character that a line reader could split it at, such as Python's at a carriage return.
+pub fn single_line(json: &str) -> String {
+    let mut line = json.trim().replace('\r', " ");
+    for (separator, escape) in [
+        ('\u{85}', "\\u0085"),
+        ('\u{2028}', "\\u2028"),
+        ('\u{2029}', "\\u2029"),
+    ] {
+        line = line.replace(separator, escape);
+    }
+    line + "\n"
+}
+
+struct UniqueKeys;
+
+impl<'de> Deserialize<'de> for UniqueKeys {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(Self)
+    }
+}
+
+macro_rules! accept {
+    ($($visit:ident($($value:ty)?)),*) => {
+        $(fn $visit<E>(self $(, _: $value)?) -> Result<Self, E> {
+            Ok(self)
+        })*
+    };
+}
+
+impl<'de> Visitor<'de> for UniqueKeys {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("JSON")
+    }
+
+    accept! { visit_unit(), visit_bool(bool), visit_i64(i64), visit_u64(u64), visit_f64(f64), visit_str(&str) }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Self, A::Error> {
+        while items.next_element::<Self>()?.is_some() {}
+        Ok(self)
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Self, A::Error> {
+        let mut seen = BTreeSet::new();
+        while let Some((key, Self)) = fields.next_entry::<String, Self>()? {
+            if !seen.insert(folded(&key)) {
+                return Err(de::Error::custom(format!(
+                    "the key {key:?} occurs twice, ignoring case"
+                )));
+            }
+        }
+        Ok(self)
+    }
+}

@@ -1,0 +1,53 @@
+//! Lends the terminal to a command that reads from it. Only one process group can have it at a time.
+
+use std::fs::{self, File};
+use std::process::{Command, ExitCode};
+
+use rustix::process::{Pid, getpgid, getpid};
+use rustix::termios::{tcgetpgrp, tcsetpgrp};
+
+use super::helpers::{FOREGROUND, parse_pid};
+
+pub fn open() -> Option<File> {
+    File::open("/dev/tty").ok()
+}
+
+fn held_by(group: Pid) -> Option<File> {
+    open().filter(|terminal| tcgetpgrp(terminal) == Ok(group))
+}
+
+/// Returns false if this process does not have the terminal itself.
+pub fn hand_to(group: Pid) -> bool {
+    let terminal = group_of(getpid()).and_then(held_by);
+    terminal.is_some_and(|terminal| tcsetpgrp(terminal, group).is_ok())
+}
+
+/// A background process must ignore SIGTTOU for this, which safe Rust cannot do but can inherit from a shell.
+pub fn take_from(group: Pid) {
+    if held_by(group).is_some()
+        && let Ok(program) = std::env::current_exe()
+    {
+        let script = format!("trap '' TTOU; exec \"$0\" {FOREGROUND}");
+        let _ = Command::new("/bin/sh")
+            .args(["-c", &script])
+            .arg(program)
+            .status();
+    }
+}
+
+/// The helper process of [`take_from`].
+pub fn take() -> ExitCode {
+    if let Some((terminal, group)) = open().zip(group_of(getpid())) {
+        let _ = tcsetpgrp(terminal, group);
+    }
+    ExitCode::SUCCESS
+}
+
+pub fn group_of(process: Pid) -> Option<Pid> {
+    if !cfg!(target_os = "linux") {
+        return getpgid(Some(process)).ok();
+    }
+    // A group outside this PID namespace has the id 0, which `getpgid` cannot represent.
+    let stat = fs::read_to_string(format!("/proc/{}/stat", process.as_raw_nonzero())).ok()?;
+    parse_pid(stat.rsplit_once(')')?.1.split_whitespace().nth(2)?)
+}

@@ -1,0 +1,69 @@
+"""A stand-in for a model provider that counts the calls that reach it. Its streams last until they are cut."""
+
+import json
+import sys
+import time
+from contextlib import suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+
+class Provider(ThreadingHTTPServer):
+    def __init__(self, port=0):
+        super().__init__(("127.0.0.1", port), Handler)
+        self.models, self.headers, self.open_streams = [], [], set()
+        self.completed_streams = []
+
+
+class Handler(BaseHTTPRequestHandler):
+    def log_message(self, *_):
+        pass
+
+    def do_GET(self):
+        self.send_response(200)
+        self.end_headers()
+
+    def do_POST(self):
+        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        model = request["model"]
+        self.server.models.append(model)
+        self.server.headers.append(self.headers)
+        self.send_response(500 if model == "broken" else 200)
+        is_stream = request.get("stream") and model != "broken"
+        self.send_header("Content-Type", "text/event-stream" if is_stream else "application/json")
+        if is_stream:  # So that clients can tell a cut from the end.
+            self.send_header("Content-Length", str(1 << 30))
+        self.end_headers()
+        common = {"id": "1", "created": 1, "model": model}
+        if not is_stream:
+            self.wfile.write(json.dumps(common | self.answer()).encode())
+            return
+        self.server.open_streams.add(self)
+        with suppress(OSError):
+            for _ in range(1200):
+                self.wfile.write(f"data: {json.dumps(common | self.chunk())}\n\n".encode())
+                time.sleep(0.05)
+            self.server.completed_streams.append(request)
+        self.server.open_streams.remove(self)
+
+    def chunk(self):
+        if self.path.endswith("/responses"):
+            place = {"item_id": "1", "output_index": 0, "content_index": 0}
+            return {"type": "response.output_text.delta", "delta": "a", **place}
+        return {"object": "chat.completion.chunk", "choices": [{"index": 0, "text": "a", "delta": {"content": "a"}}]}
+
+    def answer(self):
+        usage = {"prompt_tokens": 3, "completion_tokens": 2, "total_tokens": 5}
+        if self.path.endswith("/embeddings"):
+            return {"object": "list", "data": [{"object": "embedding", "index": 0, "embedding": [0.5]}], "usage": usage}
+        if self.path.endswith("/responses"):
+            content = [{"type": "output_text", "text": "private answer", "annotations": []}]
+            output = [{"type": "message", "id": "1", "role": "assistant", "status": "completed", "content": content}]
+            usage = {"input_tokens": 3, "output_tokens": 2, "total_tokens": 5}
+            return {"object": "response", "created_at": 1, "status": "completed", "output": output, "usage": usage}
+        message = {"role": "assistant", "content": "private answer"}
+        choice = {"index": 0, "finish_reason": "stop", "text": "private answer", "message": message}
+        return {"object": "chat.completion", "choices": [choice], "usage": usage}
+
+
+if __name__ == "__main__":
+    Provider(int(sys.argv[1])).serve_forever()

@@ -1,0 +1,83 @@
+"""A model server under `althing run` streams to the official OpenAI client until another member casts a vote."""
+
+import json
+import os
+import sys
+from pathlib import Path
+
+import openai
+import pytest
+from conftest import ALTHING, MESSAGES, Machine, client_for, free_port, status_of, wait_until
+
+import althing_ledger
+
+
+@pytest.fixture
+def members(tmp_path, start):
+    """Three members with separate directories. The first is the host."""
+    machines = {name: Machine(tmp_path, name) for name in ("aurora", "birch", "coast")}
+    for name, machine in machines.items():
+        machine.run("key", "show", name, "--out", tmp_path / f"{name}.pub.json")
+    host, *replicas = machines.values()
+    founders, founding = [f"--founder={tmp_path / name}.pub.json" for name in machines], tmp_path / "founding.json"
+    host.run("init", "--name", "Hospitals", *founders, "--url", host.url, "--out", founding)
+    for replica in replicas:
+        replica.run("founding", "sign", founding)
+    host.run("init", "--from", founding)
+    host.serve(start)
+    for replica in replicas:
+        replica.run("join", host.url)
+    return machines.values()
+
+
+def llama(port):
+    model = os.environ["MODEL_GGUF"]
+    return model, ["llama-server", "--offline", "-m", model, "--host", "127.0.0.1", "--port", port, "--threads", 1]
+
+
+def stand_in(port):
+    script = Path(__file__).with_name("provider.py")
+    return script, [sys.executable, script, port]
+
+
+@pytest.mark.parametrize("model_server", [stand_in, llama])
+def test_a_vote_elsewhere_cuts_a_running_stream(model_server, members, start):
+    aurora, birch, coast = members
+    port = free_port()
+    artifact, command = model_server(port)
+    grant = aurora.propose("authorize-model", "smol", "--artifact", artifact)
+    for member in (birch, coast):
+        member.run("vote", grant, "approve")
+    wrapper = start(ALTHING, "run", "smol", "--artifact", artifact, "--grace", 1, "--", *command, env=birch.env)
+    wait_until(lambda: status_of(port, "/health") == 200, wrapper)
+    revocation = aurora.propose("revoke-model", "smol")
+
+    endless = {"stream": True, "extra_body": {"ignore_eos": True}}
+    stream = client_for(port).chat.completions.create(model="smol", messages=MESSAGES, **endless)
+    assert any(next(stream).choices[0].delta.content for _ in range(10))
+    coast.run("vote", revocation, "approve")
+    with pytest.raises(openai.APIError):
+        for chunk in stream:
+            assert chunk.choices[0].finish_reason is None
+
+    assert wrapper.wait(120) == 3
+    assert status_of(port, "/health") is None
+    (report,) = birch.run("status")[0]["stops"]
+    assert report["cause"] == "revoked" and report["stopped_at"] >= report["since"]
+    print(report)
+
+
+def test_audited_records_and_cuts_a_stream_of_the_openai_client(clinic, provider, monkeypatch):
+    for name, value in {"URL": clinic.url, "TOKEN": clinic.token("record"), "STATE": clinic.env["ALTHING_STATE"]}.items():
+        monkeypatch.setenv(f"ALTHING_{name}", value)
+    clinic.propose("authorize-model", "gpt-4o")
+    chat = althing_ledger.audited("gpt-4o", on_failure="raise")(client_for(provider.server_port).chat.completions.create)
+    with chat(model="gpt-4o", messages=MESSAGES, stream=True) as stream:
+        assert isinstance(stream, openai.Stream) and next(stream)
+        clinic.propose("revoke-model", "gpt-4o")
+        with pytest.raises(althing_ledger.NotAllowed):
+            list(stream)
+        assert stream.response.is_closed
+    (record,) = clinic.run("records", "find", "--request", althing_ledger.last_request())
+    assert json.loads(record["output"])["output"][0]["choices"][0]["delta"]["content"] == "a"
+    assert clinic.run("status")[0]["stops"][0]["stopped_at"]
