@@ -52,7 +52,7 @@ def _client_error(denial: NotAllowed, model: str) -> Any:
 
 
 async def _close(stream: object) -> None:
-    """Closes every layer: the wrappers for text completions pass no close on, and the provider would keep generating."""
+    """Closes every layer: text-completion wrappers do not forward a close, so the provider would keep generating."""
     while stream is not None:
         await close_async(stream)
         stream = getattr(stream, "completion_stream", None)

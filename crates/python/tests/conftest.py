@@ -59,7 +59,10 @@ class Ledger:
 
 @pytest.fixture(scope="session")
 def founded(tmp_path_factory: pytest.TempPathFactory) -> Ledger:
-    return Ledger(tmp_path_factory.mktemp("althing"))
+    ledger = Ledger(tmp_path_factory.mktemp("althing"))
+    # Finalizers and delivery threads can outlive a test, and must not fall back to a developer's own server.
+    os.environ.update(ALTHING_URL=f"http://{ledger.address}", ALTHING_STATE=str(ledger.directory / "state"))
+    return ledger
 
 
 @pytest.fixture

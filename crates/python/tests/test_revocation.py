@@ -162,6 +162,8 @@ def test_a_stream_survives_only_a_short_outage(ledger, model, monkeypatch):
     assert next(tolerant) == 0
     with pytest.raises(althing.Unreachable):
         next(strict)
+    with pytest.raises(althing.NotRecorded):
+        tolerant.close()
 
 
 def test_abandoned_and_long_streams_are_recorded_and_files_stay_files(ledger, model):

@@ -45,7 +45,9 @@ for name, tensor in deserialize(download("model.safetensors")):
     if "q_proj" in name or "k_proj" in name:
         # llama.cpp rotates neighboring rows of a head, where Transformers rotates its two halves.
         weights = weights[np.arange(len(weights)).reshape(-1, 2, head_size // 2).transpose(0, 2, 1).ravel()]
-    writer.add_tensor(names[name.removesuffix(".weight")] + ".weight", weights.astype("<f2" if weights.ndim == 2 else "<f4"))
+    writer.add_tensor(
+        names[name.removesuffix(".weight")] + ".weight", weights.astype("<f2" if weights.ndim == 2 else "<f4")
+    )
 
 writer.write_header_to_file()
 writer.write_kv_data_to_file()

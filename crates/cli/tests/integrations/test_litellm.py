@@ -33,7 +33,11 @@ def start_proxy(clinic, provider, start, directory):
     models = [(name, "risky") for name in ("risky", "alias", "backed", "pool")]
     models += [("pool", "safe"), ("safe", "safe"), ("broken", "broken"), ("any/*", "*")]
     deployments = [
-        {"model_name": name, "litellm_params": {"model": f"openai/{model}", **upstream}, "model_info": {"id": f"id-{i}"}}
+        {
+            "model_name": name,
+            "litellm_params": {"model": f"openai/{model}", **upstream},
+            "model_info": {"id": f"id-{i}"},
+        }
         for i, (name, model) in enumerate(models)
     ]
     fallbacks = [{"backed": ["safe"]}, {"broken": ["risky"]}]

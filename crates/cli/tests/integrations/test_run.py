@@ -68,10 +68,16 @@ def test_a_vote_elsewhere_cuts_a_running_stream(model_server, members, start):
 
 
 def test_audited_records_and_cuts_a_stream_of_the_openai_client(clinic, provider, monkeypatch):
-    for name, value in {"URL": clinic.url, "TOKEN": clinic.token("record"), "STATE": clinic.env["ALTHING_STATE"]}.items():
+    for name, value in {
+        "URL": clinic.url,
+        "TOKEN": clinic.token("record"),
+        "STATE": clinic.env["ALTHING_STATE"],
+    }.items():
         monkeypatch.setenv(f"ALTHING_{name}", value)
     clinic.propose("authorize-model", "gpt-4o")
-    chat = althing_ledger.audited("gpt-4o", on_failure="raise")(client_for(provider.server_port).chat.completions.create)
+    chat = althing_ledger.audited("gpt-4o", on_failure="raise")(
+        client_for(provider.server_port).chat.completions.create
+    )
     with chat(model="gpt-4o", messages=MESSAGES, stream=True) as stream:
         assert isinstance(stream, openai.Stream) and next(stream)
         clinic.propose("revoke-model", "gpt-4o")

@@ -1,7 +1,5 @@
 //! The question that deploy scripts ask of a ledger or a receipt.
 
-mod enforcement;
-
 use std::fs;
 
 use althing::{Context, Digest, Scope};

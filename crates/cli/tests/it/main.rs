@@ -12,6 +12,7 @@
 
 #[cfg(target_os = "linux")]
 mod consortium;
+mod enforcement;
 mod gate;
 mod harness;
 mod hostile;

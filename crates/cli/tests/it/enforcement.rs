@@ -32,7 +32,10 @@ impl Group {
 
     fn decide(&self, proposal: &str) -> String {
         let report = self.run(&format!("propose {proposal} --title T --approve --json"));
-        report.exits(0).json()["proposal_id"].as_str().unwrap().to_owned()
+        report.exits(0).json()["proposal_id"]
+            .as_str()
+            .unwrap()
+            .to_owned()
     }
 
     fn start(&self, line: &str) -> Running {
@@ -47,7 +50,12 @@ impl Group {
 
     /// Starts a wrapper that has no ledger of its own.
     fn start_remote(&self, url: &str, line: &str) -> Running {
-        Running::start(self.0.command(line).env("ALTHING_URL", url).env("ALTHING_LEDGER", "nowhere"))
+        Running::start(
+            self.0
+                .command(line)
+                .env("ALTHING_URL", url)
+                .env("ALTHING_LEDGER", "nowhere"),
+        )
     }
 
     fn stop_report(&self) -> Value {
@@ -63,21 +71,36 @@ struct Running {
 
 fn lines(stream: impl Read + Send + 'static) -> Receiver<String> {
     let (sender, receiver) = channel();
-    std::thread::spawn(move || BufReader::new(stream).lines().try_for_each(|line| sender.send(line.unwrap())));
+    std::thread::spawn(move || {
+        BufReader::new(stream)
+            .lines()
+            .try_for_each(|line| sender.send(line.unwrap()))
+    });
     receiver
 }
 
 impl Running {
     fn start(command: &mut Command) -> Self {
         let mut child = command.stdin(Stdio::piped()).spawn().unwrap();
-        let (stdout, stderr) = (lines(child.stdout.take().unwrap()), lines(child.stderr.take().unwrap()));
-        Self { child, stdout, stderr }
+        let (stdout, stderr) = (
+            lines(child.stdout.take().unwrap()),
+            lines(child.stderr.take().unwrap()),
+        );
+        Self {
+            child,
+            stdout,
+            stderr,
+        }
     }
 
     #[track_caller]
     fn line(&self) -> String {
         let line = self.stdout.recv_timeout(TIMEOUT);
-        assert!(line.is_ok(), "{:?}", self.stderr.try_iter().collect::<Vec<_>>());
+        assert!(
+            line.is_ok(),
+            "{:?}",
+            self.stderr.try_iter().collect::<Vec<_>>()
+        );
         line.unwrap()
     }
 
@@ -97,7 +120,10 @@ impl Running {
     /// Standard output closes only when every process that inherited it is gone.
     #[track_caller]
     fn exit_code(mut self) -> Option<i32> {
-        assert_eq!(self.stdout.recv_timeout(TIMEOUT), Err(RecvTimeoutError::Disconnected));
+        assert_eq!(
+            self.stdout.recv_timeout(TIMEOUT),
+            Err(RecvTimeoutError::Disconnected)
+        );
         self.child.wait().unwrap().code()
     }
 }
@@ -125,7 +151,10 @@ fn every_kind_of_stop_ends_the_command_and_leaves_evidence() {
         assert_eq!(model.exit_code(), Some(3));
         assert_eq!(group.run("run triage -- echo ran").exits(3).stdout, "");
         let report = group.stop_report();
-        assert_eq!((&report["cause"], &report["denied"]), (&json!(cause), &json!(1)));
+        assert_eq!(
+            (&report["cause"], &report["denied"]),
+            (&json!(cause), &json!(1))
+        );
         assert!(report["stopped_at"].as_str() >= report["since"].as_str());
         assert!(group.run("status").stdout.contains("1 call denied since"));
         assert_eq!(group.run("status --json").json()["unauthorized"], json!([]));
@@ -136,9 +165,14 @@ fn every_kind_of_stop_ends_the_command_and_leaves_evidence() {
 fn expiry_kills_a_command_that_ignores_sigterm() {
     let group = Group::granting("authorize-model other");
     let grant = group.decide("authorize-agent booker");
-    let agent = group.start(&format!("run booker --grace 0.2 -- {}", STUBBORN.replace("echo term", ":")));
+    let agent = group.start(&format!(
+        "run booker --grace 0.2 -- {}",
+        STUBBORN.replace("echo term", ":")
+    ));
     assert_eq!(agent.line(), "up");
-    group.decide(&format!("authorize-agent booker --replaces {grant} --duration 1s"));
+    group.decide(&format!(
+        "authorize-agent booker --replaces {grant} --duration 1s"
+    ));
     assert_eq!(agent.exit_code(), Some(3));
     assert_eq!(group.stop_report()["cause"], "expired");
 }
@@ -183,25 +217,44 @@ fn a_worker_that_left_the_process_group_is_stopped_too() {
 fn a_restart_loop_is_recorded_once_a_minute() {
     let place = Place::founded();
     for minute in [0, 0, 0, 1] {
-        place.run(&format!("run x --now 2020-05-05T00:0{minute}:00Z -- true")).exits(3);
+        place
+            .run(&format!("run x --now 2020-05-05T00:0{minute}:00Z -- true"))
+            .exits(3);
     }
     let records = place.json_lines("records find");
-    let events = records.iter().map(|record| serde_json::from_str::<Value>(record["output"].as_str().unwrap()).unwrap());
-    assert_eq!(events.map(|event| event["count"].clone()).collect::<Vec<_>>(), [1, 3]);
+    let events = records
+        .iter()
+        .map(|record| serde_json::from_str::<Value>(record["output"].as_str().unwrap()).unwrap());
+    assert_eq!(
+        events
+            .map(|event| event["count"].clone())
+            .collect::<Vec<_>>(),
+        [1, 3]
+    );
 }
 
 #[test]
 fn an_outage_prevents_a_start_but_stops_a_command_only_after_the_tolerance() {
     let group = Group::granting("authorize-model triage --scope ward=a&b+c");
     let (server, url) = group.serve();
-    let start = |tolerance| group.start_remote(&url, &format!("run triage --context ward=a&b+c --tolerance {tolerance} -- cat"));
+    let start = |tolerance| {
+        group.start_remote(
+            &url,
+            &format!("run triage --context ward=a&b+c --tolerance {tolerance} -- cat"),
+        )
+    };
     let (mut tolerant, mut strict) = (start(600), start(0));
     assert_eq!(tolerant.send("up").line(), strict.send("up").line());
     server.signal(Signal::STOP);
     let late = start(600);
     assert_eq!(late.exit_code(), Some(1));
     for wrapper in [&tolerant, &strict] {
-        while !wrapper.stderr.recv_timeout(TIMEOUT).unwrap().contains("no decision") {}
+        while !wrapper
+            .stderr
+            .recv_timeout(TIMEOUT)
+            .unwrap()
+            .contains("no decision")
+        {}
     }
     server.signal(Signal::CONT);
     assert_eq!(strict.exit_code(), Some(1));
@@ -227,10 +280,19 @@ fn tool_calls_are_checked_and_recorded() {
         let group = Group::granting("authorize-model other");
         let parent = group.decide("authorize-agent booker");
         group.decide(&format!("delegation helper --parent {parent} {SCOPE}"));
-        let (line, server) = ("mcp helper --map amount=total -- cat", is_remote.then(|| group.serve()));
-        let mut mcp = server.as_ref().map_or_else(|| group.start(line), |(_, url)| group.start_remote(url, line));
+        let (line, server) = (
+            "mcp helper --map amount=total -- cat",
+            is_remote.then(|| group.serve()),
+        );
+        let mut mcp = server.as_ref().map_or_else(
+            || group.start(line),
+            |(_, url)| group.start_remote(url, line),
+        );
         let allowed = pay(r#"{"total":19.99,"account":123456789012345678901234567890}"#);
-        let (read, list) = (r#"{"id":1,"method":"resources/read"}"#, r#"{"id":1,"method":"tools/list"}"#);
+        let (read, list) = (
+            r#"{"id":1,"method":"resources/read"}"#,
+            r#"{"id":1,"method":"tools/list"}"#,
+        );
         for message in [&allowed, read, list] {
             assert_eq!(mcp.send(message).line(), message);
         }
@@ -242,7 +304,11 @@ fn tool_calls_are_checked_and_recorded() {
             pay(r#"{"Total":5000}"#),
         ] {
             let response = mcp.send(&message).json();
-            assert_eq!((&response["id"], &response["result"]["isError"]), (&json!(7), &json!(true)), "{message}");
+            assert_eq!(
+                (&response["id"], &response["result"]["isError"]),
+                (&json!(7), &json!(true)),
+                "{message}"
+            );
         }
         group.decide("emergency-freeze helper");
         assert!(mcp.send(&allowed).line().contains("frozen"));
@@ -256,7 +322,11 @@ fn tool_calls_are_checked_and_recorded() {
         }
         assert_eq!(group.stop_report()["denied"], 2);
         let records = group.run("records find").stdout;
-        assert_eq!(records.matches(r#""reason":"granted""#).count(), 2, "{records}");
+        assert_eq!(
+            records.matches(r#""reason":"granted""#).count(),
+            2,
+            "{records}"
+        );
         assert!(!records.contains("account"));
     }
 }
@@ -277,7 +347,12 @@ fn messages_that_a_server_could_read_differently_are_not_forwarded() {
         "not JSON".to_owned(),
         " ".repeat(32 << 20) + &pay("{}"),
     ] {
-        assert_eq!(mcp.send(&message).json()["error"]["code"], -32600, "{}", message.trim());
+        assert_eq!(
+            mcp.send(&message).json()["error"]["code"],
+            -32600,
+            "{}",
+            message.trim()
+        );
     }
     let nested = format!("{{\"method\":\"ping\",\"params\":\r{}\r}}", pay("{}"));
     assert_eq!(mcp.send(&nested).line(), nested.replace('\r', " "));
