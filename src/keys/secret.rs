@@ -30,7 +30,7 @@ pub enum SecretError {
         path: PathBuf,
     },
     /// The system gave no randomness.
-    #[error("the system gave no random bytes")]
+    #[error("the system random number generator failed")]
     Randomness,
     /// The system refused to read or write.
     #[error("{}: {source}", path.display())]

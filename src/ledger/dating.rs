@@ -76,7 +76,7 @@ impl ClockError {
                  `Ledger::trust_clock`)".to_owned()
             }
             Self::Unconfirmed { now, .. } => {
-                format!("if that is the time, say so with --now {now}")
+                format!("if the clock is right, confirm it with --now {now}")
             }
         }
     }

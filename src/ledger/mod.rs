@@ -42,7 +42,7 @@ pub enum LedgerError {
     #[error(transparent)]
     Open(#[from] OpenError),
     /// The ledger's history is refused.
-    #[error("the ledger's history is refused")]
+    #[error("the ledger's history is invalid")]
     Replay(#[from] ReplayError),
     /// The ledger did not acknowledge the events.
     #[error(transparent)]
@@ -57,9 +57,7 @@ pub enum LedgerError {
     #[error("the ledger can't be read: {0}")]
     Io(#[from] std::io::Error),
     /// The ledger holds entries that can't be replayed. Nothing is recorded behind them.
-    #[error(
-        "the ledger holds entries that can't be replayed, so that nothing is recorded behind them"
-    )]
+    #[error("the ledger has entries that can't be replayed, so nothing can be appended")]
     OutOfStep,
     /// The machine's clock is not believed. Nothing was recorded.
     #[error(transparent)]
@@ -71,13 +69,13 @@ pub enum LedgerError {
     #[error("this ledger is not known to be up to date")]
     Behind,
     /// The ledger was closed.
-    #[error("the ledger is closed and takes nothing more")]
+    #[error("the ledger is closed")]
     Closed,
     /// The writer ended in a panic: what became of the submission is unknown.
-    #[error("the writer ended in a panic; look whether the submission was recorded")]
+    #[error("the writer panicked; check whether the submission was recorded")]
     Abandoned,
     /// An entry that was seen before is not in the ledger.
-    #[error("the ledger does not hold entry {0}, which was seen before")]
+    #[error("the ledger does not contain the pinned entry {0}")]
     OtherHistory(Head),
 }
 

@@ -53,7 +53,7 @@ pub struct AsOf {
 
 /// Two entries are named where one says what is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("what was known at one entry can't be judged at another: name a time")]
+#[error("--as-known-at cannot be combined with a second entry number: give a time")]
 pub struct TwoEntries;
 
 impl TwoEntries {

@@ -77,7 +77,7 @@ impl Failures {
         self.next = Some((now + pause, (pause * 2).min(LONGEST)));
         let hint = match error {
             LedgerError::Clock(error) => error.hint(),
-            _ => "nothing can be written meanwhile; it is tried again".to_owned(),
+            _ => "writes are unavailable; retrying".to_owned(),
         };
         Some(WriteTrouble {
             code: error.code(),

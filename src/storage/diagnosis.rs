@@ -99,7 +99,7 @@ impl LedgerDamage {
             seq: tip.head.seq,
             offset,
             message: format!(
-                "not the one that was open: entry {} is another",
+                "different from the one that was opened: entry {} has changed",
                 tip.head.seq
             ),
         }
@@ -110,7 +110,7 @@ impl LedgerDamage {
         Self {
             code: "tail.checkpoint",
             message: format!(
-                "the ledger ends here, but it is known to go on to line {}",
+                "the ledger ends here, but it previously reached line {}",
                 checkpoint.unwrap_or_default()
             ),
             ..Self::torn(tip, tail)

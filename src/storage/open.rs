@@ -469,8 +469,7 @@ fn sealed(diagnosis: SegmentDiagnosis) -> SegmentDiagnosis {
     match diagnosis {
         SegmentDiagnosis::Torn { tip, tail, .. } => SegmentDiagnosis::Refused(LedgerDamage {
             code: "segment.incomplete",
-            message: "a segment that is sealed or that others follow ends within a batch"
-                .to_owned(),
+            message: "a sealed or non-final segment ends inside a batch".to_owned(),
             ..LedgerDamage::torn(&tip, &tail)
         }),
         other => other,

@@ -91,7 +91,7 @@ impl Examination {
             (Some(_), _) => is_fragment(piece.bytes),
         };
         if !plausible {
-            let message = "no crash of a writer leaves such bytes behind";
+            let message = "these bytes cannot be the result of a torn write";
             return Err(self.refuse("tail.damaged", piece.offset, message));
         }
         if piece.ending == LineEnding::Nul {
@@ -119,7 +119,7 @@ impl Examination {
                 return Err(self.later_batch(piece, &position, piece.offset + at as u64));
             }
             if position.batch_start() < self.batch || at > 0 {
-                let message = format!("line {} stands out of place", position.seq);
+                let message = format!("line {} is out of place", position.seq);
                 return Err(self.refuse("tail.damaged", piece.offset, message));
             }
         }

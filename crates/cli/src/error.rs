@@ -136,7 +136,7 @@ impl From<SignError> for CliError {
             SignError::Refused(refusal) => refusal.into(),
             SignError::NoMember { was_known } => {
                 let hint = if was_known {
-                    "sign with the key that took its place: `althing key list`"
+                    "sign with the replacement key: `althing key list`"
                 } else {
                     "`althing node list` shows the members, `althing key list` your keys"
                 };
@@ -153,8 +153,8 @@ impl From<SignError> for CliError {
 impl From<ReplayError> for CliError {
     fn from(error: ReplayError) -> Self {
         let hint = if error.problem.is_of_a_newer_version() {
-            "a newer version of althing wrote this ledger: use that. This one still reads it with \
-             `log`, `export` and `verify`, and answers for times before that entry with --at"
+            "a newer version of althing wrote this ledger: upgrade. This version can still run `log`, \
+             `export` and `verify`, and answer for earlier times with --at"
         } else {
             "`althing verify` lists everything that is wrong with the ledger"
         };
@@ -182,15 +182,17 @@ impl From<OpenError> for CliError {
             OpenError::NotFound { .. } => (
                 ExitReason::Failure,
                 Some(
-                    "name your group's ledger with --ledger DIR; its host has it. Only who founds a new group runs `althing init`",
+                    "pass your group's ledger as --ledger DIR, or fetch it with `althing join URL`. Run \
+                     `althing init` only to found a new group",
                 ),
             ),
             OpenError::NotInitialized { .. } => {
                 (ExitReason::Failure, Some("run `althing init` again"))
             }
-            OpenError::Exists { .. } => {
-                (ExitReason::Failure, Some("name another with --ledger DIR"))
-            }
+            OpenError::Exists { .. } => (
+                ExitReason::Failure,
+                Some("choose another directory with --ledger DIR"),
+            ),
             OpenError::InUse { .. } => (
                 ExitReason::Failure,
                 Some("one process writes at a time: try again, or wait longer with --wait SECONDS"),
@@ -230,8 +232,8 @@ const fn upstream_hint(error: &UpstreamError) -> Option<&'static str> {
             Some("one process writes at a time: try again, or wait longer with --wait SECONDS")
         }
         UpstreamError::Changed { .. } | UpstreamError::Gone { .. } => Some(
-            "the history on the server was rewritten or put back: this machine's copy still holds \
-             what it once said",
+            "the history on the server was rewritten or rolled back; this machine's cache still has the \
+             earlier entries",
         ),
         _ => None,
     }
@@ -253,22 +255,18 @@ impl From<AppendError> for CliError {
 fn hint_of(code: &str) -> Option<&'static str> {
     match code {
         "ledger.full" => Some(
-            "make room and try again: nothing that was recorded is lost, and the next command that \
-             writes clears away what this one left; reading works all the while",
+            "free some space and try again: nothing recorded is lost, reads still work, and the next write cleans up",
         ),
-        "ledger.read-only" => {
-            Some("the disk is mounted for reading only; commands that read work all the same")
-        }
+        "ledger.read-only" => Some("the disk is mounted read-only; read commands still work"),
         "ledger.permission" => {
-            Some("this user has no access; reading needs less of it than writing does")
+            Some("check this user's file permissions; read commands need only read access")
         }
         "file.unexpected" => Some(
-            "somebody may have prepared this directory: look at it with `ls -l`, and use a copy of what \
-             belongs there",
+            "this directory may have been tampered with: inspect it with `ls -l`, and replace links or \
+             special files with regular copies",
         ),
         "ledger.durability-unknown" => Some(
-            "the disk failed: look at its health, and with `althing log` at what was recorded, \
-             before you try again",
+            "the disk failed: check its health, and use `althing log` to see what was recorded before you try again",
         ),
         _ => None,
     }
@@ -293,9 +291,9 @@ impl From<RecordsError> for CliError {
                 Self::new(ExitReason::ChainBroken, code, text)
             }
             RecordsError::None(_) => Self::new(ExitReason::Failure, code, text)
-                .hint("`althing record prediction` begins them"),
+                .hint("create them with `althing record prediction`"),
             RecordsError::NoPersons(_) => Self::new(ExitReason::NoAuthority, code, text)
-                .hint("copy them from where the records were written until now"),
+                .hint("copy them from the directory where the records were written before"),
             _ => Self::new(ExitReason::Failure, code, text),
         }
     }
@@ -338,9 +336,7 @@ impl From<KeyStoreError> for CliError {
             "key.name" => (ExitReason::Usage, None),
             "key.passphrase" => (
                 ExitReason::NoAuthority,
-                Some(
-                    "type it on a terminal, or name a file that holds it with --passphrase-file FILE",
-                ),
+                Some("type it on a terminal, or pass --passphrase-file FILE"),
             ),
             _ => (ExitReason::Failure, None),
         };
@@ -365,11 +361,10 @@ impl From<JournalError> for CliError {
                 "if the keys are read-only, name a writable, persistent directory with --journal DIR or ALTHING_JOURNAL",
             ),
             JournalError::CheckpointSigned { .. } => failure.hint(
-                "two checkpoints that contradict each other would be evidence against this node: \
-                 find out which of the two ledgers was changed",
+                "signing conflicting checkpoints would be equivocation: find out which of the two ledgers was changed",
             ),
             JournalError::NoConsistency { .. } => {
-                failure.hint("sign where the ledger holds everything that this key signed before")
+                failure.hint("sign on a ledger that contains every head that this key has signed")
             }
             _ => failure,
         }

@@ -53,7 +53,7 @@ impl DecisionCertificate {
                 return Err(ClusterError::new("certificate.signer", problem));
             };
             if !is_signed(&vote.choice(ledger), signature, key) {
-                let problem = format!("a signature is not that of {node}");
+                let problem = format!("invalid signature for {node}");
                 return Err(ClusterError::new("certificate.signature", problem));
             }
             signed = signed.saturating_add(deciders.weight_of(&vote.voter));

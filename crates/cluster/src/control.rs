@@ -147,7 +147,7 @@ async fn answer(
             let request = ApplicationRequest::Submit(command, client);
             requests.send(request).await.ok()?;
             let unknown =
-                "the node ended, or too many commands wait: submit it again, which does no harm";
+                "the node stopped, or too many commands are waiting; it is safe to submit again";
             let outcome = outcome.await;
             let outcome = outcome.map_err(|_| ClusterError::new("cluster.no-outcome", unknown));
             Some(serde_json::to_string(&outcome))

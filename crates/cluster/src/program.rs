@@ -60,17 +60,17 @@ enum ClusterCommand {
         #[arg(long, value_name = "HOST:PORT")]
         listen: String,
     },
-    /// Run one node until it is asked to end (SIGTERM, SIGINT).
+    /// Run one node until SIGTERM or SIGINT.
     Run {
         /// The node's directory.
         dir: PathBuf,
     },
-    /// Say how a running node is.
+    /// Show the status of a running node.
     Status {
         /// The node's directory.
         dir: PathBuf,
     },
-    /// Order signed statements through a running node, and wait for what becomes of each.
+    /// Submit signed statements through a running node, and wait for each outcome.
     Submit {
         /// The node's directory.
         dir: PathBuf,

@@ -75,7 +75,7 @@ async fn run_engine(
     if let Some(height) = watches_until {
         warn!(
             height,
-            "this node forgot what it voted for: watching until this height comes"
+            "this node lost its voting history: observing until this height"
         );
     }
     let signer = watches_until.is_none().then_some(signer);

@@ -164,7 +164,7 @@ fn read_line(height: u64, line: &[u8]) -> Result<HeightDecision, String> {
         ));
     }
     if value::id_of(decision.value.get()).0 != decision.certificate.value {
-        return Err("the certificate is of another value".to_owned());
+        return Err("the certificate is for another value".to_owned());
     }
     Ok(decision)
 }

@@ -75,7 +75,7 @@ impl ClusterValue {
         check_size(text, 0)?;
         let value = Self::new(serde_json::from_str(text).map_err(malformed)?)?;
         if value.text.get() != text {
-            return Err(malformed("it is written in another way"));
+            return Err(malformed("it is not in canonical form"));
         }
         Ok(value)
     }

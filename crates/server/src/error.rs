@@ -133,7 +133,7 @@ impl From<SignError> for HttpError {
         match error {
             SignError::Refused(_) | SignError::Statement(_) => Self::conflict(code, detail),
             SignError::NoMember { .. } | SignError::HasLeft { .. } => {
-                Self::conflict(code, detail).hint("start the server with the member's present key")
+                Self::conflict(code, detail).hint("start the server with the member's current key")
             }
             SignError::Journal(_) | SignError::Key(_) | SignError::Checkpoint(_) => {
                 Self::internal(code, detail)

@@ -74,7 +74,7 @@ impl HistoryQuery {
             }
         }
         let cursor = match (parameters.number("after")?, parameters.number("before")?) {
-            (Some(_), Some(_)) => return Err(bad("before", "expected to be given without after")),
+            (Some(_), Some(_)) => return Err(bad("before", "cannot be combined with after")),
             (Some(after), None) => HistoryCursor::After(after),
             (None, Some(before)) => HistoryCursor::Before(before),
             (None, None) => otherwise,

@@ -146,8 +146,12 @@ impl AsRef<[u8]> for SentAnswer {
 
 async fn other_method() -> HttpError {
     let status = StatusCode::METHOD_NOT_ALLOWED;
-    HttpError::new(status, "request.method", "this can't be done here")
-        .hint("GET /openapi.json says what can")
+    HttpError::new(
+        status,
+        "request.method",
+        "this route does not support the method",
+    )
+    .hint("GET /openapi.json lists the routes and methods")
 }
 
 /// Sees to it that no browser takes an answer for something else, or into a page of another origin, and that every

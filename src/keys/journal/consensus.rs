@@ -193,7 +193,9 @@ fn read(path: &Path, file: &File) -> Result<Vec<ConsensusRecord>, JournalError> 
             .first()
             .is_some_and(|first| first.height != record.height)
         {
-            return Err(malformed("another height than the first line's".to_owned()));
+            return Err(malformed(
+                "a height that differs from the first line's".to_owned(),
+            ));
         }
         records.push(record);
         end += line.len() as u64;

@@ -40,8 +40,7 @@ pub enum JournalError {
     },
     /// Nothing shows that the tree continues the one that the key signed before.
     #[error(
-        "this key has signed a checkpoint of {} entries; nothing shows that the one \
-         of {} entries continues it", signed.size, requested.size
+        "this key has signed a checkpoint of {} entries, and there is no proof that the one of {} entries extends it", signed.size, requested.size
     )]
     NoConsistency {
         /// The largest tree that it has signed.
@@ -51,7 +50,8 @@ pub enum JournalError {
     },
     /// The key has signed for a host of this term.
     #[error(
-        "this key has signed for the host of term {term}, and signs for no other one of it, and none before it"
+        "this key has endorsed the host of term {term}, so it cannot sign for another host in that term or an \
+         earlier one"
     )]
     Promised {
         /// The term.

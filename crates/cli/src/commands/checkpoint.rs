@@ -31,10 +31,10 @@ pub enum CheckpointCommand {
     /// Record the state for receipts, and write a checkpoint over the whole ledger.
     #[command(after_long_help = help!("  althing checkpoint create --as clinic --out checkpoint.txt"))]
     Create(CreateCheckpointArgs),
-    /// Add your signature to a checkpoint, if it is one of the ledger here.
+    /// Add your signature to a checkpoint that matches this ledger.
     #[command(after_long_help = help!("  althing checkpoint sign checkpoint.txt --as university"))]
     Sign(SignCheckpointArgs),
-    /// Have a public witness sign a checkpoint, too.
+    /// Ask a C2SP witness to cosign a checkpoint.
     #[command(after_long_help = help!(
         "  althing checkpoint witness checkpoint.txt https://witness.example
 
@@ -45,8 +45,8 @@ Exits 12 if it has seen a conflicting or longer history. Cosignatures carry no v
     /// Print the origin and the host's verifier key, for a witness's configuration.
     #[command(after_long_help = help!("  althing checkpoint vkey"))]
     Vkey,
-    /// Show what a checkpoint says, who signed it, and whether the ledger still holds it. Succeeds if members with more
-    /// than half of the weight have signed.
+    /// Verify the ledger against a checkpoint and list its signers. Succeeds if more than half of the weight has
+    /// signed.
     #[command(after_long_help = help!("  althing checkpoint verify checkpoint.txt --ledger ./copy"))]
     Verify(VerifyCheckpointArgs),
 }
@@ -93,9 +93,9 @@ impl CommandReport for CheckpointView {
 
     fn text(&self) -> String {
         let verdict = if self.is_settled {
-            good("the ledger holds the checkpoint, and more than half of the weight signed it")
+            good("the ledger matches the checkpoint, and more than half of the weight signed it")
         } else {
-            bad("the ledger holds the checkpoint, but half of the weight or less signed it")
+            bad("the ledger matches the checkpoint, but half of the weight or less signed it")
         };
         let weight = format!("{} of {}", self.signed_weight, self.total_weight);
         let lines = fields(&[

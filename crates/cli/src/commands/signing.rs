@@ -67,7 +67,7 @@ impl CommandReport for StatementReport {
         let recorded = if self.recorded {
             format!("entry {}", numbers(&self.entries))
         } else {
-            dim("before: nothing is new")
+            dim("already; nothing changed")
         };
         lines.push(("recorded", recorded));
         fields(&lines)
@@ -111,7 +111,7 @@ fn remark(command: &Command, view: &ProposalView) -> Option<String> {
         Command::Vote(ballot) => own(ballot.content().voter)?.remark.map(str::to_owned),
         Command::Propose(signed) if own(signed.content().proposer)?.is_awaited => {
             let id = view.summary.proposal_id.short();
-            Some(format!("yet to come: `althing vote {id} approve`"))
+            Some(format!("not cast yet: `althing vote {id} approve`"))
         }
         _ => None,
     }
@@ -120,10 +120,10 @@ fn remark(command: &Command, view: &ProposalView) -> Option<String> {
 fn contradiction(state: &State, voter: althing::values::id::NodeId, entries: Vec<u64>) -> CliError {
     let name = state.members.name_of(voter);
     let message = format!(
-        "{name} signed another ballot for the same instant: both are recorded as evidence, and neither approves"
+        "{name} signed another ballot with the same timestamp: both are recorded as evidence, and neither approves"
     );
     CliError::new(ExitReason::Refused, "vote.contradiction", message)
-        .hint("vote again: a later ballot counts; `althing evidence list` shows the contradiction")
+        .hint("vote again: a later ballot counts; `althing evidence list` shows the equivocation")
         .detail("recorded", true)
         .detail("entries", entries)
 }

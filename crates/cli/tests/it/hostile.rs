@@ -221,7 +221,7 @@ fn after_a_long_silence_somebody_says_what_time_it_is() {
     let line = "propose authorize-agent did:example:x --title T --as ada";
     let told = ran(line, place.command(line).output().unwrap()).exits(1);
     assert!(told.stderr.contains("[clock.unconfirmed]"), "{told:#?}");
-    assert!(told.stderr.contains("say so with --now"), "{told:#?}");
+    assert!(told.stderr.contains("confirm it with --now"), "{told:#?}");
     ran("status", place.command("status").output().unwrap()).exits(0);
 }
 

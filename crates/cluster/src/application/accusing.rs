@@ -48,7 +48,7 @@ impl ClusterApplication {
         if node == self.me.0 || self.replica.foresee(&accusation, system_time()).is_some() {
             return;
         }
-        warn!(%node, height, round, step = step.name(), "a node contradicted itself");
+        warn!(%node, height, round, step = step.name(), "a node equivocated");
         self.order(accusation, None, channels).await;
     }
 }

@@ -59,7 +59,7 @@ impl WireCodec {
 }
 
 fn refused() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, "no message of the cluster")
+    io::Error::new(io::ErrorKind::InvalidData, "not a cluster message")
 }
 
 /// A check of what the engine's own types let pass.

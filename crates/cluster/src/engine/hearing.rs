@@ -46,7 +46,7 @@ pub(super) async fn keep_heard(network: NetworkRef<AlthingContext>) {
             continue;
         };
         for peer in deaf.look(&found, Instant::now()) {
-            warn!(%peer, "a peer is connected and does not hear this node: connecting anew");
+            warn!(%peer, "a connected peer is not receiving this node's messages: reconnecting");
             hang_up(&network, peer);
         }
     }

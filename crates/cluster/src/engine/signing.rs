@@ -122,7 +122,7 @@ impl ConsensusSigner {
         }
         match (self.keys)(registered) {
             Ok(key) => self.key = key,
-            Err(error) => tracing::warn!("this node's votes count for nothing: {error}"),
+            Err(error) => tracing::warn!("this node's votes do not count: {error}"),
         }
     }
 

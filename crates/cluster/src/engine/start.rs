@@ -40,7 +40,7 @@ pub async fn start(
     signer: Option<SharedSigner>,
 ) -> Result<(Channels<AlthingContext>, EngineHandle, watch::Receiver<u64>), ClusterError> {
     let error = |error: &dyn Display| {
-        let problem = format!("the consensus engine does not start: {error}");
+        let problem = format!("the consensus engine failed to start: {error}");
         ClusterError::new("cluster.engine", problem)
     };
     let log = dir.join(WAL);

@@ -27,7 +27,7 @@ fn a_node_that_comes_back_unnoticed_is_heard() {
         // Nobody else has anything to decide.
         cluster.propose(4, actions::authorize(&format!("after-{attempt}")));
         cluster.wait_until_equal(&[1, 2, 3, 4], 5);
-        cluster.log(4).contains("does not hear this node")
+        cluster.log(4).contains("is not receiving this node")
     });
     assert!(was_there);
     cluster.stop_all();
