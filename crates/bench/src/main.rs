@@ -9,6 +9,7 @@
 )]
 
 mod clients;
+mod enforcement;
 mod growth;
 mod pages;
 mod program;
@@ -39,7 +40,7 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --profile dist -p althing-bench [-- PART]
 
-PART is ledgers, growth, cedar, summaries, votes, clients, pages or records;
+PART is ledgers, growth, cedar, summaries, votes, enforcement, clients, pages or records;
 all of them by default, which takes eight minutes and 2 GB of disk.
 Needs openssl and Python 3, and cedarpy for the comparison with Cedar.";
 
@@ -81,6 +82,7 @@ fn run() -> Outcome {
         ("cedar", growth::cedar),
         ("summaries", growth::summaries),
         ("votes", write),
+        ("enforcement", enforcement::measure),
         ("clients", clients::record),
         ("pages", pages::show),
         ("records", records::log),
