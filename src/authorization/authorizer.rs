@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::installation::digest_of;
 use super::{
@@ -45,13 +44,13 @@ impl Interval {
 }
 
 impl Authorizer {
-    /// `cache_age` is the time since the database was read, if the files are a cache of one. `settle` applies the
+    /// `cached_at` is when the database was last read, if the files are a cache of one. `settle` applies the
     /// deadlines up to a time.
     pub(crate) fn new(
         view: Arc<LedgerView>,
         local: Arc<Snapshot>,
         clock: Timestamp,
-        cache_age: Option<Duration>,
+        cached_at: Option<Timestamp>,
         settle: impl FnOnce(&LedgerView, Timestamp) -> Arc<State>,
     ) -> Self {
         let last_entry = view.state.now;
@@ -59,8 +58,7 @@ impl Authorizer {
         let signed = local.confirmed_at.filter(is_credible);
         let recorded = Some(last_entry).filter(is_credible);
         let confirmed = match local.role {
-            Role::Host => cache_age
-                .map(|age| before(clock, u64::try_from(age.as_micros()).unwrap_or(u64::MAX))),
+            Role::Host => cached_at,
             Role::ClusterNode => signed.max(recorded).or(Some(Timestamp::EARLIEST)),
             // The host doesn't sign entries one by one, so their time counts only if there is no checkpoint.
             Role::Replica | Role::Copy => signed.or(recorded).or(Some(Timestamp::EARLIEST)),

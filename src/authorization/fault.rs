@@ -93,7 +93,7 @@ impl Fault {
                 "ask the group for readmission or a read token, then run `althing join` again"
             }
             Self::HostBehind => {
-                "keep `althing serve` running: a replica that has the entries will supply them"
+                "keep `althing serve` running: a replica that has the entries will supply them; if they are lost, run `althing host resume`"
             }
             Self::UpgradeRequired => {
                 "install a newer version of Althing; the ledger needs no repair"

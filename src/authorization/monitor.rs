@@ -135,7 +135,7 @@ impl Snapshot {
         }
         match self.rollback {
             Some((_, Some(head))) => Err(LedgerError::OtherHistory(head)),
-            _ if self.has(Fault::HostBehind) => Err(LedgerError::Behind),
+            _ if self.has(Fault::HostBehind) || self.has(Fault::Fork) => Err(LedgerError::Behind),
             _ => Ok(()),
         }
     }

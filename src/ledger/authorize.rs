@@ -66,6 +66,18 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         self.live().monitor.max_staleness()
     }
 
+    /// For a reader whose files are an up-to-date cache of a database: calls `refresh` several times a second until the
+    /// ledger is dropped. Both freshness limits then run from the last call that returned `true`.
+    ///
+    /// # Errors
+    /// If no thread can be started.
+    pub fn refresh_with(
+        &self,
+        refresh: impl FnMut() -> bool + Send + 'static,
+    ) -> Result<(), LedgerError> {
+        Ok(self.live().refresh_with(refresh)?)
+    }
+
     /// The time by this ledger's clock.
     #[must_use]
     pub fn now(&self) -> Timestamp {
@@ -118,7 +130,7 @@ impl<S: Storage> LiveView<S> {
             view,
             local,
             now,
-            self.cache_age(),
+            self.cached_at(now),
             |view, until| self.settled(view, until),
         ))
     }

@@ -341,7 +341,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         self.0.live.is_current()
     }
 
-    pub(super) fn live(&self) -> &LiveView<S> {
+    pub(super) fn live(&self) -> &Arc<LiveView<S>> {
         &self.0.live
     }
 

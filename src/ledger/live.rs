@@ -29,6 +29,9 @@ use crate::values::time::Timestamp;
 /// Greatest age of a copy of a ledger that is kept elsewhere.
 const MAX_COPY_AGE: Duration = Duration::from_secs(2);
 
+/// The pause between two refreshes of a cache that is only read.
+const REFRESH: Duration = Duration::from_millis(200);
+
 /// An error that several callers are told of.
 type SharedError = Arc<LedgerError>;
 
@@ -36,6 +39,8 @@ pub(super) struct LiveView<S: Storage> {
     pub(super) files: LedgerFiles<S>,
     pub(super) options: LedgerOptions,
     pub(super) monitor: Monitor,
+    /// When the files were last refreshed, if something other than the writer does that.
+    refreshed: Mutex<Option<Timestamp>>,
     pub(super) time: TimeControl,
     /// The inode of the last history that was found to be of no later term.
     examined: Mutex<Option<u64>>,
@@ -65,6 +70,7 @@ impl<S: Storage> LiveView<S> {
             monitor: Monitor::new(files.dir(), options.checked),
             time: TimeControl::default(),
             examined: Mutex::default(),
+            refreshed: Mutex::default(),
             files,
             options,
             view: Mutex::default(),
@@ -177,9 +183,39 @@ impl<S: Storage> LiveView<S> {
         })
     }
 
-    /// The view's age, if the files are a cache of a database.
-    pub(super) fn cache_age(&self) -> Option<Duration> {
-        self.is_copy.load(SeqCst).then(|| self.age())
+    /// When the database was last read, if the files are a cache of one.
+    pub(super) fn cached_at(&self, now: Timestamp) -> Option<Timestamp> {
+        if !self.is_copy.load(SeqCst) {
+            return *lock(&self.refreshed);
+        }
+        let age = u64::try_from(self.age().as_micros()).unwrap_or(u64::MAX);
+        Timestamp::from_micros(now.as_micros().saturating_sub(age))
+    }
+
+    /// Calls `refresh` on a thread of its own until this view is dropped.
+    pub(super) fn refresh_with(
+        self: &Arc<Self>,
+        mut refresh: impl FnMut() -> bool + Send + 'static,
+    ) -> std::io::Result<()>
+    where
+        S: Send + Sync + 'static,
+    {
+        *lock(&self.refreshed) = Some((self.options.clock)());
+        let live = Arc::downgrade(self);
+        let repeat = move || {
+            loop {
+                std::thread::sleep(REFRESH);
+                let Some(live) = live.upgrade() else { return };
+                let begun = (live.options.clock)();
+                if refresh() {
+                    *lock(&live.refreshed) = Some(begun);
+                }
+            }
+        };
+        std::thread::Builder::new()
+            .name("refresh".into())
+            .spawn(repeat)
+            .map(drop)
     }
 
     /// Returns whether the view is all that was acknowledged, as far as two looks at the files tell.

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 
 use althing::authorization::{Fault, Installation, PinnedHeads, Question};
 use althing::ledger::{LedgerOptions, LedgerView};
@@ -174,6 +175,29 @@ fn both_freshness_limits_run_from_the_hosts_last_valid_signature() {
             expected,
             "member {by}, {lead} s ahead"
         );
+    }
+}
+
+#[test]
+fn a_cache_ages_while_its_database_is_unreachable() {
+    let group = group();
+    let site = Site::host(&group);
+    let time = Arc::new(Mutex::new(group.now));
+    let clock = Arc::clone(&time);
+    let options = LedgerOptions {
+        clock: Arc::new(move || *clock.lock().unwrap()),
+        ..options_at(group.now)
+    };
+    let ledger = Ledger::open_with(site.dir(), options).unwrap();
+    let (database, results) = std::sync::mpsc::sync_channel(0);
+    ledger
+        .refresh_with(move || results.recv().unwrap_or(false))
+        .unwrap();
+    *time.lock().unwrap() = after(group.now, DAY);
+    for (is_reachable, expected) in [(false, "host.silent"), (true, "granted")] {
+        // The second result is taken only after the first has counted.
+        (0..2).for_each(|_| database.send(is_reachable).unwrap());
+        assert_eq!(ask(&ledger, "fresh"), expected);
     }
 }
 

@@ -21,7 +21,7 @@ impl CliSession {
     pub fn ledger_for_records(&self) -> Result<Ledger, CliError> {
         let (mismatch, heads) = match (self.ledger(), self.memory.heads()) {
             (Err(error), Some(heads)) if is_rollback(&error) => (error, heads),
-            (opened, _) => return opened,
+            (opened, _) => return self.follow_database(opened?),
         };
         let Ok(ledger) = Ledger::open_with(&self.ledger, self.options(self.clock())) else {
             return Err(mismatch);

@@ -11,6 +11,7 @@ use crate::error::CliError;
 use crate::output::CliOutput;
 use crate::style::escaped;
 use crate::upstream;
+use althing::Ledger;
 use althing::chain::line::Head;
 use althing::storage::upstream::compare;
 use althing::storage::{EntryStore as _, FileStore, LedgerReader, OpenError, OpenOptions};
@@ -86,6 +87,26 @@ impl CliSession {
             Err(OpenError::InUse { .. }) => Ok(()),
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Keeps `ledger` up to date with its database, if it has one.
+    pub(super) fn follow_database(&self, ledger: Ledger) -> Result<Ledger, CliError> {
+        if let Some(database) = self.upstream.clone() {
+            let (dir, wait) = (self.ledger.clone(), self.wait());
+            let mut cache = None;
+            ledger.refresh_with(move || {
+                // Reopening would read the whole cache each time.
+                let mut store = cache.take();
+                store.take_if(|store: &mut FileStore| store.resume(wait).is_err());
+                cache = store.or_else(|| upstream::open_copy(&dir, OpenOptions::from(wait)).ok());
+                cache.as_mut().is_some_and(|store| {
+                    let caught_up = store.catch_up(database.as_ref());
+                    store.release();
+                    caught_up.is_ok()
+                })
+            })?;
+        }
+        Ok(ledger)
     }
 
     /// Refuses a place with a ledger, before anybody signs the founding of another one there.
