@@ -2,12 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use super::disk::PrivateDisk;
 use super::draft::{RecordDraft, RecordDrafts, SharedMembers};
 use super::persons::PersonKeys;
 use super::{RecordKind, RecordsError};
 use crate::chain::line::EncodedBatch;
 use crate::chain::verify::DatedHead;
-use crate::storage::backend::Disk;
 use crate::storage::{
     AppendError, EntryStore as _, FileStore, KnownPart, LockTimeout, OpenError, OpenOptions,
 };
@@ -22,7 +22,7 @@ pub(super) fn records_dir(ledger: &Path) -> PathBuf {
 /// The files of one member's records. Programs that write to them take turns.
 pub(super) struct RecordBook {
     dir: PathBuf,
-    store: FileStore,
+    store: FileStore<PrivateDisk>,
     wait: LockTimeout,
 }
 
@@ -30,11 +30,13 @@ impl RecordBook {
     /// Opens the records beside a ledger, or begins them, and takes the turn.
     pub(super) fn open(ledger: &Path, wait: LockTimeout) -> Result<Self, RecordsError> {
         let dir = records_dir(ledger);
-        let store = match FileStore::open_with(&dir, options(wait)) {
+        let store = match FileStore::open_on(PrivateDisk, &dir, options(wait)) {
             Err(OpenError::NotFound { .. } | OpenError::NotInitialized { .. }) => {
-                match FileStore::create_on(Disk, &dir, options(wait)) {
+                match FileStore::create_on(PrivateDisk, &dir, options(wait)) {
                     // Somebody else was faster.
-                    Err(OpenError::Exists { .. }) => FileStore::open_with(&dir, options(wait))?,
+                    Err(OpenError::Exists { .. }) => {
+                        FileStore::open_on(PrivateDisk, &dir, options(wait))?
+                    }
                     created => created?,
                 }
             }
@@ -60,7 +62,7 @@ impl RecordBook {
         {
             return Err(error.into());
         }
-        self.store = FileStore::open_with(&self.dir, options(self.wait))?;
+        self.store = FileStore::open_on(PrivateDisk, &self.dir, options(self.wait))?;
         Ok(())
     }
 

@@ -12,7 +12,9 @@ use super::{RecordKind, RecordsError, StoredRecord};
 use crate::chain::line::{Head, Line};
 use crate::chain::lines::{LineReader, ReadLineError};
 use crate::chain::verify::{ChainVerifier, DatedHead};
-use crate::storage::{LedgerFiles, LedgerReader, LockTimeout};
+use crate::keys::MlDsaVerifier;
+use crate::ledger::{LedgerError, LedgerView};
+use crate::storage::{LedgerFiles, LedgerReader, LockTimeout, OpenError};
 use crate::values::digest::Digest;
 use crate::values::merkle::{MerkleAccumulator, peak_sizes};
 use crate::values::time::Timestamp;
@@ -47,7 +49,7 @@ pub struct RecordDeletion {
 }
 
 impl RecordDeletion {
-    /// Finds the files in which every record was recorded before a time, and verifies them.
+    /// Finds the files in which every record was recorded before a time, and verifies the log as [`verify`](super::verify) does.
     ///
     /// # Errors
     /// [`RecordsError`].
@@ -58,6 +60,15 @@ impl RecordDeletion {
         wait: LockTimeout,
     ) -> Result<Self, RecordsError> {
         reader(ledger)?;
+        // Pruning past an anchor would hide that the records no longer match it.
+        match LedgerView::open(ledger, &MlDsaVerifier) {
+            Ok(view) => drop(super::verify(ledger, &view.state)?),
+            // The directory holds only records.
+            Err(LedgerError::Open(
+                OpenError::NotFound { .. } | OpenError::NotInitialized { .. },
+            )) => {}
+            Err(error) => return Err(RecordsError::Ledger(error.into())),
+        }
         let mut book = RecordBook::open(ledger, wait)?;
         book.begin_month(now)?;
         // Somebody may be asked next, and no writer waits for the answer.

@@ -17,18 +17,18 @@ pub enum RecordsError {
     #[error("{} holds no records yet", .0.display())]
     None(PathBuf),
     /// Everybody would get another pseudonym.
-    #[error("the keys of persons in {} are missing or cut short: everybody would get a second pseudonym", .0.display())]
+    #[error("the person keys in {} are missing or truncated; without them, everyone would get a second pseudonym", .0.display())]
     NoPersons(PathBuf),
     /// The ledger can't say what is allowed.
     #[error(transparent)]
     Ledger(Arc<LedgerError>),
     /// The lines of one submission don't fit into one write.
     #[error(
-        "expected at most 56 MiB of records at a time, found more in the first {0} lines: hand in fewer"
+        "expected at most 56 MiB of records at a time, found more in the first {0} lines: submit fewer lines"
     )]
     TooMany(u64),
     /// The writer was closed, or has no thread.
-    #[error("nothing is recorded any more: the writer has ended")]
+    #[error("the record writer has stopped")]
     Closed,
     /// The chain can't be opened.
     #[error(transparent)]
@@ -40,7 +40,7 @@ pub enum RecordsError {
     #[error("a record can't be written: {0}")]
     Encode(#[from] EncodeError),
     /// A record is not what records are.
-    #[error("line {seq} is no record")]
+    #[error("line {seq} is not a valid record")]
     Malformed {
         /// Its number.
         seq: u64,
@@ -55,7 +55,7 @@ pub enum RecordsError {
     #[error(transparent)]
     Chain(#[from] VerifyError),
     /// Records are missing.
-    #[error("record {seq} is missing, and no other one says that it was deleted")]
+    #[error("record {seq} is missing or was replaced, and no deletion record accounts for it")]
     Missing {
         /// Its number.
         seq: u64,

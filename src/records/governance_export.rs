@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::log_line::time;
+use super::times::TimeReader;
 use crate::values::time::Timestamp;
 
 #[derive(Deserialize)]
@@ -69,7 +69,10 @@ struct ExportedProposal {
 
 impl ExportedHistory {
     fn take_time(&mut self, entry: &ExportedEntry) -> Result<(), Finding> {
-        let at = time(&entry.timestamp).ok_or("its time can't be read")?;
+        let at = TimeReader::default()
+            .read(&entry.timestamp, false, Timestamp::MAX)
+            .ok()
+            .ok_or("its time can't be read")?;
         require(
             self.last.replace(at) <= Some(at),
             "it is older than the entry before",

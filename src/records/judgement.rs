@@ -4,10 +4,11 @@ use std::ops::Range;
 
 use serde::Serialize;
 
-use super::RecordKind;
+use super::marks::Marks;
+use super::{RecordKind, RecordMark};
+use crate::authorization::{Authorizer, LocalDenial, Question, Unavailable};
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
-use crate::rules::state::State;
 use crate::values::id::{GrantId, Subject};
 use crate::values::scope::Context;
 use crate::values::time::Timestamp;
@@ -24,38 +25,81 @@ pub(super) struct Judgement {
     pub(super) reason: CheckReason,
 }
 
+/// A judgement with what the record's extension says about it.
+pub(super) struct Ruling {
+    pub(super) judgement: Judgement,
+    pub(super) marks: Marks,
+    pub(super) unavailable: Option<Unavailable>,
+    /// The times for which the same question has the same answer.
+    pub(super) period: Range<Timestamp>,
+}
+
+/// Returns the kinds of grant that can allow a record. An agent may also act by delegation.
+pub(super) const fn grant_kinds(kind: RecordKind) -> &'static [GrantKind] {
+    match kind {
+        RecordKind::Action => &[GrantKind::Delegation, GrantKind::Agent],
+        _ => &[GrantKind::Model],
+    }
+}
+
 impl Judgement {
-    /// Asks a [settled](State::settled) state whether something was allowed when it was done. Returns the answer, and a
-    /// period around `at` in which it is the same. An agent may act by a grant of its own or by a delegation.
-    pub(super) fn of(
-        state: &State,
+    /// Asks whether something was allowed when it happened, and adds to the row's marks.
+    pub(super) fn authorize(
+        authorizer: &Authorizer,
         kind: RecordKind,
         subject: Option<&Subject>,
         context: &Context,
         at: Timestamp,
-    ) -> (Self, Range<Timestamp>) {
-        let kinds: &[GrantKind] = match kind {
-            // Of two equal answers the last one counts.
-            RecordKind::Action => &[GrantKind::Delegation, GrantKind::Agent],
-            _ => &[GrantKind::Model],
+        marks: Marks,
+    ) -> Ruling {
+        let questions = grant_kinds(kind)
+            .iter()
+            .filter_map(|kind| Some(Question::new(*kind, subject?, context)));
+        let periods = questions
+            .clone()
+            .map(|question| authorizer.stable_period(question, at));
+        let mut ruling = Ruling {
+            judgement: Self {
+                entry: authorizer.view().head.seq,
+                grant: None,
+                reason: CheckReason::NoGrant,
+            },
+            marks,
+            unavailable: None,
+            period: periods.fold(Timestamp::EARLIEST..Timestamp::MAX, |all, next| {
+                all.start.max(next.start)..all.end.min(next.end)
+            }),
         };
-        let asked = || kinds.iter().filter_map(|kind| Some((*kind, subject?)));
-        let verdicts = asked().map(|(kind, it)| state.grants.check(kind, it, context, at));
-        let best = verdicts.max_by_key(|it| it.reason);
-        let mut period = Timestamp::EARLIEST..Timestamp::MAX;
-        for change in asked().flat_map(|(kind, it)| state.grants.changes(kind, it)) {
-            if change <= at {
-                period.start = period.start.max(change);
-            } else {
-                period.end = period.end.min(change);
+        let answers = questions.map(|question| authorizer.authorize_at(question, at));
+        // One grant that holds is enough, and one that may hold outranks a denial.
+        let best = answers.max_by_key(|answer| match answer {
+            Ok(answer) => (answer.is_allowed(), false, answer.verdict().reason),
+            Err(_) => (false, true, CheckReason::Frozen),
+        });
+        match best {
+            Some(Ok(answer)) => {
+                ruling.judgement.grant = answer.verdict().grant;
+                ruling.judgement.reason = match answer.verdict().reason {
+                    CheckReason::Granted if marks.has(RecordMark::Conflict) => {
+                        CheckReason::OutOfScope
+                    }
+                    reason => reason,
+                };
+                ruling.marks = marks
+                    .with(
+                        RecordMark::Blocked,
+                        answer.local_denial() == Some(LocalDenial::Blocked),
+                    )
+                    .with(RecordMark::Overridden, answer.is_overridden());
             }
+            Some(Err(cause)) => {
+                ruling.judgement.reason = CheckReason::Frozen;
+                ruling.marks = marks.with(RecordMark::Unavailable, true);
+                ruling.unavailable = Some(cause);
+            }
+            None => {}
         }
-        let judgement = Self {
-            entry: state.entries,
-            grant: best.as_ref().and_then(|it| it.grant),
-            reason: best.map_or(CheckReason::NoGrant, |it| it.reason),
-        };
-        (judgement, period)
+        ruling
     }
 }
 

@@ -3,11 +3,8 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use chrono::DateTime;
 use serde::de::{Deserializer as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
-
-use crate::values::time::Timestamp;
 
 /// The lines of a log that are not empty, without white space or a byte order mark around them. Bytes that are not UTF-8 are
 /// read as Latin-1; only a line with such bytes is owned.
@@ -45,21 +42,11 @@ pub fn wrong_form(start: &[u8]) -> Option<&'static str> {
     only_opens.then_some("expected one JSON value a line, found one over several lines: `jq -c .` converts objects, `jq -c '.[]'` a list")
 }
 
-/// A line of a log. Whatever it is can be recorded; if it is a JSON object, its members can be taken out.
-pub(super) struct LogLine<'a> {
-    text: &'a str,
-    /// In their order, also where a name is there twice.
-    pub(super) members: Vec<LoggedMember<'a>>,
-    is_whole: bool,
-}
-
 pub(super) struct LoggedMember<'a> {
     pub(super) name: Cow<'a, str>,
     /// The name and the value as they stand in the line.
     pub(super) quoted: &'a str,
     pub(super) value: &'a str,
-    /// The value taken apart, once somebody has looked for a member of it.
-    inner: Option<Box<LogLine<'a>>>,
 }
 
 /// Reads the members of `plain`, and returns what stands in the same places of `text`.
@@ -84,7 +71,6 @@ impl<'a, 'p> Visitor<'p> for MembersOf<'a, 'p> {
                 name: unquoted(quoted),
                 quoted,
                 value,
-                inner: None,
             });
         }
         Ok(members)
@@ -97,88 +83,37 @@ pub(super) fn original<'a>(part: &str, plain: &str, text: &'a str) -> &'a str {
     text.get(start..start + part.len()).unwrap_or_default()
 }
 
-impl<'a> LogLine<'a> {
-    /// Takes a line apart. Python's `NaN` and `Infinity` are values as others.
-    pub(super) fn new(text: &'a str) -> Self {
-        let read = |plain: &str| {
-            let mut json = serde_json::Deserializer::from_str(plain);
-            let members = json.deserialize_map(MembersOf { text, plain }).ok()?;
-            json.end().is_ok().then_some(members)
-        };
-        let members = text
-            .starts_with('{')
-            .then(|| read(text).or_else(|| read(&with_plain_numbers(text))));
-        Self {
-            text,
-            members: members.flatten().unwrap_or_default(),
-            is_whole: true,
-        }
-    }
-
-    /// Takes out the first member with this name, if it is not null and `read` can make something of it.
-    #[inline(always)]
-    pub(super) fn take<T>(&mut self, name: &str, read: fn(&'a str) -> Option<T>) -> Option<T> {
-        let mut members = self.members.iter().enumerate();
-        let (place, member) = members.find(|(_, it)| it.name == name && it.value != "null")?;
-        let value = read(member.value)?;
-        self.members.remove(place);
-        self.is_whole = false;
-        Some(value)
-    }
-
-    /// As [`take`](Self::take). Where no member has the name, its dots lead into objects: `patient.id`.
-    pub(super) fn take_nested<T>(
-        &mut self,
-        path: &str,
-        read: fn(&'a str) -> Option<T>,
-    ) -> Option<T> {
-        if let Some(value) = self.take(path, read) {
-            return Some(value);
-        }
-        let (name, rest) = path
-            .split_once('.')
-            .filter(|_| path.matches('.').count() <= MAX_DEPTH)?;
-        let LoggedMember { value, inner, .. } =
-            self.members.iter_mut().find(|it| it.name == name)?;
-        let inner = inner.get_or_insert_with(|| Box::new(Self::new(value)));
-        let value = inner.take_nested(rest, read)?;
-        self.is_whole = false;
-        Some(value)
-    }
-
-    /// Everything that was not taken out, each value as it stood. Of an `output` that is all that is left, the value.
-    pub(super) fn rest<'b>(&self, buffer: &'b mut String) -> &'b str {
-        buffer.clear();
-        match self.members.as_slice() {
-            [only] if !self.is_whole && only.name == "output" => only.write_value(buffer),
-            _ => self.write(buffer),
-        }
-        buffer
-    }
-
-    fn write(&self, text: &mut String) {
-        if self.is_whole {
-            return text.push_str(self.text);
-        }
-        text.reserve(self.text.len());
-        text.push('{');
-        for (place, member) in self.members.iter().enumerate() {
-            text.extend((place > 0).then_some(','));
-            text.push_str(member.quoted);
-            text.push(':');
-            member.write_value(text);
-        }
-        text.push('}');
-    }
+/// Returns the fields of a JSON object in order, with duplicates. Python's `NaN` and `Infinity` count as numbers.
+pub(super) fn fields_of(text: &str) -> Option<Vec<LoggedMember<'_>>> {
+    let read = |plain: &str| {
+        let mut json = serde_json::Deserializer::from_str(plain);
+        let members = json.deserialize_map(MembersOf { text, plain }).ok()?;
+        json.end().is_ok().then_some(members)
+    };
+    text.starts_with('{')
+        .then(|| read(text).or_else(|| read(&with_plain_numbers(text))))?
 }
 
-impl LoggedMember<'_> {
-    fn write_value(&self, text: &mut String) {
-        match &self.inner {
-            Some(inner) => inner.write(text),
-            None => text.push_str(self.value),
+/// Returns whether JSON has more than `limit` levels.
+pub(super) fn is_nested_deeper(json: &str, limit: usize) -> bool {
+    if json.len() <= 2 * limit
+        || memchr::memchr2_iter(b'{', b'[', json.as_bytes())
+            .nth(limit)
+            .is_none()
+    {
+        return false;
+    }
+    let (mut bytes, mut depth, mut is_string) = (json.bytes(), 0, false);
+    while let Some(byte) = bytes.next().filter(|_| depth <= limit) {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_string = !is_string,
+            b'{' | b'[' if !is_string => depth += 1,
+            b'}' | b']' if !is_string => depth = depth.saturating_sub(1),
+            _ => {}
         }
     }
+    depth > limit
 }
 
 /// The text of a JSON string; any other value as it stands.
@@ -201,14 +136,14 @@ const LONGEST_PREFIX: usize = 256;
 pub fn flat(name: &str, text: &str) -> Vec<(String, String)> {
     let (mut values, mut objects) = (Vec::new(), vec![(name.to_owned(), text, 0)]);
     while let Some((name, text, depth)) = objects.pop() {
-        let line = LogLine::new(text);
-        if line.members.is_empty() || depth == MAX_DEPTH || name.len() > LONGEST_PREFIX {
+        let members = fields_of(text).unwrap_or_default();
+        if members.is_empty() || depth == MAX_DEPTH || name.len() > LONGEST_PREFIX {
             let value = unquoted(text).into_owned();
             values.push((name, value));
             continue;
         }
         let dot = if name.is_empty() { "" } else { "." };
-        let members = line.members.into_iter().rev();
+        let members = members.into_iter().rev();
         objects.extend(members.map(|it| (format!("{name}{dot}{}", it.name), it.value, depth + 1)));
     }
     values
@@ -247,40 +182,10 @@ pub(super) fn with_plain_numbers(text: &str) -> Cow<'_, str> {
     Cow::Owned(plain)
 }
 
-/// A time as logs write it: RFC 3339, also without an offset (then it is UTC) or without a colon in it; or seconds down to
-/// nanoseconds since 1970. Digits below the microsecond are dropped.
-pub(super) fn time(value: &str) -> Option<Timestamp> {
-    let text = unquoted(value);
-    if text.as_bytes().get(4) != Some(&b'-') {
-        return epoch_time(&text);
-    }
-    let instant = DateTime::parse_from_rfc3339(&text).or_else(|_| {
-        let text = text.replacen(',', ".", 1);
-        let missing = if text.len() == 10 { "T00:00:00Z" } else { "Z" };
-        DateTime::parse_from_rfc3339(&[&text, missing].concat()).or_else(|_| text.parse())
-    });
-    Timestamp::from_micros(instant.ok()?.timestamp_micros().try_into().ok()?)
-}
-
-/// A number since 1970, whose size tells its unit.
-fn epoch_time(number: &str) -> Option<Timestamp> {
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let whole: u64 = whole.parse().ok()?;
-    let digits = match whole.checked_ilog10()? {
-        _ if !fraction.bytes().all(|it| it.is_ascii_digit()) => return None,
-        ..9 => return None,
-        9..11 => 6,
-        11..14 => 3,
-        14..17 => 0,
-        17.. => return Timestamp::from_micros(whole / 1_000),
-    };
-    let fraction = fraction.bytes().chain(std::iter::repeat(b'0')).take(digits);
-    Timestamp::from_micros(fraction.fold(whole, |sum, it| sum * 10 + u64::from(it - b'0')))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::records::{LogForm, LogMember, RecordKind};
 
     #[test]
     fn members_are_taken_out_and_the_rest_stays_as_it_was() {
@@ -298,13 +203,12 @@ mod tests {
             ("no JSON at all", "m", None, "no JSON at all"),
         ];
         for (text, path, taken, rest) in cases {
-            let mut line = LogLine::new(text);
-            assert_eq!(
-                line.take_nested(path, Some).map(unquoted).as_deref(),
-                taken,
-                "{text}"
-            );
-            assert_eq!(line.rest(&mut String::new()), rest);
+            let mut form = LogForm::new(RecordKind::Prediction, None);
+            form.members.insert(LogMember::Model, path.into());
+            let shown: std::collections::BTreeMap<_, _> =
+                form.preview(text.as_bytes()).into_iter().collect();
+            assert_eq!(shown["model"].as_deref(), taken, "{text}");
+            assert_eq!(shown["output"].as_deref(), Some(rest));
         }
     }
 
@@ -329,40 +233,5 @@ mod tests {
         );
         assert_eq!(flat(&"x".repeat(257), r#"{"a":1,"b":2}"#).len(), 1);
         assert_eq!(flat("output", "0.93"), [("output".into(), "0.93".into())]);
-    }
-
-    #[test]
-    fn times_are_read_as_logs_write_them() {
-        for (written, expected) in [
-            (
-                "\"2026-11-03T08:12:44.120+01:00\"",
-                "2026-11-03T07:12:44.120000Z",
-            ),
-            ("\"2026-11-03 08:14:02\"", "2026-11-03T08:14:02.000000Z"),
-            ("\"2026-11-03T08:15:00Z\"", "2026-11-03T08:15:00.000000Z"),
-            ("\"2026-11-03 08:15:00,123\"", "2026-11-03T08:15:00.123000Z"),
-            ("1793694764", "2026-11-03T08:32:44.000000Z"),
-            ("1793694764510.25", "2026-11-03T08:32:44.510250Z"),
-            ("1793694764510250", "2026-11-03T08:32:44.510250Z"),
-            ("1793694764510250999", "2026-11-03T08:32:44.510250Z"),
-            ("\"1793694764.51\"", "2026-11-03T08:32:44.510000Z"),
-            (
-                "\"2026-11-03T08:15:00.123456789Z\"",
-                "2026-11-03T08:15:00.123456Z",
-            ),
-            (
-                "\"2026-11-03T09:15:00+0100\"",
-                "2026-11-03T08:15:00.000000Z",
-            ),
-            ("\"2026-11-03\"", "2026-11-03T00:00:00.000000Z"),
-            ("1793694764.5e3", "none"),
-            ("17", "none"),
-            ("\"yesterday\"", "none"),
-            ("-1", "none"),
-            ("1e12", "none"),
-        ] {
-            let found = time(written).map_or_else(|| "none".to_owned(), |it| it.to_string());
-            assert_eq!(found, expected, "{written}");
-        }
     }
 }

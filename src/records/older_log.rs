@@ -8,7 +8,8 @@ use serde_json::value::RawValue;
 use sha2::{Digest as _, Sha256};
 
 use super::book::RecordBook;
-use super::log_line::{LogLine, LoggedMember, lines_of, original, unquoted, with_plain_numbers};
+use super::log_line::{LoggedMember, fields_of, lines_of, unquoted};
+use super::paths::children;
 use super::{RecordKind, RecordsError, governance_export};
 use crate::storage::LockTimeout;
 use crate::values::digest::Digest;
@@ -43,7 +44,7 @@ pub struct OlderLog {
 #[derive(Debug, thiserror::Error)]
 pub enum OlderLogError {
     /// Its hash chain is broken at the entry with this number.
-    #[error("entry {0}: expected the hash of the entry before, and its own over all else in it")]
+    #[error("entry {0}: its hash does not match its content or the previous entry")]
     BrokenChain(u64),
     /// It can't be read.
     #[error(transparent)]
@@ -66,7 +67,7 @@ impl OlderLog {
         book.write_note(RecordKind::OlderLog, Some((name, self.sha256)), self, now)
     }
 
-    /// Looks at a log, and follows its hashes if it has some: each over the entry's JSON with sorted keys, without spaces and
+    /// Looks at a log, and follows its hashes if it has some: each over the entry's JSON with sorted keys, compact or spaced as by Python, and
     /// without `entry_hash`.
     ///
     /// # Errors
@@ -104,7 +105,7 @@ impl OlderLog {
 
     /// Checks the next link. If any line has hashes, all must have them.
     fn follow(&mut self, line: &str) -> Result<(), OlderLogError> {
-        let Some([previous, own, computed]) = hashes(line) else {
+        let Some((previous, own, is_intact)) = hashes(line) else {
             let broken = |_| Err(OlderLogError::BrokenChain(self.entries));
             return self.last_hash.as_ref().map_or(Ok(()), broken);
         };
@@ -113,7 +114,7 @@ impl OlderLog {
             None if self.entries == 1 => Digest::ZERO.to_string(),
             None => return Err(OlderLogError::BrokenChain(1)),
         };
-        if previous != last || own != computed {
+        if previous != last || !is_intact {
             return Err(OlderLogError::BrokenChain(self.entries));
         }
         (self.format, self.last_hash) = ("hash-chain", Some(own));
@@ -131,39 +132,48 @@ impl OlderLog {
     }
 }
 
-/// The hash of the entry before, the hash that an entry states as its own, and the one that it has.
-fn hashes(line: &str) -> Option<[String; 3]> {
-    let mut line = LogLine::new(line);
-    let own = unquoted(line.take("entry_hash", Some)?);
-    let previous = unquoted(line.members.iter().find(|it| it.name == "prev_hash")?.value);
-    let computed = Digest::of(sorted_object(line.members, 0).as_bytes());
-    Some([previous.into(), own.into(), computed.to_string()])
+/// Returns the hash of the previous entry, the entry's own hash, and whether that is correct.
+fn hashes(line: &str) -> Option<(String, String, bool)> {
+    let mut fields = fields_of(line)?;
+    let place = fields
+        .iter()
+        .position(|field| field.name == "entry_hash" && field.value != "null")?;
+    let own = unquoted(fields.remove(place).value);
+    let previous = unquoted(fields.iter().find(|field| field.name == "prev_hash")?.value);
+    // The last form keeps nested values as written, because Python sorts integer keys numerically.
+    let is_intact = [(" ", 0), ("", 0), (" ", MAX_DEPTH)]
+        .into_iter()
+        .any(|(space, depth)| {
+            Digest::of(sorted_object(&mut fields, space, depth).as_bytes()).to_string() == own
+        });
+    Some((previous.into(), own.into(), is_intact))
 }
 
-fn sorted_object(mut members: Vec<LoggedMember<'_>>, depth: usize) -> String {
-    members.sort_by(|one, other| one.name.cmp(&other.name));
-    let member = |it: &LoggedMember<'_>| format!("{}:{}", it.quoted, sorted(it.value, depth + 1));
+fn sorted_object(fields: &mut [LoggedMember<'_>], space: &str, depth: usize) -> String {
+    fields.sort_by(|one, other| one.name.cmp(&other.name));
+    let pairs = fields.iter().map(|field| {
+        format!(
+            "{}:{space}{}",
+            field.quoted,
+            sorted(field.value, space, depth + 1)
+        )
+    });
     format!(
         "{{{}}}",
-        members.iter().map(member).collect::<Vec<_>>().join(",")
+        pairs.collect::<Vec<_>>().join(&format!(",{space}"))
     )
 }
 
-/// A value with sorted keys and without spaces. Strings and numbers stay as they were written.
-fn sorted(value: &str, depth: usize) -> String {
-    if depth > MAX_DEPTH {
-        return value.to_owned();
+/// Returns a value with sorted keys and `space` after each separator. Strings and numbers stay as written.
+fn sorted(value: &str, space: &str, depth: usize) -> String {
+    match children(value).filter(|_| depth <= MAX_DEPTH) {
+        None => value.to_owned(),
+        Some(mut fields) if value.starts_with('{') => sorted_object(&mut fields, space, depth),
+        Some(items) => {
+            let items = items
+                .iter()
+                .map(|item| sorted(item.value, space, depth + 1));
+            format!("[{}]", items.collect::<Vec<_>>().join(&format!(",{space}")))
+        }
     }
-    let (members, plain) = (LogLine::new(value).members, with_plain_numbers(value));
-    if !members.is_empty() {
-        return sorted_object(members, depth);
-    }
-    let Ok(items) = serde_json::from_str::<Vec<&RawValue>>(&plain) else {
-        return value.to_owned();
-    };
-    let item = |it: &RawValue| sorted(original(it.get(), &plain, value), depth + 1);
-    format!(
-        "[{}]",
-        items.into_iter().map(item).collect::<Vec<_>>().join(",")
-    )
 }

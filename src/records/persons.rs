@@ -18,10 +18,10 @@ use aws_lc_rs::hmac;
 use indexmap::IndexMap;
 use zeroize::Zeroizing;
 
-use super::RecordsError;
 use super::book::{RecordBook, records_dir};
+use super::{RecordsError, spelling};
 use crate::keys::private_files;
-use crate::keys::secret::{self, SecretError};
+use crate::keys::secret::{self, SecretBytes, SecretError};
 use crate::storage::{LockTimeout, files};
 use crate::values::digest::Digest;
 
@@ -42,29 +42,46 @@ const LONGEST_RECENT: usize = 256;
 /// # Errors
 /// [`RecordsError`] where the keys are missing or can't be used.
 pub fn pseudonym(ledger: &Path, person: &str) -> Result<Option<Digest>, RecordsError> {
-    Ok(PersonKeys::open(ledger, false)?.find(person)?.pseudonym)
+    Ok(PersonKeys::open(ledger, false)?
+        .pseudonyms(person)?
+        .first()
+        .copied())
 }
 
 /// Destroys a person's key, durably: nobody can tell any more which records were theirs. Later records get another pseudonym,
-/// whichever program writes them.
+/// whichever program writes them. [`RecordLog::forget`](super::RecordLog::forget) also records the erasure.
 ///
 /// # Errors
 /// [`RecordsError`] where the keys can't be written, or another program keeps its turn for longer than `wait`.
 pub fn forget(ledger: &Path, person: &str, wait: LockTimeout) -> Result<(), RecordsError> {
     let _turn = RecordBook::open(ledger, wait)?;
-    let mut keys = PersonKeys::open(ledger, true)?;
-    let slot = keys.find(person)?;
-    if slot.pseudonym.is_some() {
-        let written = keys.file.write_all_at(&FORGOTTEN, slot.offset);
-        let synced = written.and_then(|()| keys.file.sync_all());
-        if synced.is_err() {
-            // The disk may still have the key, so the next attempt has to find it.
-            let bucket = slot.offset - slot.offset % BUCKET as u64;
-            let _ = keys.file.write_all_at(keys.bucket.as_slice(), bucket);
-        }
-        synced.map_err(failed(&keys.path))?;
-    }
+    PersonKeys::open(ledger, true)?.destroy(person)?;
     Ok(())
+}
+
+/// A person's key and its offset in the file. Slots are never reused.
+#[derive(Clone)]
+pub(super) struct PersonKey {
+    pub(super) secret: SecretBytes,
+    pub(super) slot: u64,
+}
+
+impl PersonKey {
+    pub(super) fn random(slot: u64) -> Result<Self, SecretError> {
+        Ok(Self {
+            secret: secret::random()?,
+            slot,
+        })
+    }
+
+    fn read(content: &[u8; SLOT], slot: u64) -> Option<Self> {
+        let secret = Zeroizing::new(*content.last_chunk()?);
+        (*content != FREE && *content != FORGOTTEN).then_some(Self { secret, slot })
+    }
+
+    fn pseudonym(&self) -> Digest {
+        Digest::of(self.secret.as_slice())
+    }
 }
 
 /// The keys of persons. A writer opens them anew for each turn: between two, anybody may have been forgotten.
@@ -74,7 +91,8 @@ pub(super) struct PersonKeys {
     bytes: u64,
     names: hmac::Key,
     bucket: Zeroizing<[u8; BUCKET]>,
-    recent: IndexMap<String, Digest>,
+    /// Keys are boxed so that growing the map leaves no copy of them behind.
+    recent: IndexMap<String, (Digest, Box<PersonKey>)>,
     /// The offsets of the keys that were made since the last sync.
     new: Vec<u64>,
     /// True if a key was used that may not be on the disk yet: a writer that was killed leaves such keys, too.
@@ -87,7 +105,7 @@ struct KeySlot {
     tag: hmac::Tag,
     offset: u64,
     level_end: u64,
-    pseudonym: Option<Digest>,
+    key: Option<PersonKey>,
 }
 
 impl PersonKeys {
@@ -138,16 +156,65 @@ impl PersonKeys {
 
     /// The pseudonym of a person, a new one if need be. No record may carry it before [`sync`](Self::sync).
     pub(super) fn pseudonym(&mut self, person: &str) -> Result<Digest, SecretError> {
-        if let Some(pseudonym) = self.recent.get(person) {
-            return Ok(*pseudonym);
+        match self.recent.get(person) {
+            Some((pseudonym, _)) => Ok(*pseudonym),
+            None => Ok(self.key(person)?.pseudonym()),
         }
-        let slot = self.find(person)?;
-        self.needs_sync |= slot.pseudonym.is_none() || !self.was_synced;
-        let pseudonym = slot.pseudonym.map_or_else(|| self.add(&slot), Ok)?;
+    }
+
+    /// Returns a person's key, creating it if needed. It is durable only after [`sync`](Self::sync).
+    pub(super) fn key(&mut self, person: &str) -> Result<PersonKey, SecretError> {
+        if let Some((_, key)) = self.recent.get(person) {
+            return Ok(PersonKey::clone(key));
+        }
+        let mut slot = self.find(&spelling::canonical(person))?;
+        self.needs_sync |= slot.key.is_none() || !self.was_synced;
+        let key = slot.key.take().map_or_else(|| self.add(&slot), Ok)?;
         if self.recent.len() < MOST_RECENT && person.len() <= LONGEST_RECENT {
-            self.recent.insert(person.to_owned(), pseudonym);
+            self.recent
+                .insert(person.to_owned(), (key.pseudonym(), Box::new(key.clone())));
         }
-        Ok(pseudonym)
+        Ok(key)
+    }
+
+    /// Returns the key in a slot, unless it was destroyed.
+    pub(super) fn key_in(&self, slot: u64) -> Result<Option<PersonKey>, SecretError> {
+        let mut content = Zeroizing::new(FREE);
+        if (BUCKET as u64..self.bytes).contains(&slot) && slot.is_multiple_of(SLOT as u64) {
+            self.file
+                .read_exact_at(content.as_mut_slice(), slot)
+                .map_err(failed(&self.path))?;
+        }
+        Ok(PersonKey::read(&content, slot))
+    }
+
+    /// Returns the pseudonyms of all spellings of a name, that of the given one first.
+    pub(super) fn pseudonyms(&mut self, person: &str) -> Result<Vec<Digest>, SecretError> {
+        let mut found = Vec::new();
+        for name in spelling::variants(person) {
+            found.extend(self.find(&name)?.key.map(|key| key.pseudonym()));
+        }
+        Ok(found)
+    }
+
+    /// Durably overwrites the keys of all spellings of a name, and returns whether there were any.
+    pub(super) fn destroy(&mut self, person: &str) -> Result<bool, SecretError> {
+        let mut was_known = false;
+        for name in spelling::variants(person) {
+            let Some(PersonKey { slot, .. }) = self.find(&name)?.key else {
+                continue;
+            };
+            let written = self.file.write_all_at(&FORGOTTEN, slot);
+            if let Err(error) = written.and_then(|()| self.file.sync_all()) {
+                // The disk may still have the key, so the next attempt has to find it.
+                let _ = self
+                    .file
+                    .write_all_at(self.bucket.as_slice(), slot - slot % BUCKET as u64);
+                return Err(failed(&self.path)(error));
+            }
+            was_known = true;
+        }
+        Ok(was_known)
     }
 
     /// Makes the keys durable whose pseudonyms were handed out.
@@ -194,27 +261,27 @@ impl PersonKeys {
                     tag,
                     offset,
                     level_end: start + buckets * BUCKET as u64,
-                    pseudonym: (*slot != FREE).then(|| Digest::of(&slot[32..])),
+                    key: PersonKey::read(slot, offset),
                 });
             }
         }
         Err(failed(&self.path)(io::ErrorKind::FileTooLarge.into()))
     }
 
-    fn add(&mut self, slot: &KeySlot) -> Result<Digest, SecretError> {
+    fn add(&mut self, slot: &KeySlot) -> Result<PersonKey, SecretError> {
         if self.bytes < slot.level_end {
             self.file
                 .set_len(slot.level_end)
                 .map_err(failed(&self.path))?;
             self.bytes = slot.level_end;
         }
-        let key = secret::random()?;
-        let content = Zeroizing::new([slot.tag.as_ref(), key.as_slice()].concat());
+        let key = PersonKey::random(slot.offset)?;
+        let content = Zeroizing::new([slot.tag.as_ref(), key.secret.as_slice()].concat());
         self.new.push(slot.offset);
         self.file
             .write_all_at(&content, slot.offset)
             .map_err(failed(&self.path))?;
-        Ok(Digest::of(key.as_slice()))
+        Ok(key)
     }
 }
 

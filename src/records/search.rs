@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::book::records_dir;
 use super::log_form::short;
-use super::{RecordKind, RecordsError, StoredRecord};
+use super::{RecordKind, RecordMark, RecordsError, StoredRecord, spelling};
 use crate::chain::lines::LineReader;
 use crate::rules::grants::CheckReason;
 use crate::storage::{LedgerReader, OpenError};
@@ -30,7 +30,7 @@ pub struct RecordQuery {
     pub model: Option<String>,
     /// The grant that allowed it.
     pub grant: Option<GrantId>,
-    /// A text that stands in the output, as the log wrote it.
+    /// A text that stands in the output, however it is escaped or composed.
     pub text: Option<String>,
     /// The earliest time at which it happened.
     pub since: Option<Timestamp>,
@@ -39,7 +39,8 @@ pub struct RecordQuery {
 }
 
 impl RecordQuery {
-    /// Shows each record beside a ledger that meets the conditions, once and in order.
+    /// Shows each record beside a ledger that meets the conditions, once and in order. Erasable content stays
+    /// encrypted; [`RecordLog::search`](super::RecordLog::search) decrypts it.
     ///
     /// # Errors
     /// [`RecordsError`] where they can't be read or one that is found was changed, or the first error of `see`.
@@ -48,16 +49,34 @@ impl RecordQuery {
         ledger: &Path,
         mut see: impl FnMut(&StoredRecord<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
+        self.search_fields(ledger, self.person.as_slice(), |record| {
+            let has_text = |text: &String| {
+                !record.has(RecordMark::Erasable) && spelling::contains(&record.output(), text)
+            };
+            if self.text.as_ref().is_none_or(has_text) {
+                see(record)
+            } else {
+                Ok(())
+            }
+        })
+    }
+
+    /// Applies every condition except the text. `persons` are the pseudonyms of one person, if any.
+    pub(super) fn search_fields<E: From<RecordsError>>(
+        &self,
+        ledger: &Path,
+        persons: &[Digest],
+        mut see: impl FnMut(&StoredRecord<'_>) -> Result<(), E>,
+    ) -> Result<(), E> {
         let files = match reader(ledger) {
             Err(RecordsError::None(_)) => return Ok(()),
             files => files?,
         };
-        let wanted = WantedMembers::of(self, &files)?;
+        let wanted = WantedMembers::of(self, persons, &files)?;
         scan(&files, has_any(&wanted.needles()), |record| {
             let is_in_time = self.since.is_none_or(|it| it <= record.happened_at)
                 && self.until.is_none_or(|it| record.happened_at < it);
-            let has_text = |it: &String| record.output().contains(it);
-            if is_in_time && wanted.are_in(record) && self.text.as_ref().is_none_or(has_text) {
+            if is_in_time && wanted.are_in(record) {
                 see(record)?;
             }
             Ok(())
@@ -68,7 +87,7 @@ impl RecordQuery {
 /// The values of a query as they stand in lines.
 struct WantedMembers {
     request: Option<String>,
-    person: Option<String>,
+    persons: Vec<String>,
     subject: Option<String>,
     model: Option<String>,
     grant: Option<String>,
@@ -77,13 +96,21 @@ struct WantedMembers {
 }
 
 impl WantedMembers {
-    fn of(query: &RecordQuery, files: &LedgerReader) -> Result<Self, RecordsError> {
+    fn of(
+        query: &RecordQuery,
+        persons: &[Digest],
+        files: &LedgerReader,
+    ) -> Result<Self, RecordsError> {
         let name = |it: &String| json!(short(it.into())).to_string();
-        let person = query.person.map(|it| json!(it).to_string());
-        let requests = person.as_ref().map(|it| own_requests(it, files));
+        let persons: Vec<_> = persons
+            .iter()
+            .map(|person| json!(person).to_string())
+            .collect();
+        let quoted: Vec<_> = persons.iter().map(String::as_str).collect();
+        let requests = (!quoted.is_empty()).then(|| own_requests(&quoted, files));
         Ok(Self {
             request: query.request.as_ref().map(name),
-            person,
+            persons,
             subject: query.subject.as_ref().map(|it| json!(it).to_string()),
             model: query.model.as_ref().map(name),
             grant: query.grant.map(|it| json!(it).to_string()),
@@ -93,8 +120,13 @@ impl WantedMembers {
 
     /// Texts of which every wanted line has one.
     fn needles(&self) -> Vec<&str> {
-        if let (Some(person), None) = (&self.person, &self.request) {
-            return vec![person, RecordKind::FollowUp.name()];
+        if !self.persons.is_empty() && self.request.is_none() {
+            return self
+                .persons
+                .iter()
+                .map(String::as_str)
+                .chain([RecordKind::FollowUp.name()])
+                .collect();
         }
         let rarest_first = [&self.request, &self.grant, &self.model, &self.subject];
         let rarest = rarest_first.into_iter().find_map(Option::as_deref);
@@ -111,7 +143,12 @@ impl WantedMembers {
                 .about
                 .is_some_and(|it| self.requests.contains(it.as_bytes()));
         (is(&self.request, record.request) || is(&self.request, record.about))
-            && (is(&self.person, record.person) || follows_person)
+            && (self.persons.is_empty()
+                || self
+                    .persons
+                    .iter()
+                    .any(|person| record.person == Some(person))
+                || follows_person)
             && is(&self.subject, record.subject)
             && is(&self.model, record.model)
             && is(&self.grant, record.grant.filter(|_| is_granted))
@@ -119,13 +156,17 @@ impl WantedMembers {
 }
 
 /// The requests of a person that no record of another person has, too: of a shared one, nobody knows whom a follow-up is about.
-fn own_requests(person: &str, files: &LedgerReader) -> Result<BTreeSet<Vec<u8>>, RecordsError> {
+fn own_requests(persons: &[&str], files: &LedgerReader) -> Result<BTreeSet<Vec<u8>>, RecordsError> {
     let (mut own, mut shared) = (BTreeSet::<Vec<u8>>::new(), BTreeSet::new());
-    scan::<RecordsError>(files, has_any(&[person]), |record| {
+    scan::<RecordsError>(files, has_any(persons), |record| {
         own.extend(
             record
                 .request
-                .filter(|_| record.person == Some(person))
+                .filter(|_| {
+                    record
+                        .person
+                        .is_some_and(|person| persons.contains(&person))
+                })
                 .map(Vec::from),
         );
         Ok(())
@@ -143,7 +184,9 @@ fn own_requests(person: &str, files: &LedgerReader) -> Result<BTreeSet<Vec<u8>>,
             .any(|at| starts_with_own(&line[at + name.needle().len()..]))
     };
     scan::<RecordsError>(files, has_own, |record| {
-        let is_other = record.person.is_some_and(|it| it != person);
+        let is_other = record
+            .person
+            .is_some_and(|person| !persons.contains(&person));
         shared.extend(record.request.filter(|_| is_other).map(Vec::from));
         Ok(())
     })?;

@@ -17,9 +17,9 @@ use std::thread;
 
 use super::book::records_dir;
 use super::deletion::start_of_rest;
-use super::judgement::{Judgement, RecentAnswers};
+use super::judgement::{RecentAnswers, grant_kinds};
 use super::search::reader;
-use super::{RecordsError, StoredRecord};
+use super::{RecordLog, RecordsError, StoredRecord, VerifyLogError};
 use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
 use crate::chain::lines::ReadLineError;
 use crate::chain::verify::{ChainVerifier, VerifyError};
@@ -68,8 +68,18 @@ pub struct RecordCounts {
 /// Verifies the whole chain, and judges it once more by a [settled](State::settled) state of the ledger.
 ///
 /// # Errors
-/// [`RecordsError`] for the first line that was changed, removed or put in.
+/// [`RecordsError`] for the first line that was changed, removed or put in, and [`RecordsError::Missing`] if the records
+/// no longer match the anchor that this directory remembers. [`RecordLog::verify`] also checks a given member's anchor.
 pub fn verify(ledger: &Path, state: &State) -> Result<VerifiedRecords, RecordsError> {
+    RecordLog::at(ledger)
+        .verify(state, &[], None)
+        .map_err(|error| match error {
+            VerifyLogError::Records(error) => error,
+            VerifyLogError::Anchor(anchor) => RecordsError::Missing { seq: anchor.size },
+        })
+}
+
+pub(super) fn verify_chain(ledger: &Path, state: &State) -> Result<VerifiedRecords, RecordsError> {
     let files = reader(ledger)?;
     let (tip, merkle) = start_of_rest(&files)?;
     let mut joined = Joined {
@@ -170,12 +180,30 @@ impl CheckedChunk {
 /// Judges a record by the whole ledger, with the period for which the answer holds. What can't be read was not allowed.
 fn was_allowed(record: &StoredRecord<'_>, state: &State) -> (bool, Range<Timestamp>) {
     let at = record.happened_at;
-    let Ok(context) = serde_json::from_str(record.context.unwrap_or("{}")) else {
+    let context = serde_json::from_str(&super::marks::strip(record.context.unwrap_or("{}")));
+    let (Ok(context), Some(Ok(subject))) = (context, record.subject.map(serde_json::from_str))
+    else {
         return (false, at..at);
     };
-    let subject = record.subject.and_then(|it| serde_json::from_str(it).ok());
-    let (judgement, period) = Judgement::of(state, record.kind, subject.as_ref(), &context, at);
-    (judgement.reason == CheckReason::Granted, period)
+    // This audits the group's history, so the installation's present health plays no part.
+    let (grants, kinds) = (&state.grants, grant_kinds(record.kind));
+    let mut period = Timestamp::EARLIEST..Timestamp::MAX;
+    for change in kinds
+        .iter()
+        .flat_map(|kind| grants.changes(*kind, &subject))
+    {
+        if change <= at {
+            period.start = period.start.max(change);
+        } else {
+            period.end = period.end.min(change);
+        }
+    }
+    (
+        kinds
+            .iter()
+            .any(|kind| grants.check(*kind, &subject, &context, at).is_allowed()),
+        period,
+    )
 }
 
 /// Bytes that one thread checks at a time: the longest line with its line feed.

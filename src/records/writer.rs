@@ -6,7 +6,8 @@
     reason = "a writer has a clock and threads"
 )]
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -14,12 +15,16 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use super::book::RecordBook;
-use super::log_form::LogReader;
-use super::persons::PersonKeys;
-use super::{LogForm, RecordEvent, RecordedLog, RecordsError};
+use super::follow_ups::RequestIndex;
+use super::log_reader::LogReader;
+use super::{
+    LogForm, LogOptions, LogReport, PositionLock, Positions, RecordEvent, RecordedLog,
+    RecordsError, positions,
+};
 use crate::chain::line::EncodedBatch;
 use crate::chain::verify::DatedHead;
 use crate::ledger::Ledger;
+use crate::storage::LockTimeout;
 
 /// Time after which a busy writer lets other programs write, and after which an idle one does.
 const TURN: Duration = Duration::from_millis(250);
@@ -34,7 +39,8 @@ const LONG_BYTES: usize = 256 << 10;
 /// The outcome of a submission. All that share a write share its error.
 pub type RecordResult = Result<RecordedLog, Arc<RecordsError>>;
 
-type Answer = Box<dyn FnOnce(RecordResult) + Send>;
+type Outcome = Result<LogReport, Arc<RecordsError>>;
+type Answer = Box<dyn FnOnce(Outcome) + Send>;
 
 /// One member's records of what its models and agents did, each judged by a ledger.
 ///
@@ -54,6 +60,8 @@ type Answer = Box<dyn FnOnce(RecordResult) + Send>;
 /// ```
 #[derive(Debug, Clone)]
 pub struct Records {
+    dir: Arc<Path>,
+    wait: LockTimeout,
     queue: Sender<LogSubmission>,
     is_closed: Arc<AtomicBool>,
     /// Dropped behind the queue, whose end ends the thread.
@@ -72,11 +80,12 @@ impl Drop for WriterThread {
 
 struct LogSubmission {
     content: Content,
+    position: Option<(PathBuf, String)>,
     answer: Answer,
 }
 
 enum Content {
-    Lines(Arc<LogForm>, Vec<u8>),
+    Lines(Arc<LogOptions>, Vec<u8>),
     Events(Vec<RecordEvent>),
 }
 
@@ -99,6 +108,8 @@ impl Records {
             .spawn(move || writer.run())
             .map_err(|_| RecordsError::Closed)?;
         Ok(Self {
+            dir: ledger.dir().into(),
+            wait: ledger.options().wait,
             queue,
             is_closed,
             _thread: Arc::new(WriterThread(Some(thread))),
@@ -124,8 +135,39 @@ impl Records {
         lines: impl Into<Vec<u8>>,
         answer: impl FnOnce(RecordResult) + Send + 'static,
     ) {
+        self.append_with_then(LogOptions::new(form), lines, None, |outcome| {
+            answer(outcome.map(|report| report.counts))
+        });
+    }
+
+    /// As [`append`](Self::append), with more options, and with warnings in the result.
+    ///
+    /// # Errors
+    /// [`RecordsError`]. A doubtful row is marked, not refused.
+    pub fn append_with(
+        &self,
+        options: impl Into<Arc<LogOptions>>,
+        lines: impl Into<Vec<u8>>,
+    ) -> Result<LogReport, Arc<RecordsError>> {
+        let (answer, answered) = channel();
+        self.append_with_then(options, lines, None, move |outcome| {
+            drop(answer.send(outcome))
+        });
+        answered.recv().map_err(|_| RecordsError::Closed)?
+    }
+
+    /// As [`append_then`](Self::append_then), with more options. A `position` takes its new value
+    /// if and only if rows are recorded, even across a crash. Hold its lock until the answer.
+    pub fn append_with_then(
+        &self,
+        options: impl Into<Arc<LogOptions>>,
+        lines: impl Into<Vec<u8>>,
+        position: Option<(&PositionLock, String)>,
+        answer: impl FnOnce(Result<LogReport, Arc<RecordsError>>) + Send + 'static,
+    ) {
         let _ = self.queue.send(LogSubmission {
-            content: Content::Lines(form.into(), lines.into()),
+            content: Content::Lines(options.into(), lines.into()),
+            position: position.map(|(lock, value)| (lock.path(), value)),
             answer: Box::new(answer),
         });
     }
@@ -148,8 +190,17 @@ impl Records {
     ) {
         let _ = self.queue.send(LogSubmission {
             content: Content::Events(events),
-            answer: Box::new(answer),
+            position: None,
+            answer: Box::new(|outcome| answer(outcome.map(|report| report.counts))),
         });
+    }
+
+    /// Opens the read positions that make imports exactly-once.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the log cannot be opened for writing.
+    pub fn positions(&self) -> Result<Positions, RecordsError> {
+        Positions::open(&self.dir, self.wait)
     }
 
     /// Returns a function that lets no further write begin. Called from an answer, it keeps later lines from being recorded
@@ -170,9 +221,10 @@ struct RecordWriter {
 
 impl RecordWriter {
     fn run(mut self) {
-        let mut book = None;
+        let (mut book, mut requests) = (None, RequestIndex::default());
+        let dir = self.ledger.dir().to_owned();
         while let Some(first) = self.next_within(Duration::MAX) {
-            match self.begin_turn(&mut book) {
+            match self.begin_turn(&dir, &mut book, &mut requests) {
                 Ok((book, turn)) => turn.write_all(first, book),
                 Err(error) => {
                     // Those who waited meanwhile don't wait as long again, one after the other.
@@ -194,16 +246,19 @@ impl RecordWriter {
 
     fn begin_turn<'a>(
         &'a mut self,
+        dir: &'a Path,
         book: &'a mut Option<RecordBook>,
+        requests: &'a mut RequestIndex,
     ) -> Result<(&'a mut RecordBook, WriterTurn<'a>), RecordsError> {
-        let (dir, wait) = (self.ledger.dir(), self.ledger.options().wait);
+        let wait = self.ledger.options().wait;
         let book = match book {
             Some(book) => book,
             unopened => unopened.insert(RecordBook::open(dir, wait)?),
         };
         book.take_turn()?;
+        requests.begin_turn(book.tip().head.seq);
         let turn = WriterTurn {
-            reader: LogReader::new(PersonKeys::open(dir, true)?),
+            reader: LogReader::open(dir, requests)?,
             tip: book.tip(),
             begun: Instant::now(),
             writer: self,
@@ -215,7 +270,7 @@ impl RecordWriter {
 /// The time in which no other program writes records.
 struct WriterTurn<'a> {
     writer: &'a mut RecordWriter,
-    reader: LogReader,
+    reader: LogReader<'a>,
     /// The end of the last batch that was made, which may not be written yet.
     tip: DatedHead,
     begun: Instant,
@@ -256,11 +311,15 @@ impl WriterTurn<'_> {
         self.writer
             .waiting
             .extend(self.writer.submissions.try_iter());
-        let (state, now) = (ledger.state(), (ledger.options().clock)());
+        let authorizer = ledger.authorizer();
+        let now = authorizer
+            .as_ref()
+            .map_or_else(|_| ledger.now(), |authorizer| authorizer.now());
+        let mut positions = BTreeMap::new();
         let (mut next, mut answers) = (Some(first), Vec::new());
         self.reader.drafts.truncate(0);
         while let Some(it) = next.take() {
-            let report = match (&it.content, &state) {
+            let report = match (&it.content, &authorizer) {
                 (Content::Events(events), _) => {
                     events
                         .iter()
@@ -268,13 +327,15 @@ impl WriterTurn<'_> {
                     Ok(RecordedLog {
                         recorded: events.len() as u64,
                         ..RecordedLog::default()
-                    })
+                    }
+                    .into())
                 }
-                (Content::Lines(form, lines), Ok(state)) => {
-                    self.reader.read(form, lines, state, now)
+                (Content::Lines(options, lines), Ok(authorizer)) => {
+                    self.reader.read(options, lines, authorizer)
                 }
-                (_, Err(error)) => Err(RecordsError::Ledger(Arc::clone(error))),
+                (_, Err(error)) => Err(RecordsError::Ledger(error.clone().into())),
             };
+            positions.extend(it.position.filter(|_| report.is_ok()));
             // A failure ends the batch, so that it is told before anything behind it is written.
             if report.is_ok() && self.reader.drafts.bytes() < FULL_BYTES {
                 next = self.writer.waiting.pop_front();
@@ -283,14 +344,19 @@ impl WriterTurn<'_> {
         }
         let synced = self.reader.persons.sync().map_err(RecordsError::from);
         let lines = synced.and_then(|()| self.reader.drafts.chain(&mut self.tip, now));
-        RecordBatch { lines, answers }
+        RecordBatch {
+            lines,
+            positions,
+            answers,
+        }
     }
 }
 
 /// The lines of one write, if there are any, and those who wait for it.
 struct RecordBatch {
     lines: Result<Option<EncodedBatch>, RecordsError>,
-    answers: Vec<(Answer, RecordResult)>,
+    positions: BTreeMap<PathBuf, String>,
+    answers: Vec<(Answer, Outcome)>,
 }
 
 impl RecordBatch {
@@ -301,7 +367,9 @@ impl RecordBatch {
     fn write(self, book: &mut RecordBook, is_closed: &AtomicBool) {
         let written = match self.lines {
             _ if is_closed.load(SeqCst) => Err(RecordsError::Closed),
-            Ok(Some(lines)) => book.write(&lines),
+            Ok(Some(lines)) => (self.positions.into_iter())
+                .try_for_each(|(path, value)| positions::prepare(&path, value, lines.head()))
+                .and_then(|()| book.write(&lines)),
             nothing => nothing.map(drop),
         };
         let written = written.map_err(Arc::new);

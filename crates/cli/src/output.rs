@@ -61,6 +61,11 @@ impl CliOutput {
         }
     }
 
+    /// Returns whether the user asked for no warnings or progress.
+    pub const fn is_quiet(&self) -> bool {
+        self.quiet
+    }
+
     /// Returns whether the user asked for JSON.
     pub const fn is_json(&self) -> bool {
         self.json

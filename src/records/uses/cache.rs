@@ -7,22 +7,19 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{DailyUses, Details, Reasons, UseCounts, UsedName};
-use crate::records::{Enforcement, StoredRecord};
+use crate::records::{Enforcement, StoredRecord, disk};
 use crate::rules::kind::GrantKind;
-use crate::storage::{LedgerFiles, files};
+use crate::storage::LedgerFiles;
 use crate::values::digest::Digest;
 use crate::values::id::Subject;
 use crate::values::time::Timestamp;
 
 const FILE: &str = "uses.json";
-const VERSION: u32 = 1;
-const MAX_BYTES: u64 = 64 << 20;
 
 type Days = BTreeMap<Timestamp, Reasons>;
 
 #[derive(Serialize, Deserialize)]
 struct Saved {
-    version: u32,
     first_day: Timestamp,
     /// The oldest record on disk. It changes when records are pruned.
     first: u64,
@@ -34,9 +31,8 @@ struct Saved {
 }
 
 pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Option<UseCounts> {
-    let text = files::read_if_there(&log.dir().join(FILE), MAX_BYTES).ok()??;
-    let saved: Saved = serde_json::from_str(&text).ok()?;
-    let matches = (saved.version, saved.first) == (VERSION, first)
+    let saved: Saved = disk::load(&log.dir().join(FILE)).ok()??;
+    let matches = saved.first == first
         && saved.first_day <= first_day
         && hash_of(log, saved.last)? == saved.last_hash;
     let names = saved
@@ -72,7 +68,6 @@ pub(super) fn save(
     } = counts.clone();
     let (names, details) = (names.into_iter(), details.into_iter());
     let saved = Saved {
-        version: VERSION,
         first_day,
         first,
         last: next - 1,
@@ -85,12 +80,7 @@ pub(super) fn save(
             .collect(),
         enforcement,
     };
-    files::replace(
-        &log.dir().join(FILE),
-        0o640,
-        &serde_json::to_vec(&saved).ok()?,
-    )
-    .ok()
+    disk::save(&log.dir().join(FILE), &saved).ok()
 }
 
 fn hash_of(log: &LedgerFiles, seq: u64) -> Option<Digest> {

@@ -1,43 +1,40 @@
 //! `althing record`: put a log of what models and agents did on a chain of its own, judged by the ledger.
 
-mod input;
+mod options;
+mod progress;
 
-use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, Read as _};
-use std::path::PathBuf;
+use std::io::{self, BufReader};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use clap::{Args, Subcommand};
 use indexmap::IndexMap;
 use serde::Serialize;
+use signal_hook::consts::{SIGINT, SIGTERM};
 
-use super::check::context_of;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::statement_file::read_text;
 use crate::style::{escaped, fields, plural};
-use althing::Ledger;
-use althing::ledger::LedgerOptions;
-use althing::records::{
-    LogForm, LogMember, OlderLog, OlderLogError, RecordKind, RecordedLog, Records,
-};
-use althing::values::id::Subject;
+use althing::records::{LogOptions, OlderLog, OlderLogError, RecordKind, RecordsError};
+use althing::storage::AppendError;
+use althing_logs::{ImportReport, Importer, LogError, Rows};
+use options::RowArgs;
 
-/// Records what models and agents did, from a log on standard input.
+/// Records what models and agents did, from files or standard input.
 #[derive(Debug, Subcommand)]
 pub enum RecordCommand {
-    /// Answers of a model.
+    /// Record a model's predictions.
     #[command(after_long_help = help!(
-        "  althing record prediction --subject did:example:triage --context environment=prod \\
-      < predictions.jsonl
-  tail -F predictions.jsonl | althing record prediction --subjects models.json --person patient
+        "  althing record prediction predictions.csv --subject triage --timezone Europe/Berlin
+  althing record prediction --follow app.jsonl --subjects models.json --input prompt --erasable
 
-Each line is recorded as it stands, whatever it is, and can't be erased: try --dry-run first. Of each row below the first
-field that a line has is taken out, unless you name another. A dot leads into an object, as in --person patient.id:
+Records are permanent, so try a new log with --dry-run first. These fields are found by default,
+in any case style. To name another, give its path, such as body.messages[0].user.
 
-  --time           timestamp, @timestamp, time, ts, at, when
+  --time           timestamp, time, ts, at, when, datetime, event_time, created_at
   --model          model, model_name, agent
   --model-version  model_version
   --request        request, request_id
@@ -45,20 +42,20 @@ field that a line has is taken out, unless you name another. A dot leads into an
   --tool           tool
   --about          about
 
-models.json maps the names in the log to those that the group uses: {\"credit-lgbm\": \"did:example:credit\"}"
+models.json maps names in the log to subjects: {\"credit-lgbm\": \"did:example:credit\"}"
     ))]
     Prediction(RecordedLogArgs),
-    /// Uses of a tool by an agent.
+    /// Record an agent's tool calls.
     #[command(after_long_help = help!(
         "  althing record action --subject did:example:booker --input arguments < actions.jsonl"
     ))]
     Action(RecordedLogArgs),
-    /// Words on earlier records: overridden by a person, corrected, the true outcome.
+    /// Record overrides, corrections or outcomes of earlier requests.
     #[command(after_long_help = help!(
         "  echo '{\"about\":\"b1f6\",\"kind\":\"override\",\"by\":\"dr-lind\"}' | althing record follow-up"
     ))]
     FollowUp(RecordedLogArgs),
-    /// A log that you kept until now: its hash, and what can be checked of it.
+    /// Verify an existing audit log and record its hash.
     #[command(after_long_help = help!("  althing record older-log predictions-2025.jsonl"))]
     OlderLog(OlderLogArgs),
 }
@@ -73,65 +70,46 @@ pub struct OlderLogArgs {
 /// Arguments of `record`.
 #[derive(Debug, Args)]
 pub struct RecordedLogArgs {
-    /// The model or agent, as the group calls it: that of every line, whatever the line calls it.
+    /// The logs to import. Rows that were imported before are skipped. [default: standard input]
+    #[arg(value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Keep recording this file as it grows, each line once, across restarts and rotations.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["files", "again"])]
+    follow: Option<PathBuf>,
+    #[command(flatten)]
+    rows: RowArgs,
+    /// Mark rows with a doubtful time, a conflict or a missing field instead of refusing the log.
     #[arg(long)]
-    subject: Option<Subject>,
-    /// A JSON object that maps names in the log to subjects.
-    #[arg(long, value_name = "FILE", conflicts_with = "subject")]
-    subjects: Option<PathBuf>,
-    /// The circumstances, as in `althing check`.
-    #[arg(long, value_name = "KEY=VALUE")]
-    context: Vec<String>,
-    /// The model's files, or their digest, where a grant is for these alone.
-    #[arg(long, value_name = "PATH|SHA-256")]
-    artifact: Option<String>,
-    /// The field of each line with the time.
-    #[arg(long, value_name = "FIELD")]
-    time: Option<String>,
-    /// The field with the name of the model or agent.
-    #[arg(long, value_name = "FIELD")]
-    model: Option<String>,
-    /// The field with its version.
-    #[arg(long, value_name = "FIELD")]
-    model_version: Option<String>,
-    /// The field with the input: its hash is kept instead of it.
-    #[arg(long, value_name = "FIELD")]
-    input: Option<String>,
-    /// The field with the id of the request.
-    #[arg(long, value_name = "FIELD")]
-    request: Option<String>,
-    /// The field with the person: a pseudonym is kept instead.
-    #[arg(long, value_name = "FIELD")]
-    person: Option<String>,
-    /// The field with the tool.
-    #[arg(long, value_name = "FIELD")]
-    tool: Option<String>,
-    /// The field with the request that a follow-up is about.
-    #[arg(long, value_name = "FIELD")]
-    about: Option<String>,
-    /// Record nothing: show what is taken out of the first five lines, and what stays in clear as the output.
+    lenient: bool,
+    /// Record all rows, even those that were imported before.
+    #[arg(long)]
+    again: bool,
+    /// Show how the first five rows are read, and check the files, without recording anything.
     #[arg(long)]
     dry_run: bool,
 }
 
-impl CommandReport for RecordedLog {
+impl CommandReport for ImportReport {
     const SCHEMA: &'static str = "althing.recorded/1";
 
     fn text(&self) -> String {
-        let mut lines = vec![("recorded", plural(self.recorded as usize, "line"))];
+        let counts = &self.counts;
+        let mut lines = vec![("recorded", plural(counts.recorded as usize, "line"))];
         for (name, count) in [
-            ("late", self.late),
-            ("without a time", self.undated),
-            ("without a request", self.without_request),
-            ("without a person", self.without_person),
-            ("too long, only hashed", self.cut),
-            ("not UTF-8, read as Latin-1", self.latin1),
+            ("already recorded", self.already_recorded),
+            ("ignored titles or spans", self.ignored),
+            ("late", counts.late),
+            ("without a time", counts.undated),
+            ("without a request", counts.without_request),
+            ("without a person", counts.without_person),
+            ("too long, only hashed", counts.cut),
+            ("converted to UTF-8", counts.latin1),
         ] {
             if count > 0 {
                 lines.push((name, count.to_string()));
             }
         }
-        let reasons = self.reasons.iter();
+        let reasons = counts.reasons.iter();
         let reasons = reasons.map(|(reason, count)| ("not allowed", format!("{count}, {reason}")));
         lines.extend(reasons);
         fields(&lines)
@@ -150,33 +128,102 @@ pub fn run(
         RecordCommand::FollowUp(log) => (RecordKind::FollowUp, log),
         RecordCommand::OlderLog(log) => return anchor_older(log, session, output),
     };
-    let form = log.form(kind)?;
-    if log.dry_run {
-        return preview(&form, output);
+    let options = Arc::new(log.rows.options(kind)?);
+    let mut files: Vec<_> = log.files.iter().chain(&log.follow).cloned().collect();
+    if files.is_empty() {
+        files.push("-".into());
     }
-    // Once against what was seen of the ledger; from then on it is followed.
-    let options = LedgerOptions {
-        checked: Some(session.view()?.head),
-        wait: session.wait(),
-        clock: session.clock(),
-        ..LedgerOptions::default()
+    if log.dry_run {
+        files
+            .iter()
+            .try_for_each(|path| preview(path, log, &options, session, output))?;
+        return Ok(ExitReason::Ok);
+    }
+    let importer = log.importer(&options, session, output)?;
+    for signal in [SIGTERM, SIGINT] {
+        signal_hook::flag::register(signal, importer.stop_flag()).map_err(LogError::from)?;
+    }
+    let report = match &log.follow {
+        Some(path) => importer.follow(path),
+        None => importer.import(&files),
     };
-    let records = Records::open(&Ledger::open_with(session.dir()?, options)?)?;
-    output.report(&input::record(records, form)?);
+    // This ends the writer, which shares ownership of its error.
+    drop(importer);
+    output.report(&report?);
     Ok(ExitReason::Ok)
 }
 
-/// Shows how the first lines would be read.
-fn preview(form: &LogForm, output: &CliOutput) -> Result<ExitReason, CliError> {
-    let lines = io::stdin()
-        .lock()
-        .take(input::MAX_LINE_BYTES as u64)
-        .split(b'\n');
-    for line in lines.take(5) {
-        let line = line.map_err(|error| CliError::file("-".as_ref(), &error))?;
-        output.show(&LinePreview(form.preview(&line).into_iter().collect()))?;
+impl RecordedLogArgs {
+    fn importer(
+        &self,
+        options: &Arc<LogOptions>,
+        session: &CliSession,
+        output: &CliOutput,
+    ) -> Result<Importer, CliError> {
+        let importer = Importer::new(&session.ledger_for_records()?, Arc::clone(options))?;
+        let importer = importer
+            .format(self.rows.format)
+            .lenient(self.lenient)
+            .again(self.again);
+        Ok(if output.is_quiet() {
+            importer
+        } else {
+            progress::shown(importer)
+        })
     }
-    Ok(ExitReason::Ok)
+}
+
+impl From<LogError> for CliError {
+    fn from(error: LogError) -> Self {
+        let (code, message) = (error.code(), error.to_string());
+        let mut error = match error.into_records_error().and_then(Arc::into_inner) {
+            Some(cause @ RecordsError::Append(AppendError::DurabilityUnknown(_))) => Self::from(
+                cause,
+            )
+            .hint(
+                "more may be recorded; check the end of `althing records find` before you continue",
+            ),
+            Some(cause) => cause.into(),
+            None => return Self::new(ExitReason::Failure, code, message),
+        };
+        error.message = message;
+        error
+    }
+}
+
+/// Shows how the first rows would be read and, if there is a ledger, checks the log.
+fn preview(
+    path: &Path,
+    log: &RecordedLogArgs,
+    options: &Arc<LogOptions>,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<(), CliError> {
+    let mut rows = if path == Path::new("-") {
+        Rows::first(5, io::stdin(), None, log.rows.format, options)?
+    } else {
+        let file = File::open(path).map_err(|error| CliError::file(path, &error))?;
+        Rows::first(5, file, Some(path), log.rows.format, options)?
+    };
+    let lines = rows.take_lines();
+    for line in lines.split_inclusive(|byte| *byte == b'\n') {
+        output.show(&LinePreview(
+            options.preview(line, session.now()).into_iter().collect(),
+        ))?;
+    }
+    match session.view() {
+        Ok(_) if path.is_file() && !log.lenient && log.follow.is_none() => {
+            log.importer(options, session, output)?.check(path)?
+        }
+        Ok(view) => {
+            let report = options.inspect(&lines, &view.state, session.now());
+            report
+                .warnings()
+                .for_each(|warning| session.warn(&warning.to_string()));
+        }
+        Err(error) => session.warn(&format!("the rows were not checked: {}", error.message)),
+    }
+    Ok(())
 }
 
 #[derive(Serialize)]
@@ -241,47 +288,8 @@ impl CommandReport for OlderLogReport {
             self.0
                 .findings
                 .iter()
-                .map(|it| ("does not fit", it.clone())),
+                .map(|it| ("inconsistent", it.clone())),
         );
         fields(&lines)
-    }
-}
-
-impl RecordedLogArgs {
-    /// The way to read the log.
-    fn form(&self, kind: RecordKind) -> Result<LogForm, CliError> {
-        if self.subject.is_none() && self.subjects.is_none() && kind != RecordKind::FollowUp {
-            let message = "expected what the group calls the model or agent: --subject did:example:triage, or --subjects FILE \
-                 for a log about several";
-            return Err(CliError::usage("record.subject", message));
-        }
-        let subjects = match &self.subjects {
-            Some(file) => serde_json::from_str(&read_text(file)?).map_err(|error| {
-                let message = format!(
-                    "{}: expected names with their subjects: {error}",
-                    file.display()
-                );
-                CliError::usage("record.subjects", message)
-            })?,
-            None => BTreeMap::new(),
-        };
-        let members = [
-            (LogMember::About, &self.about),
-            (LogMember::Input, &self.input),
-            (LogMember::Model, &self.model),
-            (LogMember::Person, &self.person),
-            (LogMember::Request, &self.request),
-            (LogMember::Time, &self.time),
-            (LogMember::Tool, &self.tool),
-            (LogMember::Version, &self.model_version),
-        ];
-        let members = members.into_iter();
-        let members = members.filter_map(|(member, name)| Some((member, name.clone()?)));
-        Ok(LogForm {
-            context: context_of(&self.context, self.artifact.as_deref())?,
-            subjects,
-            members: members.collect(),
-            ..LogForm::new(kind, self.subject.clone())
-        })
     }
 }

@@ -1,6 +1,10 @@
 //! `althing records`: find, verify, sign and forget what was recorded.
 
 mod find;
+mod forget;
+mod logs;
+
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -12,11 +16,8 @@ use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use crate::style::{fields, good, plural};
-use althing::records::{
-    LOG, RecordCounts, RecordDeletion, RecordQuery, RecordsError, VerifiedRecords, forget,
-    pseudonym, verify,
-};
-use althing::rules::{Command, State};
+use althing::records::{RecordCounts, RecordDeletion, RecordLog, VerifiedRecords, VerifyLogError};
+use althing::rules::Command;
 use althing::values::digest::Digest;
 use althing::values::id::NodeId;
 use althing::values::key::PublicKey;
@@ -24,6 +25,9 @@ use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
 use althing_views::text;
 use find::{ExportRecordsArgs, FindArgs};
+use forget::ForgetArgs;
+pub use logs::LogSettingsArgs;
+use logs::LogsArgs;
 
 /// Looks at what `althing record` recorded.
 #[derive(Debug, Subcommand)]
@@ -35,25 +39,29 @@ pub enum RecordsCommand {
   althing records find --grant 3f2a | jq -r .output"
     ))]
     Find(FindArgs),
-    /// Verify all records, then print those that you ask for, as JSON lines or as a table. None is left out unnoticed.
+    /// Verify all records, then print the matching ones as JSON Lines or CSV.
     #[command(after_long_help = help!(
         "  althing records export --person 'Anna Lind' > anna-lind.jsonl
   althing records export --grant 3f2a --format csv > while-approved.csv"
     ))]
     Export(ExportRecordsArgs),
-    /// Check every byte, compare it with what you signed into the ledger, and judge each record once more by what the
-    /// group has decided since.
+    /// Verify the records against their anchor, and recheck verdicts against later decisions.
     #[command(after_long_help = help!(
         "  althing records verify\n  althing records verify --member clinic --log night-shift"
     ))]
-    Verify(RecordsOwnerArgs),
-    /// Sign the head of the records into the ledger: from then on nothing in them can be changed or left out unnoticed.
+    Verify {
+        #[command(flatten)]
+        owner: RecordsOwnerArgs,
+        #[command(flatten)]
+        logs: LogsArgs,
+    },
+    /// Sign the head of the records into the ledger, so that any later change is detected.
     #[command(after_long_help = help!("  althing records anchor --as clinic"))]
     Anchor(AnchorArgs),
-    /// Destroy the key of a person, so that nobody can tell any more which records are about it.
+    /// Destroy a person's key, which unlinks their records and erases the erasable ones.
     #[command(after_long_help = help!("  althing records forget 'Anna Lind'"))]
     Forget(ForgetArgs),
-    /// Delete the files of old months. A record says so, and everything else still verifies.
+    /// Delete the files of old months. The deletion is recorded, and the rest still verifies.
     #[command(after_long_help = help!("  althing records prune --before 2025-01-01"))]
     Prune(PruneArgs),
 }
@@ -64,15 +72,15 @@ pub struct RecordsOwnerArgs {
     /// The member whose records these are. [default: whoever has a key here]
     #[arg(long, value_name = "NAME")]
     member: Option<String>,
-    /// The member's name for them, where it keeps several.
-    #[arg(long, default_value = LOG)]
-    log: Slug,
+    /// The name that the log was anchored under. [default: its saved name, or records]
+    #[arg(long)]
+    log: Option<Slug>,
 }
 
 /// Arguments of `records prune`.
 #[derive(Debug, Args)]
 pub struct PruneArgs {
-    /// Files go in which every record was recorded before this time.
+    /// Delete the files in which every record was recorded before this time.
     #[arg(long, value_name = "TIME", value_parser = Timestamp::parse_rfc3339)]
     before: Timestamp,
     #[command(flatten)]
@@ -82,22 +90,16 @@ pub struct PruneArgs {
 /// Arguments of `records anchor`.
 #[derive(Debug, Args)]
 pub struct AnchorArgs {
-    /// Your name for these records, where you keep several.
-    #[arg(long, default_value = LOG)]
-    log: Slug,
+    /// The log's name; each of your machines needs its own. [default: its saved name, or records]
+    #[arg(long)]
+    log: Option<Slug>,
     #[command(flatten)]
     signing: SigningArgs,
 }
 
-/// Arguments of `records forget`.
-#[derive(Debug, Args)]
-pub struct ForgetArgs {
-    /// The person, as its logs name it.
-    person: String,
-}
-
 #[derive(Serialize)]
 struct VerifyReport {
+    log: Slug,
     records: u64,
     head: Digest,
     root: Digest,
@@ -115,6 +117,7 @@ impl CommandReport for VerifyReport {
 
     fn text(&self) -> String {
         let mut lines = vec![
+            ("log", self.log.to_string()),
             ("records", self.records.to_string()),
             ("head", self.head.to_string()),
             ("root", self.root.to_string()),
@@ -122,7 +125,7 @@ impl CommandReport for VerifyReport {
         for (name, count) in [
             ("not allowed", self.denied),
             ("late", self.late),
-            ("after a recall or freeze", self.recalled),
+            ("after a revocation or freeze", self.recalled),
             ("deleted", self.deleted),
         ] {
             if count > 0 {
@@ -130,35 +133,11 @@ impl CommandReport for VerifyReport {
             }
         }
         let anchored = self.anchored_at.map_or_else(
-            || "nothing: `althing records anchor` does it".to_owned(),
+            || "nothing yet; run `althing records anchor`".to_owned(),
             |at| format!("up to record {}, on {} UTC", self.anchored, text::time(at)),
         );
         lines.push(("signed into the ledger", anchored));
         format!("{}\n{}", good("the records are intact"), fields(&lines))
-    }
-}
-
-#[derive(Serialize)]
-struct ForgetReport {
-    unlinked: u64,
-    /// The number of records in whose output the name stands.
-    in_clear: u64,
-}
-
-impl CommandReport for ForgetReport {
-    const SCHEMA: &'static str = "althing.forgotten/1";
-
-    fn text(&self) -> String {
-        let records = plural(self.unlinked as usize, "record");
-        let mut text =
-            format!("forgotten: the key that linked {records} to this person is destroyed\n");
-        if self.in_clear > 0 {
-            let records = plural(self.in_clear as usize, "record");
-            text += &format!(
-                "But the name stays in clear in the output of {records}: `althing records find --text NAME` shows where.\n"
-            );
-        }
-        text + "Other ids in outputs, request ids in your own logs, backups of the keys, exports and receipts may still link them.\n"
     }
 }
 
@@ -171,55 +150,20 @@ pub fn run(
     match command {
         RecordsCommand::Find(asked) => find::find(asked, session, output)?,
         RecordsCommand::Export(asked) => find::export(asked, session, output)?,
-        RecordsCommand::Verify(owner) => {
-            output.show(&VerifyReport::of(&verified(owner, session)?))?
+        RecordsCommand::Verify { owner, logs } => {
+            for (name, verified) in verify_all(&logs.dirs(session)?, owner, session)? {
+                output.show(&VerifyReport::of(name, &verified))?;
+            }
         }
         RecordsCommand::Prune(prune) => delete(prune, session, output)?,
         RecordsCommand::Anchor(anchor) => return sign_head(anchor, session, output),
-        RecordsCommand::Forget(asked) => unlink(&asked.person, session, output)?,
+        RecordsCommand::Forget(asked) => forget::run(asked, session, output)?,
     }
     Ok(ExitReason::Ok)
 }
 
-/// Destroys a person's key, once somebody has agreed.
-fn unlink(person: &str, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
-    let dir = session.dir()?;
-    let query = RecordQuery {
-        person: pseudonym(dir, person)?,
-        ..RecordQuery::default()
-    };
-    if query.person.is_none() {
-        let message = "no record is about this person, or they were forgotten before";
-        return Err(CliError::new(
-            ExitReason::Failure,
-            "records.no-person",
-            message,
-        ));
-    }
-    let count = |query: RecordQuery| {
-        let mut count = 0;
-        let counted = query.search::<RecordsError>(dir, |_| {
-            count += 1;
-            Ok(())
-        });
-        counted.map(|()| count)
-    };
-    let unlinked = count(query)?;
-    let records = plural(unlinked as usize, "record");
-    session.confirm_loss(&format!("Unlink {records} from this person for ever?"))?;
-    forget(dir, person, session.wait())?;
-    let in_clear = count(RecordQuery {
-        text: Some(person.to_owned()),
-        ..RecordQuery::default()
-    });
-    let in_clear = in_clear
-        .map_err(|it| CliError::from(it).hint("the person's key is destroyed all the same"))?;
-    output.report(&ForgetReport { unlinked, in_clear });
-    Ok(())
-}
-
 impl VerifyReport {
-    fn of(verified: &VerifiedRecords) -> Self {
+    fn of(log: Slug, verified: &VerifiedRecords) -> Self {
         let anchor = verified.anchors.iter().max_by_key(|it| it.size);
         let RecordCounts {
             denied,
@@ -227,6 +171,7 @@ impl VerifyReport {
             recalled,
         } = verified.counts;
         Self {
+            log,
             records: verified.head.seq,
             head: verified.head.hash,
             root: verified.tree.root,
@@ -240,11 +185,14 @@ impl VerifyReport {
     }
 }
 
-/// Verifies the records, and refuses others than those whose head their member signed into the ledger.
-fn verified(asked: &RecordsOwnerArgs, session: &CliSession) -> Result<VerifiedRecords, CliError> {
+/// Verifies logs against the anchors of their member, and returns them with their names.
+fn verify_all(
+    dirs: &[PathBuf],
+    asked: &RecordsOwnerArgs,
+    session: &CliSession,
+) -> Result<Vec<(Slug, VerifiedRecords)>, CliError> {
     let present = session.state(PastArgs::default())?;
     let state = &*present.settled();
-    let verified = verify(session.dir()?, state)?;
     let nodes: Vec<NodeId> = match &asked.member {
         Some(name) => vec![resolve::member(state, name)?],
         None => {
@@ -256,36 +204,49 @@ fn verified(asked: &RecordsOwnerArgs, session: &CliSession) -> Result<VerifiedRe
             own.map(|(node, _)| node).collect()
         }
     };
-    let mut nodes = nodes.into_iter();
-    nodes.try_for_each(|node| refuse_others(node, &asked.log, state, &verified))?;
-    Ok(verified)
+    let verify = |dir: &Path, name: Option<&Slug>| -> Result<_, CliError> {
+        let log = RecordLog::at(dir);
+        let verified = log.verify(state, &nodes, name)?;
+        Ok((name.cloned().map_or_else(|| log.name(state), Ok)?, verified))
+    };
+    let all = dirs.iter().enumerate().map(|(index, dir)| {
+        verify(dir, asked.log.as_ref().filter(|_| index == 0)).map_err(|mut error| {
+            error.message = format!("{}: {}", dir.display(), error.message);
+            error
+        })
+    });
+    let all: Vec<_> = all.collect::<Result<_, _>>()?;
+    for name in nodes
+        .iter()
+        .filter_map(|node| state.records.get(node))
+        .flat_map(|logs| logs.keys())
+    {
+        let is_included = |(_, log): &(Slug, VerifiedRecords)| {
+            log.anchors.iter().any(|anchor| anchor.log == *name)
+        };
+        if !all.iter().any(|log| log.0 == *name || is_included(log)) {
+            session.warn(&format!(
+                "this member also anchors the log `{name}`, which is not included"
+            ));
+        }
+    }
+    Ok(all)
 }
 
-/// Refuses records that do not continue those whose head a member signed last under this name.
-fn refuse_others(
-    node: NodeId,
-    log: &Slug,
-    state: &State,
-    verified: &VerifiedRecords,
-) -> Result<(), CliError> {
-    let anchor = state.records.get(&node).and_then(|it| it.get(log));
-    let Some(anchor) = anchor.filter(|it| !verified.continues(it)) else {
-        return Ok(());
-    };
-    let message = format!(
-        "on {} UTC {} signed the head of {}, and these are not the same",
-        text::time(anchor.anchored_at),
-        state.members.name_of(node),
-        plural(anchor.size as usize, "record")
-    );
-    let error = CliError::new(ExitReason::Mismatch, "records.other", message);
-    Err(error.hint("name the log with --log if these are others; or somebody changed them"))
+impl From<VerifyLogError> for CliError {
+    fn from(error: VerifyLogError) -> Self {
+        match error {
+            VerifyLogError::Records(error) => error.into(),
+            error => Self::new(ExitReason::Mismatch, "records.other", error.to_string())
+                .hint("if this is another machine's log, give it its own name with --log; otherwise it was altered"),
+        }
+    }
 }
 
 /// Deletes old files, once somebody has agreed.
 fn delete(prune: &PruneArgs, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
     // Deleting must not hide that they were changed.
-    verified(&prune.owner, session)?;
+    verify_all(&[session.dir()?.to_owned()], &prune.owner, session)?;
     let (dir, now) = (session.dir()?, session.now());
     if prune.before > now {
         let message = format!(
@@ -302,9 +263,7 @@ fn delete(prune: &PruneArgs, session: &CliSession, output: &CliOutput) -> Result
     if let Some(until) = found.until {
         let records = plural(found.records as usize, "record");
         let until = text::time(until);
-        session.confirm_loss(&format!(
-            "Delete {records}, the last of {until} UTC, for ever?"
-        ))?;
+        session.confirm_loss(&format!("Permanently delete {records}, up to {until} UTC?"))?;
         found.carry_out(now)?;
     }
     output.report(&report);
@@ -329,7 +288,7 @@ impl CommandReport for PruneReport {
                     text::time(until)
                 )
             }
-            None => "nothing to delete: records go by whole months\n".to_owned(),
+            None => "nothing to delete: only whole months are pruned\n".to_owned(),
         }
     }
 }
@@ -340,15 +299,16 @@ fn sign_head(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     sign(&anchor.signing, session, output, |signer, state, now| {
-        let verified = verify(session.dir()?, state)?;
+        let log = RecordLog::at(session.dir()?);
         let node = signer.member(state)?;
-        refuse_others(node, &anchor.log, state, &verified)?;
+        let verified = log.verify(state, &[node], anchor.log.as_ref())?;
+        let name = anchor.log.clone().map_or_else(|| log.name(state), Ok)?;
         session.confirm(&format!(
             "You sign the head of {}.\n",
             plural(verified.tree.size as usize, "record")
         ))?;
         let machine = session.head_key_of(node, state)?;
-        let signed = machine.anchor(anchor.log.clone(), verified.tree, state, now)?;
+        let signed = machine.anchor(name, verified.tree, state, now)?;
         Ok(Command::AnchorRecords(signed))
     })
 }

@@ -1,5 +1,9 @@
 //! Records of what models and agents did, from logs as people write them.
 
+mod erasure;
+mod formats;
+mod once;
+
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::Stdio;
@@ -264,20 +268,6 @@ fn after_a_failed_write_the_error_says_where_to_go_on() {
     let records = place.json_lines("records export");
     let outputs = records.iter().map(|it| it["output"].as_str().unwrap());
     assert!(outputs.eq(lines.iter().map(|it| it.trim())));
-}
-
-#[test]
-fn a_log_in_another_form_is_refused_before_its_names_are_recorded_in_clear() {
-    let place = Place::founded();
-    let log = "\u{feff}{\"patient\":\"Anna Lind\"}\n".encode_utf16();
-    let log: Vec<u8> = log.flat_map(u16::to_le_bytes).collect();
-    for log in [&log[..], log.strip_suffix(b"\n\0").unwrap()] {
-        let told = place.run_with("record prediction --subject did:example:x", log);
-        assert!(told.exits(1).stderr.contains("iconv"));
-    }
-    let told = place.run_with("record follow-up", b"{\n  \"patient\": \"Anna Lind\"\n}\n");
-    assert!(told.exits(1).stderr.contains("jq -c"));
-    assert_eq!(found(&place, "").len(), 0);
 }
 
 #[test]

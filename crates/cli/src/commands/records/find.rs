@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use clap::{Args, ValueEnum};
 use indexmap::IndexSet;
 
-use super::{RecordsOwnerArgs, verified};
+use super::{LogsArgs, RecordsOwnerArgs, verify_all};
 use crate::error::CliError;
 use crate::output::CliOutput;
 use crate::resolve;
 use crate::session::CliSession;
-use althing::records::{RecordQuery, StoredRecord, flat, pseudonym};
-use althing::{Subject, Timestamp};
+use althing::records::{OpenedRecord, RecordLog, RecordQuery, flat};
+use althing::values::slug::Slug;
+use althing::{GrantKind, SubjectName, Timestamp};
 use althing_views::text::csv_line;
 
 /// The most columns of a table: as many as a spreadsheet has.
@@ -20,15 +21,15 @@ const MAX_COLUMNS: usize = 16_384;
 /// Arguments of `records find`.
 #[derive(Debug, Args)]
 pub struct FindArgs {
-    /// Only those of a request, and what was said about it later.
+    /// Only this request and its follow-ups.
     #[arg(long)]
     request: Option<String>,
-    /// Only those about a person, and what was said about them later.
+    /// Only this person's records and follow-ups.
     #[arg(long)]
     person: Option<String>,
     /// Only those of a model or agent, as the group calls it.
     #[arg(long)]
-    subject: Option<Subject>,
+    subject: Option<SubjectName>,
     /// Only those of a model or agent, as its log calls it.
     #[arg(long, value_name = "NAME")]
     model: Option<String>,
@@ -44,6 +45,8 @@ pub struct FindArgs {
     /// Only what happened before this time.
     #[arg(long, value_name = "TIME", value_parser = Timestamp::parse_rfc3339)]
     until: Option<Timestamp>,
+    #[command(flatten)]
+    logs: LogsArgs,
 }
 
 /// Arguments of `records export`.
@@ -68,7 +71,7 @@ enum RecordsFormat {
 
 /// Runs `althing records find`.
 pub fn find(find: &FindArgs, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
-    Selection::new(find, u64::MAX, session)?.print(output, |it| it.to_json() + "\n")
+    Selection::new(find, session)?.print(output, |json, _| json + "\n")
 }
 
 /// Runs `althing records export`.
@@ -77,83 +80,120 @@ pub fn export(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<(), CliError> {
-    let verified = verified(&export.owner, session)?;
-    if let deleted @ 1.. = verified.deleted {
-        session.warn(&format!(
-            "records up to number {deleted} were pruned, and are in no export"
-        ));
+    let verified = verify_all(&export.find.logs.dirs(session)?, &export.owner, session)?;
+    let mut selection = Selection::new(&export.find, session)?;
+    for (log, (name, verified)) in selection.logs.iter_mut().zip(verified) {
+        log.last = verified.head.seq;
+        if let deleted @ 1.. = verified.deleted {
+            session.warn(&format!("in the log `{name}`, records up to number {deleted} were pruned and are not exported"));
+        }
     }
-    let selection = Selection::new(&export.find, verified.head.seq, session)?;
     match export.format {
-        RecordsFormat::Jsonl => selection.print(output, |it| it.to_json() + "\n"),
+        RecordsFormat::Jsonl => selection.print(output, |json, _| json + "\n"),
         RecordsFormat::Csv => selection.print_table(output),
     }
 }
 
 /// The records that somebody asks for.
 struct Selection<'a> {
-    session: &'a CliSession,
-    /// `None` where it names a person of whom nothing is known.
-    query: Option<RecordQuery>,
+    logs: Vec<SelectedLog>,
+    query: RecordQuery,
+    person: Option<&'a str>,
+}
+
+struct SelectedLog {
+    log: RecordLog,
+    /// Shown with each record if there are several logs.
+    name: Option<Slug>,
     /// The last record that counts: more may come meanwhile.
     last: u64,
 }
 
 impl<'a> Selection<'a> {
-    fn new(find: &FindArgs, last: u64, session: &'a CliSession) -> Result<Self, CliError> {
-        let person = match &find.person {
-            Some(name) => pseudonym(session.dir()?, name)?,
-            None => None,
-        };
+    fn new(find: &'a FindArgs, session: &CliSession) -> Result<Self, CliError> {
+        let (dirs, person) = (find.logs.dirs(session)?, find.person.as_deref());
+        let (mut logs, mut is_known) = (Vec::new(), person.is_none());
+        for log in dirs.iter().map(RecordLog::at) {
+            if let Some(person) = person {
+                is_known |= !log.pseudonyms(person)?.is_empty();
+            }
+            let name = if dirs.len() > 1 {
+                Some(log.name(&session.view()?.state)?)
+            } else {
+                None
+            };
+            logs.push(SelectedLog {
+                log,
+                name,
+                last: u64::MAX,
+            });
+        }
+        if !is_known {
+            session.warn(
+                "no person has this name; they may be spelled differently or already forgotten",
+            );
+        }
         let grant = match &find.grant {
             Some(id) => Some(resolve::grant(&session.view()?.state, id)?),
             None => None,
         };
-        let query = (person.is_some() == find.person.is_some()).then(|| RecordQuery {
+        let subject = match &find.subject {
+            // A bare name is a model, unless the group knows it only as an agent.
+            Some(name) if name.subject(GrantKind::Model) != name.subject(GrantKind::Agent) => Some(
+                name.subject(
+                    name.resolve(&session.view()?.state)
+                        .map_or(GrantKind::Model, |(kind, _)| kind),
+                ),
+            ),
+            name => name.as_ref().map(|name| name.subject(GrantKind::Model)),
+        };
+        let query = RecordQuery {
             request: find.request.clone(),
-            person,
-            subject: find.subject.clone(),
+            person: None,
+            subject,
             model: find.model.clone(),
             grant,
             text: find.text.clone(),
             since: find.since,
             until: find.until,
-        });
-        if query.is_none() {
-            session.warn(
-                "no person is known by exactly this name: it is spelt otherwise, new, or forgotten",
-            );
-        }
+        };
         Ok(Self {
-            session,
+            logs,
             query,
-            last,
+            person,
         })
     }
 
+    /// Calls `see` with each record and its JSON.
     fn each(
         &self,
-        mut see: impl FnMut(&StoredRecord<'_>) -> Result<(), CliError>,
+        mut see: impl FnMut(String, &OpenedRecord<'_>) -> Result<(), CliError>,
     ) -> Result<(), CliError> {
-        let Some(query) = &self.query else {
-            return Ok(());
-        };
-        query.search(self.session.dir()?, |record| {
-            if record.line.seq <= self.last {
-                see(record)?;
-            }
-            Ok(())
-        })
+        self.logs
+            .iter()
+            .try_for_each(|SelectedLog { log, name, last }| {
+                log.search(&self.query, self.person, |record| {
+                    let mut json = record.to_json();
+                    if let Some(name) = name {
+                        json.insert_str(1, &format!("\"log\":\"{name}\","));
+                    }
+                    if record.stored().line.seq <= *last {
+                        see(json, record)
+                    } else {
+                        Ok(())
+                    }
+                })
+            })
     }
 
     fn print(
         &self,
         output: &CliOutput,
-        line_of: impl Fn(&StoredRecord<'_>) -> String,
+        line_of: impl Fn(String, &OpenedRecord<'_>) -> String,
     ) -> Result<(), CliError> {
         let mut text = String::new();
-        self.each(|record| {
-            text += &line_of(record);
+        self.each(|json, record| {
+            text += &line_of(json, record);
             if text.len() > 1 << 20 {
                 output.text(&std::mem::take(&mut text))?;
             }
@@ -165,20 +205,20 @@ impl<'a> Selection<'a> {
     /// Reads the records twice: the columns are known only once all were seen.
     fn print_table(&self, output: &CliOutput) -> Result<(), CliError> {
         let mut columns: IndexSet<String> = IndexSet::new();
-        self.each(|record| {
-            columns.extend(cells(record).map(|(name, _)| name));
+        self.each(|json, record| {
+            columns.extend(cells(&json, record).map(|(name, _)| name));
             if columns.len() <= MAX_COLUMNS {
                 return Ok(());
             }
-            let number = record.line.seq;
+            let number = record.stored().line.seq;
             let message =
                 format!("expected at most {MAX_COLUMNS} columns, found more by record {number}");
             Err(CliError::usage("records.columns", message)
                 .hint("ask for fewer records, or for --format jsonl"))
         })?;
         output.text(&csv_line(columns.iter().map(String::as_str)))?;
-        self.print(output, |record| {
-            let cells: BTreeMap<String, String> = cells(record).collect();
+        self.print(output, |json, record| {
+            let cells: BTreeMap<String, String> = cells(&json, record).collect();
             let cell = |name: &String| cells.get(name).map_or("", String::as_str);
             csv_line(columns.iter().map(cell))
         })
@@ -186,8 +226,8 @@ impl<'a> Selection<'a> {
 }
 
 /// The cells of a record by their columns: its own members, then those of its output. A second cell of one name is in `NAME#2`.
-fn cells(record: &StoredRecord<'_>) -> impl Iterator<Item = (String, String)> {
-    let own = flat("", &record.to_json()).into_iter();
+fn cells(json: &str, record: &OpenedRecord<'_>) -> impl Iterator<Item = (String, String)> {
+    let own = flat("", json).into_iter();
     let own = own.filter(|(name, _)| name != "output");
     let mut counts = BTreeMap::new();
     let cells = own.chain(flat("output", &record.output()));

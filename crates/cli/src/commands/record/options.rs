@@ -1,0 +1,155 @@
+//! The options of `althing record` that say how rows are read.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::commands::check::context_of;
+use crate::error::CliError;
+use crate::statement_file::read_text;
+use althing::records::{LogForm, LogMember, LogOptions, Preset, RecordKind};
+use althing::values::scope::ScopeKey;
+use althing::{GrantKind, SubjectName};
+use althing_logs::{Format, Zone};
+
+/// How to read the rows of a log.
+#[derive(Debug, Args)]
+pub struct RowArgs {
+    /// The model or agent of every row, as the group names it.
+    #[arg(long)]
+    subject: Option<SubjectName>,
+    /// A JSON object that maps names in the log to subjects.
+    #[arg(long, value_name = "FILE", conflicts_with = "subject")]
+    subjects: Option<PathBuf>,
+    /// The context of every row, as in `althing check`. Repeatable.
+    #[arg(long, value_name = "KEY=VALUE")]
+    context: Vec<String>,
+    /// Take a context key from a field with another name. Repeatable.
+    #[arg(long, value_name = "KEY=FIELD", value_parser = parse_context_field)]
+    context_field: Vec<(ScopeKey, String)>,
+    /// The model's files or their digest, if the grant names them.
+    #[arg(long, value_name = "PATH|SHA-256")]
+    artifact: Option<String>,
+    /// auto, jsonl, json, csv, tsv, or lines to take every line literally.
+    #[arg(long, default_value = "auto")]
+    pub format: Format,
+    /// The platform that wrote the log: otel, litellm, mlflow, openai-batch, anthropic-batch,
+    /// bedrock, sagemaker, langfuse or none. [default: detected]
+    #[arg(long, value_name = "NAME")]
+    preset: Option<Preset>,
+    /// The field with the time.
+    #[arg(long, value_name = "FIELD")]
+    time: Option<String>,
+    /// The zone of times without an offset, such as Europe/Berlin. [default: UTC]
+    #[arg(long, value_name = "ZONE", allow_hyphen_values = true)]
+    timezone: Option<Zone>,
+    /// day-first, month-first, or a strftime pattern such as '%d/%m/%Y %H:%M'.
+    #[arg(long, value_name = "FORMAT")]
+    time_format: Option<String>,
+    /// The field with the name of the model or agent.
+    #[arg(long, value_name = "FIELD")]
+    model: Option<String>,
+    /// The field with its version.
+    #[arg(long, value_name = "FIELD")]
+    model_version: Option<String>,
+    /// The field with the request id.
+    #[arg(long, value_name = "FIELD")]
+    request: Option<String>,
+    /// The field with the person, which is replaced by a pseudonym.
+    #[arg(long, value_name = "FIELD")]
+    person: Option<String>,
+    /// The field with the tool.
+    #[arg(long, value_name = "FIELD")]
+    tool: Option<String>,
+    /// The field with the request that a follow-up is about.
+    #[arg(long, value_name = "FIELD")]
+    about: Option<String>,
+    /// A field with input, which is replaced by its hash. Repeatable.
+    #[arg(long, value_name = "FIELD")]
+    input: Vec<String>,
+    /// Leave a field out. Repeatable.
+    #[arg(long, value_name = "FIELD")]
+    drop: Vec<String>,
+    /// Keep only this field in the output. Repeatable.
+    #[arg(long, value_name = "FIELD")]
+    keep: Vec<String>,
+    /// Encrypt each person's content, so that `althing records forget` erases it.
+    #[arg(long)]
+    erasable: bool,
+}
+
+fn parse_context_field(
+    text: &str,
+) -> Result<(ScopeKey, String), Box<dyn std::error::Error + Send + Sync>> {
+    let (key, path) = text
+        .split_once('=')
+        .ok_or("expected KEY=FIELD, such as amount=order.total")?;
+    Ok((key.parse()?, path.to_owned()))
+}
+
+impl RowArgs {
+    /// Builds the library's options.
+    pub fn options(&self, kind: RecordKind) -> Result<LogOptions, CliError> {
+        let preset = self.preset.unwrap_or(self.format.default_preset());
+        let mut options = LogOptions::new(self.form(kind)?)
+            .preset(preset)
+            .erasable(self.erasable);
+        options = self.input.iter().fold(options, LogOptions::hash_input);
+        options = self.drop.iter().fold(options, LogOptions::drop_field);
+        options = self.keep.iter().fold(options, LogOptions::keep_field);
+        for (key, path) in &self.context_field {
+            options = options.context_field(key.clone(), path);
+        }
+        if let Some(format) = &self.time_format {
+            options = options.time_format(format);
+        }
+        if let Some(zone) = self.timezone.clone() {
+            options = zone.apply_to(options);
+        }
+        Ok(options)
+    }
+
+    fn form(&self, kind: RecordKind) -> Result<LogForm, CliError> {
+        if self.subject.is_none() && self.subjects.is_none() && kind.is_judged() {
+            let message = "name the model or agent with --subject, or several with --subjects FILE";
+            return Err(CliError::usage("record.subject", message));
+        }
+        let subjects: BTreeMap<String, SubjectName> = match &self.subjects {
+            Some(file) => serde_json::from_str(&read_text(file)?).map_err(|error| {
+                let message = format!(
+                    "{}: expected an object that maps names to subjects: {error}",
+                    file.display()
+                );
+                CliError::usage("record.subjects", message)
+            })?,
+            None => BTreeMap::new(),
+        };
+        let fields = [
+            (LogMember::About, &self.about),
+            (LogMember::Model, &self.model),
+            (LogMember::Person, &self.person),
+            (LogMember::Request, &self.request),
+            (LogMember::Time, &self.time),
+            (LogMember::Tool, &self.tool),
+            (LogMember::Version, &self.model_version),
+        ];
+        let grant = if kind == RecordKind::Action {
+            GrantKind::Agent
+        } else {
+            GrantKind::Model
+        };
+        Ok(LogForm {
+            context: context_of(&self.context, self.artifact.as_deref())?,
+            subjects: subjects
+                .into_iter()
+                .map(|(logged, name)| (logged, name.subject(grant)))
+                .collect(),
+            members: fields
+                .into_iter()
+                .filter_map(|(role, path)| Some((role, path.clone()?)))
+                .collect(),
+            ..LogForm::new(kind, self.subject.as_ref().map(|name| name.subject(grant)))
+        })
+    }
+}

@@ -1,0 +1,40 @@
+//! Warnings and a progress line on standard error.
+
+use std::io::{IsTerminal as _, Write as _, stderr};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use crate::style::escaped;
+use althing_logs::Importer;
+
+const INTERVAL: Duration = Duration::from_millis(250);
+
+/// Returns to the start of the line and clears it. It is empty unless writing to a terminal.
+struct Eraser(&'static str);
+
+impl Drop for Eraser {
+    fn drop(&mut self) {
+        let _ = write!(stderr(), "{}", self.0);
+    }
+}
+
+/// Shows an importer's warnings and, on a terminal, its progress until it is dropped.
+pub fn shown(importer: Importer) -> Importer {
+    let eraser = Arc::new(Eraser(if stderr().is_terminal() {
+        "\r\x1b[K"
+    } else {
+        ""
+    }));
+    let (erase, last) = (eraser.0, Mutex::new(Instant::now()));
+    let importer = importer
+        .on_warning(move |text| drop(writeln!(stderr(), "{}warning: {}", eraser.0, escaped(text))));
+    importer.on_progress(move |text| {
+        if !erase.is_empty()
+            && let Ok(mut last) = last.lock()
+            && last.elapsed() > INTERVAL
+        {
+            *last = Instant::now();
+            let _ = write!(stderr(), "{erase}{}", escaped(text));
+        }
+    })
+}

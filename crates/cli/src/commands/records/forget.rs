@@ -1,0 +1,109 @@
+//! `althing records forget`: destroy a person's keys and say what remains.
+
+use clap::Args;
+use serde::Serialize;
+
+use super::logs::LogsArgs;
+use crate::error::CliError;
+use crate::exit::ExitReason;
+use crate::output::{CliOutput, CommandReport};
+use crate::session::CliSession;
+use crate::style::plural;
+use althing::records::{RecordLog, RecordQuery, RecordsError};
+
+/// Arguments of `records forget`.
+#[derive(Debug, Args)]
+pub struct ForgetArgs {
+    /// The person's name or id, as it appears in the logs.
+    person: String,
+    #[command(flatten)]
+    logs: LogsArgs,
+}
+
+#[derive(Default, Serialize)]
+struct ForgetReport {
+    unlinked: usize,
+    /// The unlinked records whose content was encrypted and is now unreadable.
+    erased: usize,
+    /// The records whose output still contains the name.
+    in_clear: usize,
+}
+
+impl CommandReport for ForgetReport {
+    const SCHEMA: &'static str = "althing.forgotten/1";
+
+    fn text(&self) -> String {
+        let records = |count| plural(count, "record");
+        let mut text = format!(
+            "forgotten: the key that linked {} to this person is destroyed\n",
+            records(self.unlinked)
+        );
+        if self.erased > 0 {
+            text += &format!("The content of {} is erased.\n", records(self.erased));
+        }
+        if self.unlinked > self.erased {
+            text += &format!(
+                "The output of {} stays readable, because it was recorded without --erasable.\n",
+                records(self.unlinked - self.erased)
+            );
+        }
+        if self.in_clear > 0 {
+            text += &format!(
+                "The name is still readable in {}; see `althing records find --text NAME`.\n",
+                records(self.in_clear)
+            );
+        }
+        text + "What remains: times, model, version, tool, verdict, context that grants name, request ids,\n\
+            sizes, and a pseudonym that the records share. Your source logs, key backups, exports and\n\
+            receipts are not affected.\n"
+    }
+}
+
+/// Runs `althing records forget`.
+pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
+    let (dirs, person) = (args.logs.dirs(session)?, args.person.as_str());
+    let (mut report, mut is_known) = (ForgetReport::default(), false);
+    for log in dirs.iter().map(RecordLog::at) {
+        is_known |= !log.pseudonyms(person)?.is_empty();
+        log.search::<RecordsError>(&RecordQuery::default(), Some(person), |record| {
+            report.unlinked += 1;
+            report.erased += usize::from(record.key().is_some());
+            Ok(())
+        })?;
+    }
+    if !is_known {
+        let message = "no record is about this person, or they were already forgotten";
+        return Err(CliError::new(
+            ExitReason::Failure,
+            "records.no-person",
+            message,
+        ));
+    }
+    session.confirm_loss(&format!(
+        "Permanently unlink {} from this person?",
+        plural(report.unlinked, "record")
+    ))?;
+    for dir in &dirs {
+        let forgotten = RecordLog::at(dir).forget(person, session.wait(), session.now());
+        forgotten.map_err(|error| {
+            CliError::from(error).hint(format!(
+                "the key in {} may still exist; run this again",
+                dir.display()
+            ))
+        })?;
+    }
+    let mentions = RecordQuery {
+        text: Some(person.trim().to_owned()),
+        ..RecordQuery::default()
+    };
+    for log in dirs.iter().map(RecordLog::at) {
+        let counted = log.search::<CliError>(&mentions, None, |record| {
+            report.in_clear += usize::from(record.stored().event().is_none());
+            Ok(())
+        });
+        counted
+            .map_err(|error| error.hint("the person's keys were destroyed before this error"))?;
+    }
+    output.report(&report);
+    Ok(())
+}

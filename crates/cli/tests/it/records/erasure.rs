@@ -1,0 +1,125 @@
+//! Erasable records, on one machine and on several.
+
+use std::os::unix::fs::PermissionsExt as _;
+
+use serde_json::json;
+
+use super::formats::RECORD;
+use super::*;
+
+const LOG: &[u8] = br#"{"user":"P-17","request":"r1","prompt":"Am I ill?","answer":"test positive"}
+{"user":"P-18","request":"r2","prompt":"Am I ill?","answer":"test negative"}"#;
+
+#[test]
+fn forgetting_erases_content_while_the_chain_and_its_anchor_verify() {
+    let place = Place::founded();
+    place.pass("authorize-model did:example:triage --scope environment=prod");
+    let options = "--erasable --input prompt --context environment=prod --context ward=oncology";
+    place.run_with(&format!("{RECORD} {options}"), LOG).exits(0);
+    let follow_up = || {
+        place
+            .run_with(
+                "record follow-up",
+                br#"{"about":"r1","outcome":"fully recovered"}"#,
+            )
+            .exits(0)
+    };
+    follow_up();
+    place.ok("records anchor --as ada");
+    let (hash, own) = (
+        althing::Digest::of(b"\"Am I ill?\"").to_string(),
+        found(&place, "--person P-17"),
+    );
+    assert_eq!(
+        own[0]["context"],
+        json!({"environment": "prod", "ward": "oncology"})
+    );
+    assert_eq!(
+        [&own[0]["input"], &own[0]["judgement"]["reason"]],
+        [&hash, "granted"]
+    );
+    assert_eq!(found(&place, "--text recovered"), own[1..]);
+    assert!(
+        place
+            .ok("records export --format csv")
+            .stdout
+            .contains("test positive")
+    );
+
+    assert_eq!(place.json("records forget P-17")["erased"], 2);
+    assert!(follow_up().stderr.contains("forgotten person"));
+    let records = place.json_lines("records export");
+    assert_eq!(
+        Vec::from_iter(records.iter().map(|record| record["erased"] == true)),
+        [true, false, true, false, true]
+    );
+    assert_eq!(records[1]["output"], r#"{"answer":"test negative"}"#);
+    assert_eq!(records[3]["marks"], json!(["event"]));
+    let segment = place.path("althing-ledger/records/ledger/00000000000000000001.jsonl");
+    let stored = fs::read_to_string(&segment).unwrap();
+    for secret in ["P-17", "positive", "recovered", "oncology", &hash] {
+        assert!(!stored.contains(secret), "{secret}");
+    }
+    assert_eq!(segment.metadata().unwrap().permissions().mode() & 0o007, 0);
+    let verified = place.json("records verify");
+    assert_eq!([&verified["anchored"], &verified["recalled"]], [3, 0]);
+}
+
+#[test]
+fn several_logs_are_verified_searched_and_erased_together() {
+    let place = Place::founded();
+    place
+        .run_with(&format!("{RECORD} --erasable"), LOG)
+        .exits(0);
+    place.ok("records anchor --as ada --log ward");
+    fs::create_dir(place.path("ward")).unwrap();
+    fs::rename(
+        place.path("althing-ledger/records"),
+        place.path("ward/records"),
+    )
+    .unwrap();
+    place
+        .run_with(&format!("{RECORD} --erasable"), LOG)
+        .exits(0);
+    place.ok("records anchor --as ada");
+    assert!(place.ok("records verify").stderr.contains("`ward`"));
+    for command in ["verify", "find --text positive", "export --person P-17"] {
+        let lines = place.json_lines(&format!("records {command} --also ward"));
+        assert!(
+            lines
+                .iter()
+                .map(|line| &line["log"])
+                .eq(["records", "ward"]),
+            "{lines:?}"
+        );
+    }
+    place.run("records forget P-17 --also wrad").exits(1);
+    assert_eq!(place.json("records forget P-17 --also ward")["erased"], 2);
+    assert_eq!(found(&place, "--text positive --also ward").len(), 0);
+}
+
+#[test]
+fn the_library_refuses_to_verify_or_prune_records_cut_below_their_anchor() {
+    let place = Place::founded();
+    let (dir, segment) = (
+        place.path("althing-ledger"),
+        "althing-ledger/records/ledger/00000000000000000001.jsonl",
+    );
+    place.run_with(RECORD, LOG).exits(0);
+    let shorter = fs::read(place.path(segment)).unwrap();
+    place.run_with(RECORD, LOG).exits(0);
+    place.ok("records anchor --as ada");
+    place.file(segment, shorter);
+    let state = althing::ledger::LedgerView::open(&dir, &althing::keys::MlDsaVerifier)
+        .unwrap()
+        .state;
+    assert_eq!(
+        althing::records::verify(&dir, &state).unwrap_err().code(),
+        "records.missing"
+    );
+    place.wait_days(40);
+    let now = place.now().parse().unwrap();
+    let pruned =
+        althing::records::RecordDeletion::find(&dir, now, now, althing::storage::LockTimeout::No);
+    assert_eq!(pruned.err().unwrap().code(), "records.missing");
+}

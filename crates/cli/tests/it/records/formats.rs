@@ -1,0 +1,305 @@
+//! The same two predictions, saved in every supported way.
+
+use serde_json::json;
+
+use super::*;
+
+pub const RECORD: &str = "record prediction --subject did:example:triage";
+const SAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/records/samples");
+
+const ONE: &str = r#"{"timestamp":"2026-03-04T10:15:30Z","model":"triage","request_id":"r1","user":"Mira Holt","risk":0.93}"#;
+const TWO: &str = r#"{"timestamp":"2026-03-04T10:16:30Z","model":"triage","request_id":"r2","user":"Jörg Weiß","risk":0.93}"#;
+const EXCEL: &str = "Triage, March;;;;\r\n;;;;\r\nTimestamp;MODEL;Request ID;userId;risk\r\n\
+    04.03.2026 10:15:30;triage;r1; Mira Holt ;0,93\r\n;;;;\r\n04.03.2026 10:16:30;triage;r2;\"Jörg Weiß\";0,93";
+
+fn sample(name: &str) -> Vec<u8> {
+    fs::read(format!("{SAMPLES}/{name}")).unwrap()
+}
+
+/// Records a log by name and from standard input. `lacks` lists the fields that it does not have.
+fn assert_read(place: &Place, log: &[u8], output: &str, lacks: &[&str]) {
+    let shown = String::from_utf8_lossy(log);
+    println!("{shown}");
+    place.ok(&format!("{RECORD} {}", place.file("log", log)));
+    place.run_with(RECORD, log).exits(0);
+    let (records, dir) = (found(place, ""), place.path("althing-ledger"));
+    assert_eq!(records.len(), 4);
+    for (record, (minute, request, person)) in records
+        .iter()
+        .zip([(15, "r1", "Mira Holt"), (16, "r2", "Jörg Weiß")].repeat(2))
+    {
+        assert_eq!(
+            record["happened_at"],
+            format!("2026-03-04T10:{minute}:30.000000Z")
+        );
+        assert_eq!(record["request"], request);
+        assert!(lacks.contains(&"model") || record["model"].as_str().unwrap().ends_with("triage"));
+        assert!(
+            lacks.contains(&"person")
+                || record["person"]
+                    == json!(althing::records::pseudonym(&dir, person).unwrap().unwrap())
+        );
+        assert!(
+            record["output"].as_str().unwrap().contains(output),
+            "{record}"
+        );
+        for secret in ["chest pain", "Mira", "TWlyYS", "althing.time"] {
+            assert!(!record.to_string().contains(secret), "{record}");
+        }
+    }
+    fs::remove_dir_all(dir.join("records")).unwrap();
+}
+
+#[test]
+fn files_from_real_producers_are_read_without_their_prompts() {
+    let place = Place::founded();
+    for name in [
+        "-columns.json",
+        "-records.json",
+        "-split.json",
+        "-index.json",
+        "-table.json",
+        ".csv",
+        ".csv.gz",
+    ] {
+        assert_read(
+            &place,
+            &sample(&format!("pandas{name}")),
+            "\"risk\":0.93",
+            &[],
+        );
+    }
+    for name in [
+        "otlp.jsonl",
+        "otel-console.json",
+        "litellm.jsonl",
+        "mlflow.jsonl",
+        "bedrock.jsonl",
+    ] {
+        assert_read(&place, &sample(name), "urgent", &[]);
+    }
+    assert_read(&place, &sample("openai-batch.jsonl"), "urgent", &["person"]);
+    assert_read(
+        &place,
+        &sample("sagemaker.jsonl"),
+        "0.93",
+        &["person", "model"],
+    );
+}
+
+#[test]
+fn resaved_and_wrapped_logs_are_read_alike() {
+    let (place, time) = (Place::founded(), "2026-03-05T00:00:00.5Z");
+    let docker = |log: &str| {
+        format!(
+            "{}\n",
+            json!({"log": log, "stream": "stdout", "time": time})
+        )
+    };
+    let cri =
+        |tag: &str, piece: &[u8]| [format!("{time} {tag} ").as_bytes(), piece, b"\n"].concat();
+    let (start, end) = TWO.as_bytes().split_at(TWO.find('ö').unwrap() + 1);
+    let pretty = |text: &str| format!("{:#}\n", text.parse::<Value>().unwrap());
+    let logs: [Vec<u8>; 10] = [
+        format!("\u{feff}{ONE}\r\n{TWO}\r\n")
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect(),
+        EXCEL
+            .replace(';', "\t")
+            .encode_utf16()
+            .flat_map(u16::to_be_bytes)
+            .collect(),
+        EXCEL.chars().map(|letter| letter as u8).collect(),
+        format!("\u{feff}sep=;\n{EXCEL}").into(),
+        format!("{ONE}\r{TWO}\r").into(),
+        pretty(&format!("[{ONE},{TWO}]")).into(),
+        (pretty(ONE) + &pretty(TWO)).into(),
+        format!("{{\"next\":null,\"data\":[{ONE},{TWO}]}}").into(),
+        [
+            docker(&ONE[..50]),
+            docker(&format!("{}\n", &ONE[50..])),
+            docker(&format!("{TWO}\n")),
+        ]
+        .concat()
+        .into(),
+        [
+            cri("stdout P", start),
+            cri("stderr F", ONE.as_bytes()),
+            cri("stdout F", end),
+        ]
+        .concat(),
+    ];
+    for log in logs {
+        assert_read(&place, &log, "{\"risk\":0.93}", &[]);
+    }
+}
+
+#[test]
+fn a_file_that_would_be_misread_is_refused_before_anything_is_written() {
+    let place = Place::founded();
+    place.file("good", ONE.replace("\"risk\"", "\"body\""));
+    let cases: [(Vec<u8>, &str, &str); 13] = [
+        (sample("duckdb.parquet"), "", "duckdb -c"),
+        (sample("pandas.csv.gz")[..90].into(), "", "gzip"),
+        (
+            format!("{ONE}\n{}", &TWO[..40]).into(),
+            "",
+            "row 2: this is not valid JSON",
+        ),
+        (format!("[{ONE},{TWO}").into(), "", "cut off"),
+        (
+            format!("[{}", "{\"a\":".repeat(200)).into(),
+            "",
+            "128 levels",
+        ),
+        (
+            format!("{}1{}", "{\"a\":".repeat(200), "}".repeat(200)).into(),
+            "",
+            "128 levels",
+        ),
+        (EXCEL.replace('.', "/").into(), "", "--time-format"),
+        (EXCEL.replace("Weiß\"", "Weiß").into(), "", "never closed"),
+        (format!("{EXCEL};more").into(), "", "more cells"),
+        (
+            ONE.replace("timestamp", "scored_on").into(),
+            "",
+            "--time \"scored_on\"",
+        ),
+        (ONE.into(), "--input body", "no field \"body\""),
+        (
+            ONE.replace("risk", "model_version").into(),
+            "--context version=2",
+            "conflicts",
+        ),
+        (
+            b"{\"ts\":\"2026-10-25 02:30:00\"}".into(),
+            "--timezone Europe/Berlin",
+            "daylight saving",
+        ),
+    ];
+    for (log, options, cause) in cases {
+        let refused = place
+            .run(&format!(
+                "{RECORD} good {} {options}",
+                place.file("bad", log)
+            ))
+            .exits(1);
+        assert!(refused.stderr.contains(cause), "{refused:?}");
+    }
+    place
+        .run_with(RECORD, EXCEL.replace('.', "/").as_bytes())
+        .exits(1);
+    assert_eq!(found(&place, "").len(), 0);
+}
+
+#[test]
+fn live_output_is_marked_and_text_stays_text() {
+    let place = Place::founded();
+    let log = b"{\"ts\":\"03/04/2026\",\"prompt\":\"20 \x80\"}\n{\"ts\":\"2026-06-01 13:30:00\",\"who\":1}";
+    let told = place
+        .run_with(
+            &format!("{RECORD} --person who --timezone Europe/Berlin"),
+            log,
+        )
+        .exits(0);
+    for warning in ["ambiguous", "no field \"who\"", "\"prompt\" stays readable"] {
+        assert!(told.stderr.contains(warning), "{told:?}");
+    }
+    let records = found(&place, "");
+    assert_eq!(
+        records[0]["marks"],
+        json!(["undated", "doubtful-time", "missing-field"])
+    );
+    assert_eq!(records[1]["happened_at"], "2026-06-01T11:30:00.000000Z");
+    assert_eq!(found(&place, "--text €").len(), 1);
+    for (options, log) in [
+        ("--format lines", EXCEL),
+        ("", "Hello, user\nThanks, bye"),
+        (
+            "",
+            "2026-03-04 10:15:30,123 INFO a\n2026-03-04 10:15:31,456 INFO b",
+        ),
+        ("", "[INFO] ready\n[INFO] done"),
+        ("", "[{\"label\":\"a\"},{\"label\":\"b\"}]"),
+        ("", "{\"p\":{\"0\":0.1,\"1\":0.9},\"q\":{\"0\":1,\"1\":2}}"),
+    ] {
+        let report = place
+            .run_with(&format!("{RECORD} {options} --json"), log.as_bytes())
+            .json();
+        assert_eq!(report["recorded"], log.lines().count(), "{log}");
+    }
+}
+
+#[test]
+fn each_row_is_judged_in_its_own_context() {
+    let place = Place::founded();
+    place.pass(
+        "authorize-agent booker --scope tool=refill --scope tool=cancel --scope max_amount=20",
+    );
+    for (options, row, reason) in [
+        ("", r#""amount":5000"#, "out-of-scope"),
+        ("", r#""Amount":19.99"#, "granted"),
+        ("", r#""amount":"5000 €""#, "out-of-scope"),
+        ("", r#""max_amount":5,"amount":5000"#, "out-of-scope"),
+        (
+            "--context max_amount=20",
+            r#""amount":5000"#,
+            "out-of-scope",
+        ),
+        ("--context max_amount=20", r#""amount":5"#, "granted"),
+        (
+            "--input arguments",
+            r#""arguments":"{\"amount\":21}""#,
+            "out-of-scope",
+        ),
+        (
+            "--context-field amount=items[0].sum",
+            r#""items":[{"sum":21}]"#,
+            "out-of-scope",
+        ),
+        ("--context tool=cancel", r#""amount":5"#, "out-of-scope"),
+    ] {
+        let log = format!("{{\"tool\":\"refill\",\"amount\":1}}\n{{\"tool\":\"refill\",{row}}}");
+        place
+            .run_with(
+                &format!("record action --subject booker {options}"),
+                log.as_bytes(),
+            )
+            .exits(0);
+        assert_eq!(
+            found(&place, "").pop().unwrap()["judgement"]["reason"],
+            reason,
+            "{options} {row}"
+        );
+    }
+}
+
+#[test]
+fn status_shows_an_old_violation_for_a_month_after_it_is_recorded() {
+    let place = Place::founded();
+    place.pass("authorize-model did:example:triage");
+    place.run_with(RECORD, b"{\"at\":\"2015-01-01\"}").exits(0);
+    assert_eq!(place.json("status")["unauthorized"][0]["uses"], 1);
+    place.wait_days(31);
+    assert_eq!(place.json("status")["unauthorized"], json!([]));
+}
+
+#[test]
+fn exports_guard_formulas_after_any_separator() {
+    for (cell, guarded) in [
+        ("\t=1+1", "\t'=1+1"),
+        (" @SUM(A1)", " '@SUM(A1)"),
+        ("a;=1+1", "a;'=1+1"),
+        ("a; + 1", "a; '+ 1"),
+        ("a =b", "a '=b"),
+        ("-1 + b", "'-1 + b"),
+        ("-1.5", "-1.5"),
+        ("a - b -2", "a - b -2"),
+    ] {
+        assert_eq!(
+            althing_views::text::csv_line([cell]),
+            format!("{guarded}\n")
+        );
+    }
+}

@@ -1,0 +1,185 @@
+//! Each row is recorded once, through repeated imports, crashes and rotations.
+
+use std::process::Child;
+use std::thread::sleep;
+
+use althing::records::{RecordQuery, RecordsError};
+
+use super::formats::RECORD;
+use super::*;
+
+fn rows(numbers: std::ops::Range<usize>) -> String {
+    numbers
+        .map(|number| format!("{{\"request\":{number},\"output\":{number}}}\n"))
+        .collect()
+}
+
+#[test]
+fn importing_again_adds_only_new_rows() {
+    let place = Place::founded();
+    for (name, log, options, expected) in [
+        ("a", rows(1..4).trim().to_owned(), "", Some(3)),
+        ("a", rows(1..4), "", Some(0)),
+        ("a", rows(1..6), "", Some(2)),
+        ("a.1", rows(1..7), "", Some(1)),
+        ("a", rows(1..9).replace(":2}", ":0}"), "", None),
+        ("a", rows(0..9), "", None),
+        ("a", rows(4..9), "", None),
+        ("a", rows(4..9), "--again", Some(5)),
+        ("a", rows(20..22), "", Some(2)),
+        ("b", "[{\"request\":30}]".into(), "", Some(1)),
+        (
+            "b",
+            "[{\"request\":30},{\"request\":31}]".into(),
+            "",
+            Some(1),
+        ),
+        ("c", "model,user\na,1\na,1".into(), "", Some(2)),
+        ("c", "model,user\na,1\na,1\na,1".into(), "", Some(1)),
+        // Without times or ids, equal rows in another file are other events.
+        ("d", "model,user\na,1\na,1\na,1".into(), "", Some(3)),
+    ] {
+        let ran = place.run(&format!(
+            "{RECORD} {} {options} --json",
+            place.file(name, &log)
+        ));
+        match expected {
+            Some(count) => assert_eq!(ran.json()["recorded"], count, "{ran:?} {log}"),
+            None => assert!(format!("{:?}", ran.exits(1)).contains("record.changed")),
+        }
+    }
+}
+
+#[test]
+fn a_position_does_not_count_without_its_records() {
+    let place = Place::founded();
+    let import = |count| {
+        place.json(&format!("{RECORD} {}", place.file("log", rows(0..count))))["recorded"].clone()
+    };
+    let segment = place.path("althing-ledger/records/ledger/00000000000000000001.jsonl");
+    assert_eq!(import(3), 3);
+    let before = fs::read(&segment).unwrap();
+    assert_eq!(import(5), 2);
+    // This is the state after a crash between saving the position and writing the records.
+    fs::write(&segment, before).unwrap();
+    place.run_with(RECORD, rows(10..20).as_bytes()).exits(0);
+    assert_eq!(import(5), 2);
+}
+
+struct Follower(Child);
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+impl Follower {
+    fn start(place: &Place) -> Self {
+        let mut command =
+            place.command(&format!("{RECORD} --follow app.log --now {}", place.now()));
+        Self(command.stderr(Stdio::inherit()).spawn().unwrap())
+    }
+
+    /// Waits until `count` rows are recorded, and checks that they are the first ones, once each.
+    fn expect(&mut self, place: &Place, count: usize) {
+        let mut numbers: Vec<usize> = Vec::new();
+        for _ in 0..6_000 {
+            assert_eq!(self.0.try_wait().unwrap(), None);
+            numbers.clear();
+            let read = RecordQuery::default().search::<RecordsError>(
+                &place.path("althing-ledger"),
+                |record| {
+                    numbers.push(record.output().parse().unwrap());
+                    Ok(())
+                },
+            );
+            if read.is_ok() && numbers.len() >= count {
+                break;
+            }
+            sleep(Duration::from_millis(10));
+        }
+        numbers.sort_unstable();
+        assert_eq!(numbers, Vec::from_iter(0..count));
+    }
+}
+
+#[test]
+fn following_survives_a_hundred_kills_and_rotations() {
+    let place = Place::founded();
+    let log = place.path("app.log");
+    let write = |text: &str| {
+        fs::File::options()
+            .append(true)
+            .create(true)
+            .open(&log)
+            .unwrap()
+            .write_all(text.as_bytes())
+            .unwrap()
+    };
+    // Files alternate between rows with ids and bare numbers, which are recognized differently.
+    let append = |count: &mut usize| {
+        let numbers = *count..*count + 5;
+        let text = if count.is_multiple_of(2) {
+            rows(numbers)
+        } else {
+            numbers.map(|number| format!("{number}\n")).collect()
+        };
+        write(&text[..text.len() - 2]);
+        sleep(Duration::from_millis(2));
+        write(&text[text.len() - 2..]);
+        *count += 5;
+    };
+    let rotate = |round: u64| {
+        let rotated = place.path(&format!("app.log.{round}"));
+        if round.is_multiple_of(3) {
+            fs::copy(&log, &rotated).unwrap();
+            fs::File::create(&log).unwrap();
+        } else {
+            fs::rename(&log, &rotated).unwrap();
+        }
+        if round.is_multiple_of(7) {
+            assert!(
+                std::process::Command::new("gzip")
+                    .arg(rotated)
+                    .status()
+                    .unwrap()
+                    .success()
+            );
+        }
+    };
+    let mut count = 0;
+    for round in 0..100 {
+        let mut follower = Follower::start(&place);
+        append(&mut count);
+        if round % 5 == 0 {
+            follower.expect(&place, count);
+        }
+        if round % 2 == 0 {
+            rotate(round);
+        }
+        append(&mut count);
+        if round % 20 == 0 {
+            follower.expect(&place, count);
+        }
+        sleep(Duration::from_millis(round * 37 % 120));
+        drop(follower);
+        append(&mut count);
+        if round % 2 == 1 {
+            rotate(round);
+        }
+    }
+    let mut follower = Follower::start(&place);
+    follower.expect(&place, count);
+    assert!(
+        place
+            .run(&format!("{RECORD} --follow app.log"))
+            .exits(1)
+            .stderr
+            .contains("another process")
+    );
+    kill_process(Pid::from_child(&follower.0), Signal::TERM).unwrap();
+    assert!(follower.0.wait().unwrap().success());
+    assert_eq!(place.json("records verify")["records"], count);
+}

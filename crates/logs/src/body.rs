@@ -1,0 +1,111 @@
+//! A log that fits into memory, such as an HTTP body.
+
+use std::io::Read;
+use std::path::Path;
+use std::sync::Arc;
+
+use althing::Timestamp;
+use althing::records::{LogOptions, LogReport};
+use althing::rules::State;
+
+use crate::check::refuse;
+use crate::decoder::{Decoder, Notes};
+use crate::detect::{Flow, Origin};
+use crate::{CHUNK_BYTES, Format, ImportReport, LogError, Result};
+
+const MAX_BYTES: usize = 16 << 20;
+
+pub(crate) fn append_limited(bytes: &mut Vec<u8>, more: &[u8]) -> Result {
+    if bytes.len() + more.len() > MAX_BYTES {
+        return Err(LogError::new(
+            "record.too-large",
+            "the input expands to more than 16 MiB; split it",
+        ));
+    }
+    bytes.extend_from_slice(more);
+    Ok(())
+}
+
+/// A log converted to one row per line, for [`althing::Records::append_with`].
+#[derive(Debug)]
+pub struct Rows {
+    lines: Vec<u8>,
+    format: Format,
+    notes: Notes,
+}
+
+impl Rows {
+    /// Converts a whole log.
+    ///
+    /// # Errors
+    /// [`LogError`] for binary or malformed input, and beyond 16 MiB of rows.
+    pub fn decode(bytes: &[u8], format: Format, options: &Arc<LogOptions>) -> Result<Self> {
+        let (mut decoder, mut lines) = (Decoder::new(options, format, Origin::Stream), Vec::new());
+        decoder.push(bytes, Flow::End, &mut |_, row| {
+            append_limited(&mut lines, row).map(|()| lines.push(b'\n'))
+        })?;
+        Ok(Self {
+            lines,
+            format: decoder.format(),
+            notes: decoder.notes(),
+        })
+    }
+
+    /// Converts the first `count` rows of a log, for a preview. `name` is that of its file.
+    ///
+    /// # Errors
+    /// [`LogError`] for unreadable, binary or malformed input.
+    pub fn first(
+        mut count: usize,
+        mut input: impl Read,
+        name: Option<&Path>,
+        format: Format,
+        options: &Arc<LogOptions>,
+    ) -> Result<Self> {
+        let mut decoder = Decoder::new(options, format, name.map_or(Origin::Stream, Origin::of));
+        let (mut lines, mut chunk, mut flow) = (Vec::new(), vec![0; CHUNK_BYTES], Flow::More);
+        while count > 0 && flow == Flow::More {
+            let read = input.read(&mut chunk)?;
+            flow = if read == 0 { Flow::End } else { Flow::More };
+            decoder.push(&chunk[..read], flow, &mut |_, row| {
+                if count > 0 && !row.is_empty() {
+                    count -= 1;
+                    lines.extend([row, b"\n"].concat());
+                }
+                Ok(())
+            })?;
+        }
+        Ok(Self {
+            lines,
+            format: decoder.format(),
+            notes: decoder.notes(),
+        })
+    }
+
+    /// Returns whether the log is live output, which is recorded without a [`check`](Self::check).
+    #[must_use]
+    pub const fn is_live(&self) -> bool {
+        self.format.is_live()
+    }
+
+    /// Checks that every row would be read correctly.
+    ///
+    /// # Errors
+    /// [`LogError`] for a doubtful time, a conflict, or a named field that no row has.
+    pub fn check(&self, options: &LogOptions, state: &State, now: Timestamp) -> Result {
+        refuse(&options.inspect(&self.lines, state, now), true)
+    }
+
+    /// Takes the rows out.
+    pub fn take_lines(&mut self) -> Vec<u8> {
+        std::mem::take(&mut self.lines)
+    }
+
+    /// Combines the result of recording the rows with what decoding found.
+    #[must_use]
+    pub fn report(&self, recorded: &LogReport) -> ImportReport {
+        let mut report = ImportReport::default();
+        report.add(recorded, self.notes, 0);
+        report
+    }
+}

@@ -1,0 +1,329 @@
+//! Delimited text as spreadsheets save it.
+
+use std::cmp::Reverse;
+
+use csv_core::{ReadRecordResult, Reader, ReaderBuilder};
+
+use crate::text::repair;
+use crate::{LogError, Result};
+
+/// The number of rows that are examined to find the delimiter and the header.
+const SAMPLE_ROWS: usize = 50;
+const MAX_COLUMNS: usize = 16_384;
+
+type Cells<'a> = &'a mut dyn FnMut(u64, &[&[u8]]) -> Result;
+
+/// Splits text into rows of trimmed cells, and skips empty rows.
+struct Splitter {
+    reader: Reader,
+    bytes: Vec<u8>,
+    ends: Vec<usize>,
+    /// How much of `bytes` and `ends` the current row uses.
+    used: (usize, usize),
+}
+
+impl Splitter {
+    fn new(delimiter: u8) -> Self {
+        Self {
+            reader: ReaderBuilder::new().delimiter(delimiter).build(),
+            bytes: vec![0; 1_024],
+            ends: vec![0; 32],
+            used: (0, 0),
+        }
+    }
+
+    fn push(&mut self, mut input: &[u8], row: Cells<'_>) -> Result {
+        while !input.is_empty() {
+            let (result, read, bytes, ends) = self.reader.read_record(
+                input,
+                &mut self.bytes[self.used.0..],
+                &mut self.ends[self.used.1..],
+            );
+            let line = self.reader.line() - u64::from(input[..read].ends_with(b"\n"));
+            (input, self.used) = (&input[read..], (self.used.0 + bytes, self.used.1 + ends));
+            match result {
+                ReadRecordResult::OutputFull => {
+                    LogError::check_row_length(self.bytes.len() + 1)?;
+                    self.bytes.resize(self.bytes.len() * 2, 0);
+                }
+                ReadRecordResult::OutputEndsFull if self.ends.len() > MAX_COLUMNS => {
+                    return Err(malformed(line, "there are too many columns"));
+                }
+                ReadRecordResult::OutputEndsFull => self.ends.resize(self.ends.len() * 2, 0),
+                ReadRecordResult::Record => {
+                    let (mut start, ends) = (0, &self.ends[..std::mem::take(&mut self.used).1]);
+                    let cells: Vec<_> = ends
+                        .iter()
+                        .map(|end| {
+                            self.bytes[std::mem::replace(&mut start, *end)..*end].trim_ascii()
+                        })
+                        .collect();
+                    if cells.iter().any(|cell| !cell.is_empty()) {
+                        row(line, &cells)?;
+                    }
+                }
+                ReadRecordResult::InputEmpty | ReadRecordResult::End => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+fn malformed(line: u64, problem: &str) -> LogError {
+    LogError::new("record.csv", format!("line {line} of the table: {problem}"))
+}
+
+/// The delimiter and the header that fit a sample best.
+pub(crate) struct Dialect {
+    pub(crate) delimiter: u8,
+    /// The number of non-empty rows above the header.
+    pub(crate) titles: usize,
+    pub(crate) header: Vec<String>,
+    /// The number of column names that have a meaning.
+    pub(crate) known: usize,
+    /// The rows below the header look like a table's rather than like prose with commas.
+    pub(crate) is_regular: bool,
+    fitting_rows: usize,
+}
+
+impl Dialect {
+    /// The sample ends with a line break.
+    pub(crate) fn guess(sample: &[u8], is_known: &dyn Fn(&str) -> bool) -> Option<Self> {
+        let delimiters = b"|,;\t"
+            .iter()
+            .filter(|delimiter| **delimiter == b',' || sample.contains(delimiter));
+        let dialects = delimiters.filter_map(|delimiter| Self::with(*delimiter, sample, is_known));
+        dialects.max_by_key(|dialect| {
+            (
+                dialect.known,
+                dialect.header.len() > 1,
+                dialect.fitting_rows,
+                dialect.header.len(),
+            )
+        })
+    }
+
+    fn with(delimiter: u8, sample: &[u8], is_known: &dyn Fn(&str) -> bool) -> Option<Self> {
+        let mut rows: Vec<Vec<String>> = Vec::new();
+        let mut collect = |_, cells: &[&[u8]]| {
+            if rows.len() < SAMPLE_ROWS {
+                rows.push(
+                    cells
+                        .iter()
+                        .map(|cell| repair(cell).trim_start_matches('#').trim().to_owned())
+                        .collect(),
+                );
+            }
+            Ok(())
+        };
+        Splitter::new(delimiter).push(sample, &mut collect).ok()?;
+        let filled = |row: &[String]| row.iter().filter(|cell| !cell.is_empty()).count();
+        let count_known = |row: &[String]| {
+            row.iter()
+                .filter(|cell| !cell.is_empty() && is_known(cell))
+                .count()
+        };
+        // A title fills few cells. Anything wider must be the header, or a row would be lost.
+        let widest = rows.iter().map(|row| filled(row)).max()?;
+        let first_wide = rows
+            .iter()
+            .position(|row| filled(row) == widest || filled(row) > (widest / 2).max(2))?;
+        let candidates = rows[..=first_wide]
+            .iter()
+            .enumerate()
+            .filter(|(index, row)| *index == first_wide || count_known(row) > 0);
+        let (titles, header) = candidates
+            .max_by_key(|(index, row)| (count_known(row), filled(row), Reverse(*index)))?;
+        let (known, data) = (count_known(header), &rows[titles + 1..]);
+        let is_number = |cell: &String| cell.starts_with(|first: char| first.is_ascii_digit());
+        let is_label = |cell: &String| !is_number(cell) && !cell.contains(['{', '"', '=']);
+        if known < 2 && !header.iter().all(is_label) {
+            return None;
+        }
+        let fitting_rows = data.iter().filter(|row| row.len() == header.len()).count();
+        let is_spaced = sample
+            .split(|byte| *byte == delimiter)
+            .nth(1)
+            .is_some_and(|rest| rest.starts_with(b" "));
+        let is_regular = header.len() > 1
+            && fitting_rows * 2 > data.len()
+            && (known > 0 && !is_spaced
+                || (known > 0 || !is_spaced) && data.iter().flatten().any(is_number));
+        Some(Self {
+            delimiter,
+            titles,
+            header: header.clone(),
+            known,
+            is_regular,
+            fitting_rows,
+        })
+    }
+}
+
+/// Reads the rows below the header.
+pub(crate) struct CsvReader {
+    splitter: Splitter,
+    header: Vec<String>,
+    to_skip: usize,
+}
+
+impl CsvReader {
+    pub(crate) fn new(dialect: &Dialect) -> Self {
+        Self {
+            splitter: Splitter::new(dialect.delimiter),
+            header: dialect.header.clone(),
+            to_skip: dialect.titles + 1,
+        }
+    }
+
+    pub(crate) fn push(&mut self, input: &[u8], is_last: bool, row: Cells<'_>) -> Result {
+        let mut check = |line, cells: &[&[u8]]| {
+            if self.to_skip > 0 {
+                self.to_skip -= 1;
+                return Ok(());
+            }
+            let (cells, extra) = cells.split_at(cells.len().min(self.header.len()));
+            if extra.iter().any(|cell| !cell.is_empty()) {
+                return Err(malformed(
+                    line,
+                    "there are more cells than columns; quote cells that contain the delimiter",
+                ));
+            }
+            // Concatenated files repeat their header.
+            let names = self.header.iter().map(String::as_bytes);
+            if cells
+                .iter()
+                .map(|cell| crate::text::without_bom(cell))
+                .eq(names)
+            {
+                Ok(())
+            } else {
+                row(line, cells)
+            }
+        };
+        self.splitter.push(input, &mut check)?;
+        if is_last {
+            self.splitter.push(b"\n", &mut check)?;
+            if self.splitter.used != (0, 0) {
+                return Err(malformed(
+                    self.splitter.reader.line() - 1,
+                    "a quoted cell is never closed",
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Writes table rows as JSON objects.
+pub(crate) struct JsonRows {
+    /// For each column, its name as JSON and whether the header gave one.
+    names: Vec<(String, bool)>,
+    has_decimal_comma: bool,
+    json: Vec<u8>,
+}
+
+impl JsonRows {
+    pub(crate) fn new(dialect: &Dialect, is_known: &dyn Fn(&str) -> bool) -> Result<Self> {
+        let mut seen = std::collections::BTreeSet::new();
+        if let Some(name) = dialect
+            .header
+            .iter()
+            .find(|name| is_known(name) && !seen.insert(name.to_lowercase()))
+        {
+            return Err(LogError::new(
+                "record.csv",
+                format!("the table has two columns named {name:?}; rename one"),
+            ));
+        }
+        let names = dialect
+            .header
+            .iter()
+            .zip(1..)
+            .map(|(name, number)| match name.as_str() {
+                "" => (format!("\"column_{number}\":"), false),
+                name => (format!("{}:", serde_json::Value::from(name)), true),
+            });
+        Ok(Self {
+            names: names.collect(),
+            has_decimal_comma: dialect.delimiter != b',',
+            json: Vec::new(),
+        })
+    }
+
+    /// Cells keep their encoding.
+    pub(crate) fn write(&mut self, line: u64, cells: &[&[u8]]) -> Result<&[u8]> {
+        let is_total = ["total", "totals", "sum", "grand total"]
+            .iter()
+            .any(|word| cells[0].eq_ignore_ascii_case(word.as_bytes()));
+        if is_total || cells.len() == 1 && self.names.len() > 2 {
+            return Err(malformed(
+                line,
+                "this looks like a note or a total; remove it, or pass --format lines if this is not a table",
+            ));
+        }
+        self.json.clear();
+        for (index, (name, is_named)) in self.names.iter().enumerate() {
+            let cell = cells.get(index).copied().unwrap_or_default();
+            if *is_named || !cell.is_empty() {
+                self.json
+                    .push(if self.json.is_empty() { b'{' } else { b',' });
+                self.json.extend_from_slice(name.as_bytes());
+                write_cell(cell, self.has_decimal_comma, &mut self.json);
+            }
+        }
+        self.json.push(b'}');
+        Ok(&self.json)
+    }
+}
+
+fn write_cell(cell: &[u8], has_decimal_comma: bool, json: &mut Vec<u8>) {
+    if matches!(
+        cell,
+        b"" | b"NULL" | b"null" | b"\\N" | b"#N/A" | b"N/A" | b"NaN"
+    ) {
+        return json.extend_from_slice(b"null");
+    }
+    if is_number(cell, has_decimal_comma) {
+        return json.extend(
+            cell.iter()
+                .map(|byte| if *byte == b',' { b'.' } else { *byte }),
+        );
+    }
+    json.push(b'"');
+    for piece in cell.split_inclusive(|byte| matches!(byte, ..b' ' | b'"' | b'\\')) {
+        match piece {
+            [plain @ .., last @ (..b' ' | b'"' | b'\\')] => {
+                json.extend_from_slice(plain);
+                match last {
+                    b'\n' => json.extend_from_slice(b"\\n"),
+                    ..b' ' => json.extend_from_slice(format!("\\u{last:04x}").as_bytes()),
+                    _ => json.extend([b'\\', *last]),
+                }
+            }
+            plain => json.extend_from_slice(plain),
+        }
+    }
+    json.push(b'"');
+}
+
+/// `007` is an id, and `5,000` may be five or five thousand, so both stay text.
+fn is_number(cell: &[u8], has_decimal_comma: bool) -> bool {
+    let unsigned = cell.strip_prefix(b"-").unwrap_or(cell);
+    let (whole, rest) = unsigned.split_at(
+        unsigned
+            .iter()
+            .take_while(|byte| byte.is_ascii_digit())
+            .count(),
+    );
+    let is_fraction = |digits: &[u8]| !digits.is_empty() && digits.iter().all(u8::is_ascii_digit);
+    matches!(whole, [b'0'] | [b'1'..=b'9', ..])
+        && match rest {
+            [] => true,
+            [b'.', digits @ ..] => is_fraction(digits),
+            [b',', digits @ ..] => {
+                has_decimal_comma && is_fraction(digits) && (digits.len() != 3 || whole == b"0")
+            }
+            _ => false,
+        }
+}

@@ -1,0 +1,194 @@
+//! The pipeline from bytes to rows. Input is pushed, so it works for streams that never end.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use althing::records::LogOptions;
+
+use crate::csv::{CsvReader, JsonRows};
+use crate::detect::{Flow, Origin, SAMPLE_BYTES, Sample, Shape};
+use crate::documents::Documents;
+use crate::lines::Lines;
+use crate::spans::{is_generative, spans_of};
+use crate::text::{Text, repair, without_bom};
+use crate::{Format, LogError, Result};
+
+/// Receives each row, without a line break, and the detected format. Empty lines are empty rows.
+pub(crate) type Sink<'a> = &'a mut dyn FnMut(Format, &[u8]) -> Result;
+
+/// What decoding changed or left out.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Notes {
+    pub(crate) windows_1252: u64,
+    /// Title rows, and spans that are not about generative AI.
+    pub(crate) ignored: u64,
+    /// Rows do not correspond to lines.
+    pub(crate) is_reshaped: bool,
+}
+
+pub(crate) struct Output<'a> {
+    pub(crate) options: &'a LogOptions,
+    pub(crate) format: Format,
+    pub(crate) notes: &'a mut Notes,
+    sink: Sink<'a>,
+}
+
+impl Output<'_> {
+    pub(crate) fn repair<'b>(&mut self, bytes: &'b [u8]) -> Cow<'b, str> {
+        let text = repair(bytes);
+        self.notes.windows_1252 += u64::from(matches!(text, Cow::Owned(_)));
+        text
+    }
+
+    pub(crate) fn raw(&mut self, row: &[u8]) -> Result {
+        (self.sink)(self.format, row)
+    }
+
+    /// Emits a row, or the spans that it holds.
+    pub(crate) fn row(&mut self, row: &str) -> Result {
+        let Some(spans) = spans_of(row) else {
+            return self.raw(row.as_bytes());
+        };
+        self.notes.is_reshaped = true;
+        for span in spans {
+            if is_generative(&span) {
+                self.raw(span.to_string().as_bytes())?;
+            } else {
+                self.notes.ignored += 1;
+            }
+        }
+        Ok(())
+    }
+}
+
+enum Stage {
+    Detecting(Vec<u8>),
+    Lines(Lines),
+    Documents(Documents),
+    Table(Box<CsvReader>, JsonRows),
+}
+
+pub(crate) struct Decoder {
+    text: Text,
+    rows: RowSplitter,
+}
+
+struct RowSplitter {
+    options: Arc<LogOptions>,
+    format: Format,
+    origin: Origin,
+    stage: Stage,
+    notes: Notes,
+}
+
+impl Decoder {
+    pub(crate) fn new(options: &Arc<LogOptions>, format: Format, origin: Origin) -> Self {
+        let rows = RowSplitter {
+            options: Arc::clone(options),
+            format,
+            origin,
+            stage: Stage::Detecting(Vec::new()),
+            notes: Notes::default(),
+        };
+        Self {
+            text: Text::default(),
+            rows,
+        }
+    }
+
+    /// Nothing may be pushed after [`Flow::End`].
+    pub(crate) fn push(&mut self, bytes: &[u8], flow: Flow, sink: Sink<'_>) -> Result {
+        self.text.push(bytes, flow == Flow::End, &mut |text| {
+            self.rows.push(text, Flow::More, sink)
+        })?;
+        if flow == Flow::More {
+            Ok(())
+        } else {
+            self.rows.push(&[], flow, sink)
+        }
+    }
+
+    pub(crate) const fn format(&self) -> Format {
+        self.rows.format
+    }
+
+    pub(crate) fn notes(&self) -> Notes {
+        let notes = self.rows.notes;
+        Notes {
+            is_reshaped: notes.is_reshaped || !self.text.is_plain() || !self.format().is_live(),
+            ..notes
+        }
+    }
+
+    /// Returns whether the input could end here without cutting a row or a document short.
+    pub(crate) fn is_between_lines(&self) -> bool {
+        match &self.rows.stage {
+            Stage::Detecting(held) => held.last().is_none_or(|last| *last == b'\n'),
+            Stage::Lines(lines) => !lines.is_within_line(),
+            Stage::Documents(_) | Stage::Table(..) => false,
+        }
+    }
+}
+
+impl RowSplitter {
+    fn push(&mut self, text: &[u8], flow: Flow, sink: Sink<'_>) -> Result {
+        let is_last = flow == Flow::End;
+        let mut output = Output {
+            options: &self.options,
+            format: self.format,
+            notes: &mut self.notes,
+            sink: &mut *sink,
+        };
+        match &mut self.stage {
+            Stage::Lines(lines) => lines.push(text, is_last, &mut output),
+            Stage::Documents(documents) => documents.push(text, is_last, &mut output),
+            Stage::Table(reader, json) => reader.push(text, is_last, &mut |line, cells| {
+                let row = output.repair(json.write(line, cells)?);
+                output.raw(row.as_bytes())
+            }),
+            Stage::Detecting(held) => {
+                let mut held = std::mem::take(held);
+                // Examining a long first line again for every chunk would take quadratic time.
+                let is_filled =
+                    held.len() < SAMPLE_BYTES && held.len() + text.len() >= SAMPLE_BYTES;
+                let is_worthwhile = flow != Flow::More || is_filled || text.contains(&b'\n');
+                held.extend_from_slice(text);
+                LogError::check_row_length(held.len())?;
+                if is_worthwhile && self.detect(without_bom(&held), flow)? {
+                    return self.push(without_bom(&held), flow, sink);
+                }
+                self.stage = Stage::Detecting(held);
+                Ok(())
+            }
+        }
+    }
+
+    fn detect(&mut self, bytes: &[u8], flow: Flow) -> Result<bool> {
+        let is_known = &|name: &str| self.options.recognizes(name);
+        let sample = Sample {
+            bytes,
+            flow,
+            origin: self.origin,
+            is_known,
+        };
+        (self.format, self.stage) = match sample.shape(self.format)? {
+            None => return Ok(false),
+            Some(Shape::Lines) if self.format == Format::Lines => {
+                (Format::Lines, Stage::Lines(Lines::default()))
+            }
+            Some(Shape::Lines) => (Format::JsonLines, Stage::Lines(Lines::default())),
+            Some(Shape::Documents) => (Format::Json, Stage::Documents(Documents::default())),
+            Some(Shape::Table(dialect)) => {
+                self.notes.ignored += dialect.titles as u64;
+                (
+                    Format::Csv,
+                    Stage::Table(
+                        Box::new(CsvReader::new(&dialect)),
+                        JsonRows::new(&dialect, is_known)?,
+                    ),
+                )
+            }
+        };
+        Ok(true)
+    }
+}

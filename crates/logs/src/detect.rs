@@ -1,0 +1,250 @@
+//! Tells a log's format from its first bytes.
+
+use std::path::Path;
+use std::str::FromStr;
+
+use althing::records::Preset;
+use serde::de::IgnoredAny;
+
+use crate::csv::Dialect;
+use crate::documents::{Frame, Object};
+use crate::lines::Piece;
+use crate::text::{refuse_binary, repair};
+use crate::{LogError, Result};
+
+/// Detection waits for at most this much input, or for the end of a longer first line.
+pub(crate) const SAMPLE_BYTES: usize = 64 << 10;
+
+/// How a log is split into rows.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Format {
+    /// Detect the format from the content.
+    #[default]
+    Auto,
+    /// JSON Lines or plain text, with or without Docker or CRI wrappers.
+    JsonLines,
+    /// A JSON array, indented objects or a pandas frame.
+    Json,
+    /// A table with a header, separated by commas, semicolons, tabs or bars.
+    Csv,
+    /// Every line is a row, whatever it holds. Nothing is unwrapped or refused.
+    Lines,
+}
+
+impl FromStr for Format {
+    type Err = LogError;
+
+    fn from_str(text: &str) -> Result<Self> {
+        match text {
+            "auto" => Ok(Self::Auto),
+            "jsonl" | "ndjson" => Ok(Self::JsonLines),
+            "json" => Ok(Self::Json),
+            "csv" | "tsv" => Ok(Self::Csv),
+            "lines" => Ok(Self::Lines),
+            _ => Err(LogError::new(
+                "record.format",
+                "expected auto, jsonl, json, csv, tsv or lines",
+            )),
+        }
+    }
+}
+
+impl Format {
+    /// Returns the preset to use if none is named. Literal lines are never taken for a platform's.
+    #[must_use]
+    pub const fn default_preset(self) -> Preset {
+        if matches!(self, Self::Lines) {
+            Preset::None
+        } else {
+            Preset::Auto
+        }
+    }
+
+    /// Returns whether a stream in this format is live output, which is marked instead of refused.
+    pub(crate) const fn is_live(self) -> bool {
+        matches!(self, Self::JsonLines | Self::Lines)
+    }
+}
+
+/// Whether more input follows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Flow {
+    More,
+    /// Not for now, so decide with what there is.
+    Idle,
+    End,
+}
+
+/// Where input comes from. A file's name settles only what its content leaves open.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Origin {
+    Stream,
+    File,
+    TableFile,
+}
+
+impl Origin {
+    pub(crate) fn of(path: &Path) -> Self {
+        let name = path
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .to_lowercase();
+        if name
+            .split('.')
+            .skip(1)
+            .any(|part| matches!(part, "csv" | "tsv"))
+        {
+            Self::TableFile
+        } else {
+            Self::File
+        }
+    }
+}
+
+pub(crate) enum Shape {
+    Lines,
+    Documents,
+    Table(Dialect),
+}
+
+pub(crate) struct Sample<'a> {
+    pub(crate) bytes: &'a [u8],
+    pub(crate) flow: Flow,
+    pub(crate) origin: Origin,
+    pub(crate) is_known: &'a dyn Fn(&str) -> bool,
+}
+
+impl Sample<'_> {
+    /// Returns `None` if more input is needed.
+    pub(crate) fn shape(&self, format: Format) -> Result<Option<Shape>> {
+        if format == Format::Lines {
+            return Ok(Some(Shape::Lines));
+        }
+        refuse_binary(self.bytes)?;
+        let text = self.bytes.trim_ascii_start();
+        let (line, rest) = text.split_at(memchr::memchr(b'\n', text).unwrap_or(text.len()));
+        let is_whole = !rest.is_empty() || self.flow == Flow::End;
+        let is_alone = rest.trim_ascii().is_empty();
+        let opens_list = text
+            .strip_prefix(b"[")
+            .is_some_and(|rest| matches!(rest.trim_ascii_start(), [] | [b'{' | b'[' | b']', ..]));
+        Ok(match format {
+            _ if text.is_empty() => (self.flow == Flow::End).then_some(Shape::Lines),
+            Format::JsonLines => Some(Shape::Lines),
+            Format::Json => Some(Shape::Documents),
+            Format::Csv => self.table(true)?,
+            _ if opens_list && !is_whole => {
+                (self.is_full() && !text.starts_with(b"[[")).then_some(Shape::Documents)
+            }
+            _ if opens_list => Some(self.list(&repair(line), is_alone)),
+            _ if !text.starts_with(b"{") => self.table(false)?,
+            _ if is_whole => self.object(&repair(line), is_alone)?,
+            _ => None,
+        })
+    }
+
+    const fn is_full(&self) -> bool {
+        self.bytes.len() >= SAMPLE_BYTES
+    }
+
+    /// A list on one line is either the whole log or one prediction's scores.
+    fn list(&self, line: &str, is_alone: bool) -> Shape {
+        let plain = line.replace("NaN", "0").replace("Infinity", "0");
+        let first = serde_json::Deserializer::from_str(&plain[1..])
+            .into_iter::<Object<'_>>()
+            .next();
+        let has_known =
+            matches!(first, Some(Ok(row)) if row.keys().any(|name| (self.is_known)(name)));
+        let is_log = match serde_json::from_str::<IgnoredAny>(&plain) {
+            Ok(_) => is_alone && self.origin != Origin::Stream,
+            Err(error) => error.is_eof(),
+        };
+        if has_known || is_log {
+            Shape::Documents
+        } else {
+            Shape::Lines
+        }
+    }
+
+    fn object(&self, line: &str, is_alone: bool) -> Result<Option<Shape>> {
+        if line.contains("\"org.kubeflow.serving.inference.request\"") {
+            return Err(LogError::unreadable(
+                "KServe logs each request and its response separately; keep the responses with \
+                 `jq -c 'select(.type | endswith(\"response\"))'` and pass --request id --model inferenceservicename",
+            ));
+        }
+        if serde_json::from_str::<IgnoredAny>(line).is_err() {
+            // Either objects that are not one per line, or a broken first line.
+            let text = repair(self.bytes);
+            let mut values = serde_json::Deserializer::from_str(&text).into_iter::<IgnoredAny>();
+            let is_document = line.trim() == "{"
+                || matches!(values.next(), Some(Ok(_)))
+                    && matches!(
+                        text.as_bytes()[values.byte_offset()..].trim_ascii_start(),
+                        [] | [b'{' | b',', ..]
+                    );
+            return Ok(Some(if is_document {
+                Shape::Documents
+            } else {
+                Shape::Lines
+            }));
+        }
+        let may_be_frame = is_alone && line.trim_end().trim_end_matches('}').contains([']', '}']);
+        let frame = may_be_frame
+            .then(|| Frame::read(line, self.is_known))
+            .flatten();
+        let is_frame = frame
+            .is_some_and(|frame| self.origin != Origin::Stream || frame.has_column(self.is_known));
+        Ok(match (is_frame, self.flow) {
+            (true, Flow::End) => Some(Shape::Documents),
+            (true, Flow::More) => None,
+            _ => Some(Shape::Lines),
+        })
+    }
+
+    fn table(&self, is_forced: bool) -> Result<Option<Shape>> {
+        let is_final = self.flow == Flow::End || self.is_full();
+        let mut sample = self.bytes[..self.bytes.len().min(16 * SAMPLE_BYTES)].to_vec();
+        sample.extend((self.flow == Flow::End).then_some(b'\n'));
+        // A service often prints a banner before its first JSON line.
+        let is_log_line = |line: &[u8]| {
+            Piece::read(line).is_some()
+                || serde_json::from_slice::<Object<'_>>(line).is_ok_and(|row| !row.is_empty())
+        };
+        if !is_forced
+            && sample
+                .split(|byte| *byte == b'\n')
+                .take(50)
+                .any(is_log_line)
+        {
+            return Ok(Some(Shape::Lines));
+        }
+        if !is_final && (self.flow == Flow::More || !sample.contains(&b'\n')) {
+            return Ok(None);
+        }
+        let is_expected = is_forced || self.origin == Origin::TableFile;
+        Ok(match Dialect::guess(&sample, self.is_known) {
+            Some(dialect) if dialect.known > 1 || dialect.is_regular || is_expected && is_final => {
+                Some(Shape::Table(dialect))
+            }
+            Some(dialect)
+                if !is_final
+                    && dialect.known > 0
+                    && dialect.header.len() > 1
+                    && self.bytes.trim_ascii().iter().all(|byte| *byte != b'\n') =>
+            {
+                None
+            }
+            _ if !is_expected => Some(Shape::Lines),
+            _ if !is_final => None,
+            _ => {
+                return Err(LogError::new(
+                    "record.csv",
+                    "the table has no header; add a row of column names, or pass --format lines",
+                ));
+            }
+        })
+    }
+}

@@ -1,0 +1,89 @@
+//! Why a log was not read.
+
+use std::fmt::Display;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use althing::records::RecordsError;
+
+/// Why a log was refused or could not be recorded. The message names the cause and a way out.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("{message}")]
+pub struct LogError {
+    code: &'static str,
+    pub(crate) message: String,
+    records: Option<Arc<RecordsError>>,
+}
+
+impl LogError {
+    /// The file changed while it was being read.
+    pub(crate) const TRUNCATED: &str = "record.truncated";
+
+    pub(crate) fn new(code: &'static str, message: impl Display) -> Self {
+        Self {
+            code,
+            message: message.to_string(),
+            records: None,
+        }
+    }
+
+    pub(crate) fn unreadable(message: impl Display) -> Self {
+        Self::new("record.log", message)
+    }
+
+    pub(crate) fn truncated() -> Self {
+        Self::new(
+            Self::TRUNCATED,
+            "the file was rewritten while it was being read; run the command again",
+        )
+    }
+
+    pub(crate) fn check_row_length(bytes: usize) -> crate::Result {
+        if bytes > crate::MAX_ROW_BYTES {
+            return Err(Self::unreadable(
+                "a line or value is longer than 64 MiB; write the log as JSON Lines with shorter rows",
+            ));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn in_file(mut self, path: &Path) -> Self {
+        self.message = format!("{}: {}", path.display(), self.message);
+        self
+    }
+
+    /// Returns the stable code.
+    #[must_use]
+    pub const fn code(&self) -> &'static str {
+        self.code
+    }
+
+    /// Returns the cause, if the log was readable and writing the records failed.
+    #[must_use]
+    pub fn into_records_error(self) -> Option<Arc<RecordsError>> {
+        self.records
+    }
+}
+
+impl From<io::Error> for LogError {
+    fn from(error: io::Error) -> Self {
+        Self::unreadable(error)
+    }
+}
+
+impl From<Arc<RecordsError>> for LogError {
+    fn from(error: Arc<RecordsError>) -> Self {
+        Self {
+            code: error.code(),
+            message: error.to_string(),
+            records: Some(error),
+        }
+    }
+}
+
+impl From<RecordsError> for LogError {
+    fn from(error: RecordsError) -> Self {
+        Arc::new(error).into()
+    }
+}

@@ -1,0 +1,289 @@
+//! Imports files: check every row, then record those that are new.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use althing::records::{LogOptions, LogReport, LogWarning, Positions, RecordedLog};
+use althing::{Digest, Ledger, Records};
+use serde::Serialize;
+
+use crate::check::Checker;
+use crate::decoder::Notes;
+use crate::file::{FileReader, LogFile};
+use crate::queue::Queue;
+use crate::source::{Role, Sources, changed};
+use crate::{Format, LogError, Result};
+
+const MAX_WARNINGS: usize = 64;
+
+/// The result of recording one or more logs.
+#[derive(Debug, Clone, Default, Serialize)]
+#[non_exhaustive]
+pub struct ImportReport {
+    /// The counts for the rows that were recorded.
+    #[serde(flatten)]
+    pub counts: RecordedLog,
+    /// Rows that an earlier import had recorded.
+    pub already_recorded: u64,
+    /// Title rows above a header, and spans that are not about generative AI.
+    pub ignored: u64,
+    /// Problems in the recorded rows.
+    pub warnings: Vec<LogWarning>,
+}
+
+impl ImportReport {
+    pub(crate) fn add(&mut self, recorded: &LogReport, notes: Notes, already_recorded: u64) {
+        self.counts.add(recorded.counts());
+        self.counts.latin1 += notes.windows_1252.min(recorded.counts().recorded);
+        self.ignored += notes.ignored;
+        self.already_recorded += already_recorded;
+        self.warnings.extend(recorded.warnings().cloned());
+        self.warnings.truncate(MAX_WARNINGS);
+    }
+}
+
+type Listener = Box<dyn Fn(&str) + Send + Sync>;
+
+/// Records files and streams. After a failed write, create a new one.
+pub struct Importer {
+    pub(crate) ledger: Ledger,
+    pub(crate) records: Records,
+    pub(crate) options: Arc<LogOptions>,
+    pub(crate) format: Format,
+    pub(crate) is_lenient: bool,
+    pub(crate) is_repeated: bool,
+    stop: Arc<AtomicBool>,
+    pub(crate) warn: Listener,
+    pub(crate) progress: Listener,
+    warned: Mutex<BTreeSet<String>>,
+}
+
+impl std::fmt::Debug for Importer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Importer")
+            .field("options", &self.options)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Importer {
+    pub(crate) const INTERRUPTED: &str = "record.interrupted";
+
+    /// Creates an importer for the records beside a ledger.
+    ///
+    /// # Errors
+    /// [`LogError`] if the record writer cannot be started.
+    pub fn new(ledger: &Ledger, options: impl Into<Arc<LogOptions>>) -> Result<Self> {
+        Ok(Self {
+            ledger: ledger.clone(),
+            records: Records::open(ledger)?,
+            options: options.into(),
+            format: Format::Auto,
+            is_lenient: false,
+            is_repeated: false,
+            stop: Arc::default(),
+            warn: Box::new(|_| {}),
+            progress: Box::new(|_| {}),
+            warned: Mutex::default(),
+        })
+    }
+
+    /// Sets the format instead of detecting it.
+    #[must_use]
+    pub const fn format(mut self, format: Format) -> Self {
+        self.format = format;
+        self
+    }
+
+    /// Marks doubtful rows instead of refusing the log.
+    #[must_use]
+    pub const fn lenient(mut self, is_lenient: bool) -> Self {
+        self.is_lenient = is_lenient;
+        self
+    }
+
+    /// Makes [`import`](Self::import) record all rows, even those that were imported before.
+    #[must_use]
+    pub const fn again(mut self, is_repeated: bool) -> Self {
+        self.is_repeated = is_repeated;
+        self
+    }
+
+    /// Calls `listener` with each warning as soon as it is found.
+    #[must_use]
+    pub fn on_warning(mut self, listener: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        self.warn = Box::new(listener);
+        self
+    }
+
+    /// Calls `listener` frequently with a line that describes the progress.
+    #[must_use]
+    pub fn on_progress(mut self, listener: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        self.progress = Box::new(listener);
+        self
+    }
+
+    /// Returns a flag that stops the importer when it is set, for example by a signal handler.
+    #[must_use]
+    pub fn stop_flag(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.stop)
+    }
+
+    /// Checks a file as [`import`](Self::import) does, without recording it.
+    ///
+    /// # Errors
+    /// [`LogError`] if the file would be refused.
+    pub fn check(&self, path: &Path) -> Result {
+        self.check_file(path)
+            .map(drop)
+            .map_err(|error| error.in_file(path))
+    }
+
+    /// Checks all files, then records the rows that no earlier import has recorded.
+    /// Pipes, and `-` for standard input, are read as streams: JSON Lines and plain text are
+    /// recorded as they arrive, and other formats once they have ended and passed the check.
+    ///
+    /// # Errors
+    /// [`LogError`]. After a failed write, importing the same files again completes the work.
+    pub fn import(&self, paths: &[PathBuf]) -> Result<ImportReport> {
+        let checked = paths
+            .iter()
+            .map(|path| self.check_file(path).map_err(|error| error.in_file(path)));
+        let lengths = checked.collect::<Result<Vec<_>>>()?;
+        let positions = lengths
+            .iter()
+            .any(Option::is_some)
+            .then(|| self.records.positions())
+            .transpose()?;
+        let mut report = ImportReport::default();
+        for (path, length) in paths.iter().zip(lengths) {
+            if path == Path::new("-") {
+                self.stream(std::io::stdin(), &mut report)?;
+                continue;
+            }
+            let recorded = File::open(path).map_err(LogError::from).and_then(|file| {
+                match (length, &positions) {
+                    (Some(length), Some(positions)) => self.record_file(
+                        LogFile {
+                            file: &file,
+                            path,
+                            length,
+                            is_final: true,
+                        },
+                        positions,
+                        &mut report,
+                    ),
+                    _ => self.stream(file, &mut report),
+                }
+            });
+            recorded.map_err(|error| error.in_file(path))?;
+        }
+        Ok(report)
+    }
+
+    /// Returns the number of bytes that were checked; `None` for a stream.
+    fn check_file(&self, path: &Path) -> Result<Option<u64>> {
+        if path.is_dir() {
+            return Err(LogError::unreadable(
+                "this is a directory; name the files in it",
+            ));
+        }
+        if path == Path::new("-") || !path.metadata()?.is_file() {
+            return Ok(None);
+        }
+        let file = &File::open(path)?;
+        let log = LogFile {
+            file,
+            path,
+            length: file.metadata()?.len(),
+            is_final: true,
+        };
+        let (mut reader, mut checker) = (
+            FileReader::new(log, self),
+            Checker::new(&self.ledger, &self.options)?,
+        );
+        let is_checked = !self.is_lenient && self.format != Format::Lines;
+        while reader.advance(&mut |_, row| {
+            if is_checked {
+                checker.push(row)
+            } else {
+                Ok(())
+            }
+        })? {
+            self.show_progress("checking", &reader);
+        }
+        self.warn_of(&checker.finish()?);
+        Ok(Some(log.length))
+    }
+
+    fn record_file(
+        &self,
+        log: LogFile<'_>,
+        positions: &Positions,
+        report: &mut ImportReport,
+    ) -> Result {
+        let mut sources = Sources::new(self, positions, log.path)?;
+        let (lock, earlier) = sources.of_path::<[Digest; 2]>("import")?;
+        let Some(source) = sources.resolve(log, Role::Import)? else {
+            (self.warn)(&format!("{} has no rows to record", log.path.display()));
+            return Ok(());
+        };
+        let (skipped, first) = (source.recorded_before(), source.first_row());
+        // An export that grows at the top, or that covers a sliding period, repeats old rows.
+        if let Some(edges) =
+            earlier.filter(|_| skipped == 0 && source.is_distinctive && !self.is_repeated)
+        {
+            let mut reader = FileReader::new(log, self);
+            while reader.advance(&mut |_, row| {
+                if edges.contains(&Digest::of(row)) {
+                    Err(changed())
+                } else {
+                    Ok(())
+                }
+            })? {}
+        }
+        let (mut reader, mut queue, mut last) = (
+            FileReader::new(log, self),
+            Queue::new(self, Some(source)),
+            Vec::new(),
+        );
+        let mut read_all = || {
+            while reader.advance(&mut |_, row| {
+                row.clone_into(&mut last);
+                queue.push(row)
+            })? {
+                self.show_progress("recording", &reader);
+            }
+            Ok(())
+        };
+        let read = read_all();
+        queue.finish().and(read)?;
+        report.add(&queue.report, reader.decoder.notes(), skipped);
+        Ok(lock.set(serde_json::json!([first, Digest::of(&last)]).to_string())?)
+    }
+
+    fn show_progress(&self, action: &str, reader: &FileReader<'_>) {
+        let name = reader.log.path.file_name().unwrap_or_default();
+        (self.progress)(&format!(
+            "{action} {}: {}%",
+            name.display(),
+            reader.offset * 100 / reader.log.length
+        ));
+    }
+
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn warn_of(&self, report: &LogReport) {
+        let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
+        for warning in report.warnings().map(ToString::to_string) {
+            if warned.insert(warning.clone()) {
+                (self.warn)(&warning);
+            }
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! Reads logs as people have them into [`althing::Records`].
+//!
+//! One pipeline serves files, streams and HTTP bodies. It decompresses, decodes, detects the
+//! format and splits the input into JSON rows, which the core library maps and judges.
+
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "logs are files and streams"
+)]
+
+mod body;
+mod check;
+mod csv;
+mod decoder;
+mod detect;
+mod documents;
+mod error;
+mod file;
+mod follow;
+mod importer;
+mod lines;
+mod queue;
+mod source;
+mod spans;
+mod stream;
+mod table;
+mod text;
+mod zone;
+
+pub use body::Rows;
+pub use detect::Format;
+pub use error::LogError;
+pub use importer::{ImportReport, Importer};
+pub use table::Table;
+pub use zone::Zone;
+
+type Result<T = ()> = std::result::Result<T, LogError>;
+
+/// The size of one read.
+const CHUNK_BYTES: usize = 256 << 10;
+
+/// The longest line, table row or JSON value.
+const MAX_ROW_BYTES: usize = 64 << 20;

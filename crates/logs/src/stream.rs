@@ -1,0 +1,131 @@
+//! Records standard input or a pipe.
+
+use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
+use std::os::fd::{AsFd, BorrowedFd};
+use std::time::{Duration, Instant};
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
+
+use crate::check::Checker;
+use crate::decoder::Decoder;
+use crate::detect::{Flow, Origin};
+use crate::queue::Queue;
+use crate::{CHUNK_BYTES, ImportReport, Importer, LogError, Result};
+
+/// A signal or a failed write is noticed after this much silence.
+const POLL: Timespec = Timespec {
+    tv_sec: 0,
+    tv_nsec: 100_000_000,
+};
+
+/// How long input is still accepted after a signal, and how long detection waits for more.
+const GRACE: Duration = Duration::from_secs(1);
+
+/// A larger table or document waits for its check in an unnamed temporary file.
+const SPOOL_BYTES: usize = 8 << 20;
+
+impl Importer {
+    pub(crate) fn stream(&self, input: impl AsFd, report: &mut ImportReport) -> Result {
+        let (mut decoder, mut queue) = (
+            Decoder::new(&self.options, self.format, Origin::Stream),
+            Queue::new(self, None),
+        );
+        let read = self.read_stream(input.as_fd(), &mut decoder, &mut queue);
+        if let Err(mut error) = queue.finish().and(read) {
+            error.message += &match queue.durable {
+                0 => "; no line is known to be recorded".to_owned(),
+                _ if decoder.notes().is_reshaped => format!(
+                    "; the first {} rows are recorded",
+                    queue.report.counts().recorded
+                ),
+                last => format!(
+                    "; it is recorded up to line {last}, and `tail -n +{}` gives the rest",
+                    last + 1
+                ),
+            };
+            return Err(error);
+        }
+        report.add(&queue.report, decoder.notes(), 0);
+        Ok(())
+    }
+
+    fn read_stream(
+        &self,
+        input: BorrowedFd<'_>,
+        decoder: &mut Decoder,
+        queue: &mut Queue<'_>,
+    ) -> Result {
+        let mut checker = Checker::new(&self.ledger, &self.options)?;
+        let mut spool = BufWriter::new(tempfile::spooled_tempfile(SPOOL_BYTES));
+        let (mut chunk, mut flow, mut rows) = (vec![0; CHUNK_BYTES], Flow::More, 0_u64);
+        let (mut first_input, mut stopped_at, mut is_spooling, mut has_warned) =
+            (None, None, false, false);
+        while flow != Flow::End {
+            let read = read_some(input, &mut chunk)?;
+            first_input = first_input.or_else(|| read.map(|_| Instant::now()));
+            let is_late =
+                |since: Option<Instant>| since.is_some_and(|since| since.elapsed() > GRACE);
+            flow = match read {
+                // Ctrl-C also ends the program that feeds the pipe. In half a line, a name would stay readable.
+                Some(0) if self.is_stopped() && !decoder.is_between_lines() => {
+                    return Err(LogError::unreadable(
+                        "interrupted in the middle of the input",
+                    ));
+                }
+                Some(0) => Flow::End,
+                None if stopped_at.is_some() && decoder.is_between_lines() => Flow::End,
+                _ if is_late(stopped_at) => {
+                    return Err(LogError::unreadable(
+                        "interrupted while more input was arriving",
+                    ));
+                }
+                _ if is_late(first_input) => Flow::Idle,
+                _ => Flow::More,
+            };
+            stopped_at = stopped_at.or_else(|| self.is_stopped().then(Instant::now));
+            decoder.push(&chunk[..read.unwrap_or(0)], flow, &mut |format, row| {
+                rows += 1;
+                if format.is_live() || self.is_lenient {
+                    return queue.push(row);
+                }
+                is_spooling = true;
+                checker.push(row)?;
+                Ok(spool.write_all(row).and_then(|()| spool.write_all(b"\n"))?)
+            })?;
+            queue.flush()?;
+            if is_spooling
+                && read.is_none()
+                && flow == Flow::Idle
+                && !std::mem::replace(&mut has_warned, true)
+            {
+                (self.warn)(
+                    "this format is recorded only when the input ends; for a live log, use --follow FILE or --lenient",
+                );
+            }
+            if read.is_some() {
+                (self.progress)(&format!("read {rows} rows"));
+            }
+        }
+        checker.finish()?;
+        spool.rewind()?;
+        BufReader::new(spool.get_mut())
+            .split(b'\n')
+            .try_for_each(|row| {
+                if self.is_stopped() {
+                    Err(LogError::unreadable("interrupted"))
+                } else {
+                    queue.push(&row?)
+                }
+            })
+    }
+}
+
+/// Returns the number of bytes read, 0 at the end, and `None` after silence or a signal.
+fn read_some(input: BorrowedFd<'_>, chunk: &mut [u8]) -> io::Result<Option<usize>> {
+    match poll(&mut [PollFd::new(&input, PollFlags::IN)], Some(&POLL)) {
+        Ok(0) | Err(Errno::INTR) => return Ok(None),
+        ready => ready?,
+    };
+    Ok(Some(rustix::io::read(input, chunk)?))
+}

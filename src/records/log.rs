@@ -1,0 +1,201 @@
+//! One machine's record log: verifying, searching with decryption, and erasing.
+
+use std::path::PathBuf;
+
+use super::anchors::AnchorMemory;
+use super::book::RecordBook;
+use super::persons::PersonKeys;
+use super::settings::Settings;
+use super::verifying::verify_chain;
+use super::{
+    EventKind, LOG, OpenedRecord, RecordEvent, RecordMark, RecordQuery, RecordsError, StoredRecord,
+    VerifiedRecords, spelling,
+};
+use crate::rules::state::State;
+use crate::rules::statements::RecordsAnchor;
+use crate::storage::{AppendError, LockTimeout};
+use crate::values::digest::Digest;
+use crate::values::id::NodeId;
+use crate::values::slug::Slug;
+use crate::values::time::Timestamp;
+
+/// Why a record log failed verification.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum VerifyLogError {
+    /// The chain is damaged or cannot be read.
+    #[error(transparent)]
+    Records(#[from] RecordsError),
+    /// The chain is intact, but it was truncated or replaced after this anchor was signed.
+    #[error("these records do not match the {} that were anchored as `{}` at {}", .0.size, .0.log, .0.anchored_at)]
+    Anchor(Box<RecordsAnchor>),
+}
+
+/// The records in a ledger directory. To add to them, use [`Records`](super::Records).
+#[derive(Debug, Clone)]
+pub struct RecordLog {
+    ledger: PathBuf,
+}
+
+impl RecordLog {
+    /// Refers to the log in `ledger/records`, which need not exist yet.
+    #[must_use]
+    pub fn at(ledger: impl Into<PathBuf>) -> Self {
+        Self {
+            ledger: ledger.into(),
+        }
+    }
+
+    /// Returns the log's name: the one that was set, that of its latest anchor, or [`LOG`].
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the settings cannot be read.
+    pub fn name(&self, state: &State) -> Result<Slug, RecordsError> {
+        let anchored = || {
+            Some(
+                AnchorMemory::load(&self.ledger)
+                    .latest(state, &[])?
+                    .log
+                    .clone(),
+            )
+        };
+        let name = Settings::load(&self.ledger)?.name.or_else(anchored);
+        name.map_or_else(|| LOG.parse(), Ok)
+            .map_err(|error| AppendError::Io(std::io::Error::other(error)).into())
+    }
+
+    /// Names the log. Each machine of a member needs its own name, so that anchors do not collide.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the settings cannot be saved.
+    pub fn set_name(&self, name: Slug, wait: LockTimeout) -> Result<(), RecordsError> {
+        self.configure(wait, |settings| settings.name = Some(name))
+    }
+
+    /// Sets whether all future records about a person are erasable, whichever program writes them.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the settings cannot be saved.
+    pub fn set_erasable(&self, is_erasable: bool, wait: LockTimeout) -> Result<(), RecordsError> {
+        self.configure(wait, |settings| settings.erasable = is_erasable)
+    }
+
+    fn configure(
+        &self,
+        wait: LockTimeout,
+        change: impl FnOnce(&mut Settings),
+    ) -> Result<(), RecordsError> {
+        let _lock = RecordBook::open(&self.ledger, wait)?;
+        let mut settings = Settings::load(&self.ledger)?;
+        change(&mut settings);
+        settings.save(&self.ledger)
+    }
+
+    /// Verifies the chain, and checks it against the anchors that `owners` signed under `name`
+    /// (by default the log's own) and against the anchor that this directory remembers.
+    ///
+    /// Whoever can rewrite the records can also remove that memory, so auditors name the owner.
+    ///
+    /// # Errors
+    /// [`VerifyLogError`].
+    pub fn verify(
+        &self,
+        state: &State,
+        owners: &[NodeId],
+        name: Option<&Slug>,
+    ) -> Result<VerifiedRecords, VerifyLogError> {
+        let (verified, memory) = (
+            verify_chain(&self.ledger, state)?,
+            AnchorMemory::load(&self.ledger),
+        );
+        let remembered = memory.latest(state, &verified.anchors);
+        let remembered = remembered.filter(|anchor| name.is_none_or(|name| *name == anchor.log));
+        let own = self.name(state)?;
+        let signed = owners
+            .iter()
+            .filter_map(|node| state.records.get(node)?.get(name.unwrap_or(&own)));
+        if let Some(anchor) = signed
+            .chain(remembered)
+            .find(|anchor| !verified.continues(anchor))
+        {
+            return Err(VerifyLogError::Anchor(Box::new(anchor.clone())));
+        }
+        memory.update(&self.ledger, state, &verified);
+        Ok(verified)
+    }
+
+    /// Returns a person's pseudonyms. There are several if an earlier version recorded another
+    /// spelling of the name.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the keys cannot be read.
+    pub fn pseudonyms(&self, person: &str) -> Result<Vec<Digest>, RecordsError> {
+        Ok(PersonKeys::open(&self.ledger, false)?.pseudonyms(person)?)
+    }
+
+    /// Calls `see` with each matching record, decrypted and in order. `person` is a name in any
+    /// spelling, and replaces the query's pseudonym.
+    ///
+    /// # Errors
+    /// As [`RecordQuery::search`], or if the keys are needed and cannot be read.
+    pub fn search<E: From<RecordsError>>(
+        &self,
+        query: &RecordQuery,
+        person: Option<&str>,
+        mut see: impl FnMut(&OpenedRecord<'_>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let pseudonyms = match person.map(|person| self.pseudonyms(person)).transpose()? {
+            Some(pseudonyms) if pseudonyms.is_empty() => return Ok(()),
+            Some(pseudonyms) => pseudonyms,
+            None => Vec::from_iter(query.person),
+        };
+        let mut keys = None;
+        query.search_fields(&self.ledger, &pseudonyms, |record| {
+            let record = self.open_with(record, &mut keys)?;
+            let has_text = |text: &String| spelling::contains(&record.output(), text);
+            if query.text.as_ref().is_none_or(has_text) {
+                see(&record)
+            } else {
+                Ok(())
+            }
+        })
+    }
+
+    /// Decrypts one record of this log.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the keys are needed and cannot be read.
+    pub fn open<'a>(&self, record: &StoredRecord<'a>) -> Result<OpenedRecord<'a>, RecordsError> {
+        self.open_with(record, &mut None)
+    }
+
+    fn open_with<'a>(
+        &self,
+        record: &StoredRecord<'a>,
+        keys: &mut Option<PersonKeys>,
+    ) -> Result<OpenedRecord<'a>, RecordsError> {
+        if keys.is_none() && record.has(RecordMark::Erasable) {
+            *keys = Some(PersonKeys::open(&self.ledger, false)?);
+        }
+        OpenedRecord::new(record, keys.as_ref())
+    }
+
+    /// Destroys a person's keys, then records the erasure without the name or the pseudonym.
+    /// Returns whether there was a key.
+    ///
+    /// # Errors
+    /// [`RecordsError`]. On a full disk, the keys may be destroyed without the record.
+    pub fn forget(
+        &self,
+        person: &str,
+        wait: LockTimeout,
+        now: Timestamp,
+    ) -> Result<bool, RecordsError> {
+        let mut book = RecordBook::open(&self.ledger, wait)?;
+        let was_known = PersonKeys::open(&self.ledger, true)?.destroy(person)?;
+        if was_known {
+            RecordEvent::new(EventKind::Erased, now).write(&mut book, now)?;
+        }
+        Ok(was_known)
+    }
+}

@@ -1,0 +1,416 @@
+//! Maps the fields of one row to the fields of a record.
+//!
+//! Options come first, then the platform's preset or the default names.
+
+use std::borrow::Cow;
+
+use super::LogMember::{self, About, Input, Model, Person, Request, Time, Tool, Version};
+use super::log_line::{LoggedMember, fields_of, is_nested_deeper, unquoted};
+use super::marks::Marks;
+use super::paths::{self, Filter, first, fold, select, step, write_object};
+use super::presets::Layout;
+use super::report::{Problem, excerpt};
+use super::times::Doubt;
+use super::{LogOptions, LogReport, RecordKind, RecordMark};
+use crate::values::time::Timestamp;
+
+/// A field that a container's log wrapper adds. It dates rows that have no time of their own.
+const WRAPPER_TIME: &str = "althing.time";
+
+const MAX_NESTING: usize = 128;
+
+/// Searching nested values is slow, so only this many rows of each submission are searched.
+const SEARCHED_ROWS: u64 = 8;
+
+/// Returns the role of a default field name and its rank. The lowest rank in a row wins.
+/// Inputs have no default; their usual names only cause a warning.
+#[inline]
+pub(super) fn default_role(name: &str) -> Option<(LogMember, u8)> {
+    let (mut folded, mut length) = ([0; 12], 0);
+    for byte in name.bytes().filter_map(fold) {
+        *folded.get_mut(length)? = byte;
+        length += 1;
+    }
+    Some(match &folded[..length] {
+        b"about" => (About, 0),
+        b"input" | b"inputs" | b"prompt" | b"messages" | b"question" | b"query" => (Input, 0),
+        b"model" => (Model, 0),
+        b"modelname" => (Model, 1),
+        b"agent" => (Model, 2),
+        b"person" => (Person, 0),
+        b"patient" => (Person, 1),
+        b"patientid" => (Person, 2),
+        b"user" => (Person, 3),
+        b"userid" => (Person, 4),
+        b"request" => (Request, 0),
+        b"requestid" => (Request, 1),
+        b"timestamp" => (Time, u8::from(name.starts_with('@'))),
+        b"time" => (Time, 2),
+        b"ts" => (Time, 3),
+        b"at" => (Time, 4),
+        b"when" => (Time, 5),
+        b"datetime" | b"eventtime" | b"loggedat" | b"asctime" => (Time, 6),
+        b"createdat" | b"created" => (Time, 7),
+        b"tool" => (Tool, 0),
+        b"modelversion" => (Version, 0),
+        _ => return None,
+    })
+}
+
+pub(super) struct Row<'a> {
+    options: &'a LogOptions,
+    text: &'a str,
+    pub(super) fields: Vec<LoggedMember<'a>>,
+    /// The JSON text for each role.
+    values: [Option<Cow<'a, str>>; 8],
+    /// The indexes of the fields that were taken under a default name, by role.
+    taken: [usize; 8],
+    filter: Filter<'a>,
+    now: Timestamp,
+    pub(super) time: Option<Timestamp>,
+    doubt: Option<String>,
+    /// A top-level field that looks like an input and that no option mentions.
+    readable: Option<usize>,
+    pub(super) marks: Marks,
+}
+
+impl<'a> Row<'a> {
+    /// Reads a row and counts it in the report.
+    pub(super) fn read(
+        options: &'a LogOptions,
+        text: &'a str,
+        now: Timestamp,
+        report: &mut LogReport,
+    ) -> Self {
+        report.counts.recorded += 1;
+        let fields = fields_of(text);
+        if fields.is_none() && text.starts_with('{') {
+            report.note(Problem::Malformed, "", || {
+                "this is not valid JSON, so names in it would stay readable; it may be cut off"
+                    .into()
+            });
+        }
+        if text.starts_with(['{', '[']) && is_nested_deeper(text, MAX_NESTING) {
+            report.note(Problem::TooDeep, "", || {
+                format!("values are nested more than {MAX_NESTING} levels deep")
+            });
+        }
+        let mut row = Self {
+            options,
+            text,
+            fields: fields.unwrap_or_default(),
+            values: Default::default(),
+            taken: [usize::MAX; 8],
+            filter: Filter::default(),
+            now,
+            time: None,
+            doubt: None,
+            readable: None,
+            marks: Marks::default(),
+        };
+        row.apply_options(report);
+        match options.preset.layout(&row.fields) {
+            Some(layout) => row.apply_preset(layout, report),
+            None => row.apply_defaults(),
+        }
+        row.settle_time(report);
+        report.counts.without_person += u64::from(row.get(Person).is_none());
+        report.counts.without_request += u64::from(row.get(Request).or(row.get(About)).is_none());
+        row
+    }
+
+    pub(super) fn get(&self, role: LogMember) -> Option<&str> {
+        self.values[role as usize].as_deref()
+    }
+
+    /// Returns the values of a field that the caller named, and reports it if it is missing.
+    pub(super) fn require(
+        &mut self,
+        path: &str,
+        problem: Problem,
+        report: &mut LogReport,
+    ) -> Vec<Cow<'a, str>> {
+        let mut values = select(&self.fields, path);
+        if values.is_empty() {
+            self.marks = self
+                .marks
+                .with(RecordMark::MissingField, problem == Problem::MissingField);
+            report.note(problem, path, || {
+                let names: Vec<_> = self
+                    .fields
+                    .iter()
+                    .take(20)
+                    .map(|field| excerpt(&field.name))
+                    .collect();
+                format!(
+                    "there is no field {}; the fields are [{}]",
+                    excerpt(path),
+                    names.join(", ")
+                )
+            });
+        }
+        values.retain(|value| value != "null");
+        values
+    }
+
+    fn apply_options(&mut self, report: &mut LogReport) {
+        let options = self.options;
+        for (role, path) in options
+            .form
+            .members
+            .iter()
+            .filter(|(role, _)| **role != Input)
+        {
+            let value = self
+                .require(path, Problem::MissingField, report)
+                .into_iter()
+                .next();
+            if value.is_some_and(|value| self.accept(*role, value, true)) {
+                self.filter.remove.push(path);
+            }
+        }
+        let mut inputs = Vec::new();
+        for path in &options.inputs {
+            let values = self.require(path, Problem::MissingField, report);
+            self.filter
+                .remove
+                .extend((!values.is_empty()).then_some(path.as_str()));
+            inputs.extend(values);
+        }
+        self.values[Input as usize] = match inputs.len() {
+            0 | 1 => inputs.pop(),
+            _ => Some(format!("[{}]", inputs.join(",")).into()),
+        };
+        for path in &options.dropped {
+            self.require(path, Problem::UnusedOption, report);
+            self.filter.remove.push(path);
+        }
+        for path in &options.kept {
+            self.require(path, Problem::UnusedOption, report);
+            self.filter.keep.push(path);
+        }
+    }
+
+    fn apply_preset(&mut self, layout: &'static Layout, report: &mut LogReport) {
+        let (named, mut is_found) = (self.filter.remove.len(), false);
+        for (role, path) in layout.fields {
+            let is_claimed = self.filter.remove[..named]
+                .iter()
+                .any(|named| step(path, named).is_some());
+            let is_open =
+                self.get(*role).is_none() && !self.options.form.members.contains_key(role);
+            let value = (is_open && !is_claimed)
+                .then(|| first(&self.fields, path))
+                .flatten();
+            is_found |= value.is_some() || !is_open;
+            let is_taken = value.is_some_and(|value| self.accept(*role, value, false));
+            if is_taken && !self.filter.keep.contains(path) {
+                self.filter.remove.push(path);
+            }
+        }
+        if !is_found {
+            self.marks = self.marks.with(RecordMark::MissingField, true);
+            report.note(Problem::MissingField, "", || {
+                format!("the fields of the {} preset are missing", layout.preset)
+            });
+        }
+        if self.filter.keep.is_empty() {
+            self.filter.keep.extend(layout.keep);
+        }
+    }
+
+    fn apply_defaults(&mut self) {
+        let mut ranks = [u8::MAX; 8];
+        for index in 0..self.fields.len() {
+            let LoggedMember { name, value, .. } = &self.fields[index];
+            let Some((role, rank)) = default_role(name).filter(|_| *value != "null") else {
+                continue;
+            };
+            // A person is replaced as a whole, even if an option names a part of it.
+            let mut named = self
+                .filter
+                .remove
+                .iter()
+                .filter_map(|path| step(path, name));
+            if named.any(|rest| rest.is_empty() || role != Person) {
+                continue;
+            }
+            // A structured `request` is the body, not an id.
+            if role == Input || role == Request && value.starts_with(['{', '[']) {
+                self.readable = Some(index);
+                continue;
+            }
+            let is_open =
+                rank < ranks[role as usize] && !self.options.form.members.contains_key(&role);
+            // A number under `time` may be a duration.
+            if is_open && self.accept(role, Cow::Borrowed(*value), rank != 2) {
+                (ranks[role as usize], self.taken[role as usize]) = (rank, index);
+            }
+        }
+    }
+
+    /// Uses a value for a role, and returns whether it can leave the output.
+    #[inline(always)]
+    fn accept(&mut self, role: LogMember, mut value: Cow<'a, str>, allows_serial: bool) -> bool {
+        match role {
+            Time | Person if matches!(&*value, "\"\"" | "NaN") => return false,
+            Time if !self.accept_time(&value, allows_serial) => return false,
+            Person if value.starts_with('{') => {
+                let fields = fields_of(&value).unwrap_or_default();
+                let names = ["id", "user_id", "patient_id", "mrn", "email", "username"];
+                let id = names
+                    .iter()
+                    .find_map(|name| first(&fields, name).filter(|id| id != "\"\""))
+                    .map(Cow::into_owned);
+                value = id.map_or(value, Cow::Owned);
+            }
+            _ => {}
+        }
+        self.values[role as usize] = Some(value);
+        true
+    }
+
+    fn accept_time(&mut self, value: &str, allows_serial: bool) -> bool {
+        let times = &self.options.times;
+        let (mut value, mut read) = (
+            Cow::Borrowed(value),
+            times.read(value, allows_serial, self.now),
+        );
+        // Spreadsheets often keep the date and the time of day in separate columns.
+        if read == Err(Doubt::Unreadable)
+            && value.contains(':')
+            && let Some(date) = first(&self.fields, "date")
+        {
+            value = format!("{} {}", unquoted(&date), unquoted(&value)).into();
+            read = times.read(&value, false, self.now);
+        }
+        match read {
+            Ok(at) => (self.time, self.doubt) = (Some(at), None),
+            Err(_) if self.time.is_some() => {}
+            Err(doubt) => {
+                if let Doubt::ClockChange(at) = doubt {
+                    self.time = Some(at);
+                }
+                self.doubt = Some(format!("the time {} {doubt}", excerpt(&unquoted(&value))));
+            }
+        }
+        read.is_ok()
+    }
+
+    fn settle_time(&mut self, report: &mut LogReport) {
+        if let Some(wrapper) = self
+            .fields
+            .first()
+            .filter(|field| field.name == WRAPPER_TIME)
+        {
+            let read = || {
+                super::times::TimeReader::default()
+                    .read(wrapper.value, false, self.now)
+                    .ok()
+            };
+            self.time = self.time.or_else(read);
+            self.filter.remove.push(WRAPPER_TIME);
+        }
+        report.counts.undated += u64::from(self.time.is_none());
+        let form = &self.options.form;
+        if self.time.is_none()
+            && self.doubt.is_none()
+            && report.counts.undated <= SEARCHED_ROWS
+            && form.kind.is_judged()
+            && !form.members.contains_key(&Time)
+        {
+            self.doubt = self.overlooked_time().map(|path| {
+                let path = excerpt(&path);
+                format!(
+                    "no time was found, but the field {path} looks like one; pass --time {path}"
+                )
+            });
+        }
+        self.marks = (self.marks.with(RecordMark::Undated, self.time.is_none()))
+            .with(RecordMark::DoubtfulTime, self.doubt.is_some());
+        if let Some(doubt) = self.doubt.take() {
+            report.note(Problem::Time, "", || doubt);
+        }
+    }
+
+    /// Looks for a time under an unknown name. Ignoring it would judge an old row by today's grants.
+    fn overlooked_time(&self) -> Option<String> {
+        paths::search(self.text, 6, &|name, value| {
+            let is_named = ["time", "date", "datum", "created", "start"]
+                .iter()
+                .any(|word| name.contains(word))
+                || ["at", "ts"].iter().any(|end| name.ends_with(end));
+            (is_named || value.contains(':'))
+                && !name.contains("birth")
+                && !matches!(
+                    self.options.times.read(value, name == "date", self.now),
+                    Err(Doubt::Unreadable | Doubt::Year)
+                )
+        })
+    }
+
+    /// Warns of content that will stay readable although the caller may not expect it.
+    pub(super) fn check_privacy(
+        &self,
+        wants_erasable: bool,
+        is_encrypted: bool,
+        report: &mut LogReport,
+    ) {
+        if is_encrypted {
+            return;
+        }
+        if wants_erasable && self.options.form.kind == RecordKind::FollowUp {
+            report.note(Problem::Readable, "", || {
+                "this follow-up names no person and no erasable request, so it cannot be erased"
+                    .into()
+            });
+        } else if wants_erasable {
+            report.note(Problem::NoPerson, "", || "no person was found, so this row cannot be erased; name the field with --person".into());
+        }
+        let is_input = |name: &str, value: &str| {
+            matches!(default_role(name), Some((Input, _))) && value.starts_with(['"', '[', '{'])
+        };
+        let path = match self.readable {
+            _ if !self.filter.keep.is_empty() => None,
+            Some(index) => Some(self.fields[index].name.clone()),
+            None if report.counts.recorded <= SEARCHED_ROWS => {
+                paths::search(self.output(&mut String::new()), 3, &is_input).map(Cow::Owned)
+            }
+            None => None,
+        };
+        if let Some(path) = path {
+            report.note(Problem::Readable, &path, || {
+                format!(
+                    "the field {} stays readable permanently; see --input, --drop and --erasable",
+                    excerpt(&path)
+                )
+            });
+        }
+    }
+
+    /// Returns the row without the extracted fields. If only `output` is left, returns its value.
+    pub(super) fn output<'b>(&'b self, buffer: &'b mut String) -> &'b str {
+        let is_untouched = self.fields.is_empty()
+            || self.filter.remove.is_empty() && self.taken == [usize::MAX; 8];
+        if is_untouched && self.filter.keep.is_empty() {
+            return self.text;
+        }
+        let filtered = (!self.filter.is_empty()).then(|| self.filter.apply(&self.fields, 0));
+        let fields = self
+            .fields
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| !self.taken.contains(index));
+        let left = fields.filter_map(|(index, field)| match &filtered {
+            Some(filtered) => Some((field.quoted, filtered[index].as_deref()?)),
+            None => Some((field.quoted, field.value)),
+        });
+        buffer.clear();
+        let mut rest = left.clone();
+        match rest.next() {
+            Some(("\"output\"", value)) if rest.next().is_none() => buffer.push_str(value),
+            _ => write_object(left, buffer),
+        }
+        buffer
+    }
+}

@@ -1,0 +1,32 @@
+//! Settings that apply to every program that writes one record log.
+
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::book::records_dir;
+use super::{RecordsError, disk};
+use crate::values::slug::Slug;
+
+const FILE: &str = "settings.json";
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Settings {
+    /// The name under which the log is anchored.
+    pub(super) name: Option<Slug>,
+    /// Encrypt every person's content, whether or not the writer asks for it.
+    pub(super) erasable: bool,
+    /// Some record is encrypted, so follow-ups must look up their request.
+    pub(super) has_erasable: bool,
+}
+
+impl Settings {
+    pub(super) fn load(ledger: &Path) -> Result<Self, RecordsError> {
+        Ok(disk::load(&records_dir(ledger).join(FILE))?.unwrap_or_default())
+    }
+
+    /// The caller holds the write lock.
+    pub(super) fn save(&self, ledger: &Path) -> Result<(), RecordsError> {
+        disk::save(&records_dir(ledger).join(FILE), self)
+    }
+}
