@@ -89,6 +89,10 @@ impl State {
 
     /// Returns what an action would mean for the group beyond its own terms, and what looks like a mistake in them.
     pub(super) fn warnings(&self, action: &Action) -> Vec<String> {
+        [self.consequences(action), self.spelling_warnings(action)].concat()
+    }
+
+    fn consequences(&self, action: &Action) -> Vec<String> {
         if let Some((_, terms)) = action.grants() {
             let rules = self.constitution.rules(&self.policy, action);
             let asked: BTreeSet<_> = rules

@@ -27,12 +27,14 @@ mod grant_index;
 pub mod grants;
 pub mod kind;
 pub mod lint;
+mod lookalikes;
 pub mod members;
 pub mod policy;
 pub mod preview;
 mod proposals;
 pub mod record;
 mod refusal;
+mod saved;
 #[cfg(feature = "schemars")]
 mod schemas;
 mod shared_map;

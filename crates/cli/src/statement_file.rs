@@ -43,27 +43,29 @@ pub fn write_text(path: &Path, text: &str, output: &CliOutput) -> Result<(), Cli
 
 /// Reads a whole text file, or standard input for `-`.
 pub fn read_text(path: &Path) -> Result<String, CliError> {
-    let mut text = String::new();
+    let mut text = Vec::new();
     let read = if path == Path::new("-") {
         let input = std::io::stdin().take(MAX_FILE_BYTES + 1);
-        { input }.read_to_string(&mut text)
+        { input }.read_to_end(&mut text)
     } else {
         let file = fs::File::open(path);
-        file.and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_string(&mut text))
+        file.and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut text))
     };
     read.map_err(|error| CliError::file(path, &error))?;
     if text.len() as u64 > MAX_FILE_BYTES {
         let message = format!("{}: expected at most 64 MiB, found more", path.display());
         return Err(CliError::usage("file.too-large", message));
     }
-    Ok(text)
+    althing_logs::unicode_text(&text).map_err(|error| CliError::file(path, &error))
 }
 
 /// Reads every statement of a file, or of standard input for `-`.
 pub fn read(path: &Path) -> Result<Vec<Command>, CliError> {
     let text = read_text(path)?;
-    let commands = serde_json::Deserializer::from_str(&text).into_iter::<Command>();
+    let commands =
+        serde_json::Deserializer::from_str(&text).into_iter::<&serde_json::value::RawValue>();
     let commands = commands.enumerate().map(|(index, command)| {
+        let command = command.and_then(|json| Command::from_reformatted(json.get()));
         command.map_err(|error| {
             let place = format!("{}, statement {}", path.display(), index + 1);
             CliError::usage("statement.malformed", format!("{place}: {error}"))

@@ -33,6 +33,7 @@ pub use detect::Format;
 pub use error::LogError;
 pub use importer::{ImportReport, Importer};
 pub use table::Table;
+pub use text::unicode_text;
 pub use zone::Zone;
 
 type Result<T = ()> = std::result::Result<T, LogError>;

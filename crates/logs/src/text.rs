@@ -1,7 +1,7 @@
 //! From bytes to text: gzip, UTF-16 and Windows-1252.
 
 use std::borrow::Cow;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::mem::take;
 
 use encoding_rs::{UTF_16BE, UTF_16LE, WINDOWS_1252};
@@ -133,6 +133,20 @@ pub(crate) fn repair(bytes: &[u8]) -> Cow<'_, str> {
             });
             Cow::Owned(parts.collect::<String>())
         })
+}
+
+/// Decodes UTF-8, or UTF-16 with a byte order mark as PowerShell saves it, and drops the mark.
+///
+/// # Errors
+/// If the bytes are not valid in that encoding.
+pub fn unicode_text(bytes: &[u8]) -> io::Result<String> {
+    match encoding_rs::UTF_8.decode(bytes) {
+        (text, _, false) => Ok(text.into_owned()),
+        _ => Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "the text is not valid UTF-8; save it again as UTF-8",
+        )),
+    }
 }
 
 pub(crate) fn without_bom(bytes: &[u8]) -> &[u8] {

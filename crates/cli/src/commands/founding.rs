@@ -143,6 +143,8 @@ impl FoundingFile {
         let founding = self.statement.content();
         let constitution = Constitution::default();
         let state = State::founded(&self.statement, founding.created_at, constitution);
+        let mut members = NodeList::of(&SettledState::new(&state, state.now));
+        members.remarks.extend(founding.policy.spelling_warnings());
         FoundingReport {
             ledger: state.ledger,
             name: founding.name.to_string(),
@@ -150,7 +152,7 @@ impl FoundingFile {
                 Some(url) => format!("{} at {url}", state.members.name_of(founding.host.node)),
                 None => state.members.name_of(founding.host.node),
             },
-            members: NodeList::of(&SettledState::new(&state, state.now)),
+            members,
             requirements: founding.policy.requirements.len(),
             missing: self.missing(),
             is_known: false,

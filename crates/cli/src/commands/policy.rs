@@ -69,7 +69,14 @@ impl LintReport {
         Self {
             members: state.members.iter().count(),
             total_weight: state.members.total_weight(),
-            remarks: state.remarks().iter().map(ToString::to_string).collect(),
+            remarks: state
+                .remarks()
+                .iter()
+                .map(ToString::to_string)
+                .chain(state.spelling_warnings(&Action::UpdatePolicy {
+                    policy: state.policy.clone(),
+                }))
+                .collect(),
             changes,
         }
     }
@@ -92,7 +99,11 @@ impl CommandReport for LintReport {
         if self.remarks.is_empty() {
             text += "\nNobody can decide alone, nobody can stop everything, and every lost key can be replaced.\n";
         }
-        for remark in &self.remarks {
+        for remark in self
+            .remarks
+            .iter()
+            .filter(|remark| !self.changes.contains(*remark))
+        {
             text += &format!("\n! {}\n", escaped(remark));
         }
         text

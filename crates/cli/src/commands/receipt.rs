@@ -1,5 +1,7 @@
 //! `althing receipt`: show to others, who have no ledger, who may act.
 
+mod disclosure;
+
 use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -212,7 +214,7 @@ fn create(
         &UncheckedSignatures,
     )?;
     receipt.verify(&ReceiptTrust::Nobody, &MlDsaVerifier)?;
-    let text = String::from_utf8_lossy(&receipt.to_bytes()?).into_owned();
+    let text = disclosure::write(&receipt, &records::RecordLog::at(session.dir()?))?;
     write_text(&options.out, &text, output)
 }
 
@@ -268,7 +270,7 @@ fn show(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<(), CliError> {
-    let receipt = read(&options.file)?;
+    let (receipt, key) = read_with_key(&options.file)?;
     let trust = trust(options.group, options.members.as_deref(), &receipt, session)?;
     let verified = receipt.verify(&trust, &MlDsaVerifier)?;
     if verified.basis.is_none() {
@@ -282,12 +284,15 @@ fn show(
         let found = members.find(|it| it.node == node);
         found.map_or_else(|| node.to_string(), |it| it.name.to_string())
     };
+    let opened = key
+        .map(|key| disclosure::open(&receipt, &key))
+        .transpose()?;
     let record = verified.record.as_ref().map(|it| RecordView {
         number: it.seq,
         recorded_at: it.recorded_at,
         anchored_at: it.anchor.anchored_at,
         anchored_by: name(it.anchor.node),
-        data: serde_json::from_str(&it.data).unwrap_or_default(),
+        data: opened.unwrap_or_else(|| serde_json::from_str(&it.data).unwrap_or_default()),
     });
     output.report(&ShownReceipt {
         ledger: receipt.checkpoint.head().origin.ledger,
@@ -333,6 +338,10 @@ pub fn trust(
 
 /// Reads a receipt, of which nothing is checked yet.
 pub fn read(path: &Path) -> Result<Receipt, CliError> {
+    Ok(read_with_key(path)?.0)
+}
+
+fn read_with_key(path: &Path) -> Result<(Receipt, Option<records::RecordKey>), CliError> {
     let mut bytes = Vec::new();
     // One byte more than a receipt may have, so that a longer one is refused and not cut.
     let most = MAX_RECEIPT_BYTES as u64 + 1;
@@ -342,7 +351,7 @@ pub fn read(path: &Path) -> Result<Receipt, CliError> {
         File::open(path).and_then(|file| file.take(most).read_to_end(&mut bytes))
     };
     read.map_err(|error| CliError::file(path, &error))?;
-    Ok(Receipt::parse(&bytes)?)
+    disclosure::parse(&bytes)
 }
 
 impl From<MalformedReceipt> for CliError {

@@ -18,6 +18,7 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{escaped, fields, plural};
+use althing::Ledger;
 use althing::records::{LogOptions, OlderLog, OlderLogError, RecordKind, RecordsError};
 use althing::storage::AppendError;
 use althing_logs::{ImportReport, Importer, LogError, Rows};
@@ -139,7 +140,19 @@ pub fn run(
             .try_for_each(|path| preview(path, log, &options, session, output))?;
         return Ok(ExitReason::Ok);
     }
-    let importer = log.importer(&options, session, output)?;
+    let ledger = session.ledger_for_records()?;
+    // A replica without a server would otherwise never hear of a revocation.
+    let is_live = log.follow.is_some() || !files.iter().all(|path| path.is_file());
+    let _follower = (is_live && session.followed()?.is_some())
+        .then(|| session.follower(&ledger))
+        .and_then(|started| {
+            started
+                .inspect_err(|error| {
+                    session.warn(&format!("not following the host: {}", error.message))
+                })
+                .ok()
+        });
+    let importer = log.importer(&options, &ledger, output)?;
     for signal in [SIGTERM, SIGINT] {
         signal_hook::flag::register(signal, importer.stop_flag()).map_err(LogError::from)?;
     }
@@ -157,10 +170,10 @@ impl RecordedLogArgs {
     fn importer(
         &self,
         options: &Arc<LogOptions>,
-        session: &CliSession,
+        ledger: &Ledger,
         output: &CliOutput,
     ) -> Result<Importer, CliError> {
-        let importer = Importer::new(&session.ledger_for_records()?, Arc::clone(options))?;
+        let importer = Importer::new(ledger, Arc::clone(options))?;
         let importer = importer
             .format(self.rows.format)
             .lenient(self.lenient)
@@ -212,9 +225,9 @@ fn preview(
         ))?;
     }
     match session.view() {
-        Ok(_) if path.is_file() && !log.lenient && log.follow.is_none() => {
-            log.importer(options, session, output)?.check(path)?
-        }
+        Ok(_) if path.is_file() && !log.lenient && log.follow.is_none() => log
+            .importer(options, &session.ledger_for_records()?, output)?
+            .check(path)?,
         Ok(view) => {
             let report = options.inspect(&lines, &view.state, session.now());
             report

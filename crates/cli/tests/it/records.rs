@@ -3,6 +3,7 @@
 mod erasure;
 mod formats;
 mod once;
+mod saved;
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};

@@ -123,3 +123,29 @@ fn the_library_refuses_to_verify_or_prune_records_cut_below_their_anchor() {
         althing::records::RecordDeletion::find(&dir, now, now, althing::storage::LockTimeout::No);
     assert_eq!(pruned.err().unwrap().code(), "records.missing");
 }
+
+#[test]
+fn a_receipt_discloses_one_record() {
+    let place = Place::founded();
+    place.pass("authorize-model did:example:triage");
+    place
+        .run_with(&format!("{RECORD} --erasable"), &[LOG, LOG].join(&b'\n'))
+        .exits(0);
+    place.ok("records anchor --as ada");
+    let [first, third] = [1, 3].map(|number| {
+        place.ok(&format!(
+            "receipt create --record {number} --as ada --as bea --as dan"
+        ))
+    });
+    place.ok("records forget P-17");
+    place.file("receipt", &first.stdout);
+    assert!(
+        place
+            .ok("receipt show receipt")
+            .stdout
+            .contains("test positive")
+    );
+    let [own, other] = [&first, &third].map(|receipt| receipt.json()["key"].to_string());
+    place.file("receipt", first.stdout.replace(&own, &other));
+    place.run("receipt show receipt").exits(12);
+}
