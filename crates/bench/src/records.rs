@@ -1,5 +1,6 @@
 //! A log of a million predictions: recorded, verified and searched.
 
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
@@ -56,6 +57,44 @@ pub fn log() -> Outcome {
     growth(dir)
 }
 
+/// Compares each way of recording with plain JSON Lines on standard input.
+pub fn formats() -> Outcome {
+    let dir = with_grant()?;
+    let (dir, lines) = (dir.path(), LINES / 2);
+    let (log, table) = (write_log(dir, lines, PERSONS)?, dir.join("log.csv"));
+    let mut file = BufWriter::new(File::create(&table)?);
+    writeln!(
+        file,
+        "timestamp,model,request_id,user_id,risk,label,refund,other"
+    )?;
+    for number in 0..lines {
+        writeln!(
+            file,
+            "{},qwen3:14b,r{number},p{},0.{number:07},refund,0.91,0.09",
+            system_time(),
+            number % PERSONS
+        )?;
+    }
+    file.into_inner()?.sync_all()?;
+    compare(
+        &mut [
+            ("checks and imports a JSON Lines file", &mut || {
+                record_with(dir, &log, Some(log.as_os_str()))
+            }),
+            ("checks and imports a CSV file", &mut || {
+                record_with(dir, &table, Some(table.as_os_str()))
+            }),
+            ("records with `--erasable`", &mut || {
+                record_with(dir, &log, Some(OsStr::new("--erasable")))
+            }),
+        ],
+        &mut [(
+            &format!("{lines} JSON lines on standard input"),
+            &mut || record(dir, &log),
+        )],
+    )
+}
+
 /// Shows how memory and time grow with the numbers of lines and of persons.
 fn growth(dir: &Path) -> Outcome {
     let mut first = None;
@@ -93,6 +132,10 @@ pub fn write_log(dir: &Path, lines: usize, persons: usize) -> Outcome<PathBuf> {
 
 /// Records a log in the place of all records so far. The grant has to allow each line.
 pub fn record(dir: &Path, log: &Path) -> Outcome<f64> {
+    record_with(dir, log, None)
+}
+
+fn record_with(dir: &Path, log: &Path, argument: Option<&OsStr>) -> Outcome<f64> {
     if dir.join("records").exists() {
         fs::remove_dir_all(dir.join("records"))?;
     }
@@ -100,7 +143,7 @@ pub fn record(dir: &Path, log: &Path) -> Outcome<f64> {
         dir,
         "record prediction --subject did:example:x --context environment=prod --json",
     )?;
-    record.stdin(File::open(log)?);
+    record.args(argument).stdin(File::open(log)?);
     timed(|| match output(&mut record)? {
         report if report.contains("\"denied\":0,") => Ok(()),
         report => Err(report.into()),

@@ -17,12 +17,14 @@ pub mod checkpoint;
 pub mod command;
 pub mod event;
 pub mod line;
+pub mod log;
 mod oracle;
 pub mod policy;
 pub mod proof;
 pub mod receipt;
 pub mod recovery;
 pub mod replay;
+pub mod row;
 pub mod statement;
 mod story;
 

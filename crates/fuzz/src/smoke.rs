@@ -49,7 +49,7 @@ macro_rules! looks {
     };
 }
 
-looks! { canonical checkpoint command event line policy proof receipt recovery replay statement }
+looks! { canonical checkpoint command event line log policy proof receipt recovery replay row statement }
 
 #[test]
 fn the_story_has_every_operation() {
