@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use althing::testing::{SignatureMode, TestGroup, actions};
-use althing::{Action, GrantTerms, KeyAlgorithm, Policy};
+use althing::{Action, Digest, GrantTerms, KeyAlgorithm, KeyStore, Policy, SigningKey};
 use serde_json::{Map, Value, json};
 
 use crate::program::{command, with_grant};
@@ -188,6 +188,10 @@ fn gate_cost() -> Outcome {
     }
     let (ledger, files) = (new_dir()?, new_dir()?);
     drop(group.writer_in(ledger.path()));
+    // `serve` needs the host's key, which a test group derives from this seed.
+    let seed = Digest::of(b"althing test key 0");
+    let key = SigningKey::from_seed(KeyAlgorithm::MlDsa44, seed.as_bytes())?;
+    KeyStore::new(ledger.path().join("keys")).import("member-0", &key, None)?;
     fs::write(files.path().join("gate.rego"), POLICY)?;
     fs::write(
         files.path().join("data.json"),
