@@ -1,36 +1,76 @@
-//! Whatever a group does, our own view of its ledger has the grants that stand, and no others.
+//! A read model agrees with Althing on generated histories.
 
-use althing::{Event, GrantId, testing::strategies::histories_with_grants};
+use std::collections::BTreeMap;
+
+use althing::rules::action::FreezeTarget;
+use althing::testing::strategies::stories;
+use althing::{Context, Event, GrantId, GrantKind, GrantTerms, Subject, Timestamp};
 use proptest::prelude::*;
 
-type Grants = std::collections::BTreeSet<GrantId>;
+/// The code under test: which models may run?
+#[derive(Default)]
+struct ReadModel {
+    grants: BTreeMap<GrantId, GrantTerms>,
+    freezes: Vec<(FreezeTarget, Timestamp)>,
+}
 
-/// The grants that no decision has ended, from the events alone.
-fn view(events: impl Iterator<Item = Event>) -> Grants {
-    let mut grants = Grants::new();
-    for event in events {
+impl ReadModel {
+    fn apply(&mut self, event: Event) {
         match event {
             Event::AuthorizationGranted {
-                grant_id, replaced, ..
+                grant_id,
+                kind,
+                terms,
+                expires_at,
+                replaced,
+                ..
             } => {
-                grants.retain(|grant| !replaced.contains(grant));
-                grants.insert(grant_id);
+                self.grants.retain(|id, _| !replaced.contains(id));
+                if kind == GrantKind::Model {
+                    self.grants.insert(
+                        grant_id,
+                        GrantTerms {
+                            expires_at,
+                            ..terms
+                        },
+                    );
+                }
             }
             Event::AuthorizationRevoked { grant_ids, .. } => {
-                grants.retain(|grant| !grant_ids.contains(grant));
+                self.grants.retain(|id, _| !grant_ids.contains(id))
+            }
+            Event::FreezeImposed { target, until, .. } => self.freezes.push((target, until)),
+            Event::FreezeLifted { target, .. } => {
+                self.freezes.retain(|(frozen, _)| *frozen != target)
             }
             _ => {}
         }
     }
-    grants
+
+    fn allows(&self, model: &Subject, context: &Context, at: Timestamp) -> bool {
+        !self
+            .freezes
+            .iter()
+            .any(|(target, until)| target.covers(model) && at < *until)
+            && self.grants.values().any(|terms| {
+                terms.subject == *model
+                    && terms.scope.admits(context)
+                    && terms.not_before.is_none_or(|start| start <= at)
+                    && terms.expires_at.is_none_or(|end| at < end)
+            })
+    }
 }
 
-proptest! {
-    #[test]
-    fn our_view_has_the_grants_that_stand(history in histories_with_grants(6)) {
-        let group = history.play();
-        let standing = group.state.grants.iter().filter(|(_, grant)| grant.ended.is_none());
-        let standing: Grants = standing.map(|(id, _)| id).collect();
-        prop_assert_eq!(view(group.entries().into_iter().map(|it| it.event)), standing);
-    }
+#[test]
+fn the_read_model_agrees_with_althing() {
+    proptest!(ProptestConfig::with_cases(16), |(story in stories(60))| {
+        let mut model = ReadModel::default();
+        for step in story.steps() {
+            step.entries().iter().for_each(|entry| model.apply(entry.event.clone()));
+            for check in step.checks().iter().filter(|check| check.kind == GrantKind::Model) {
+                let allows = model.allows(&check.subject, &check.context, check.at);
+                prop_assert_eq!(allows, check.verdict.is_allowed(), "{}", check);
+            }
+        }
+    });
 }

@@ -1,33 +1,44 @@
-//! Who could let a model run against the will of the others? Every part of the group tries.
+//! A simulation with scripted members, a scripted host and a custom invariant.
 
-use althing::testing::{TestGroup, actions};
-use althing::{Decision, Policy, ProposalStatus};
+use althing::{Command, Decision, Event};
+use althing_simulator::{HostAction, HostAdversary, HostTurn, Scenario, Simulation};
 
-/// Our policy: somebody with the role `safety` has to agree. In a test group, the first member has it.
-const POLICY: &str =
-    r#"[{"kinds": ["authorize-model"], "name": "safety", "roles": {"safety": 1}}]"#;
+struct IgnoresClinics;
+
+impl HostAdversary for IgnoresClinics {
+    fn receive(&self, turn: &HostTurn<'_>, command: &Command) -> HostAction {
+        match command {
+            Command::Vote(_) if turn.member.starts_with("clinic") => HostAction::Censor,
+            _ => HostAction::Record,
+        }
+    }
+}
 
 #[test]
-fn it_takes_four_of_five_and_safety_among_them() {
-    let policy: Policy = serde_json::from_str(POLICY).unwrap();
-    for plot in 0_u32..1 << 5 {
-        let is_in_it = |member: usize| plot >> member & 1 == 1;
-        let mut group = TestGroup::under(policy.clone(), &[1; 5]);
-        let proposal = group.propose(0, actions::authorize("triage"));
-        for member in 0..5 {
-            let decision = if is_in_it(member) {
-                Decision::Approve
-            } else {
-                Decision::Reject
-            };
-            group.vote(member, proposal, decision).unwrap();
-        }
-        group.wait_days(7);
-        let has_passed = group.status(proposal) == ProposalStatus::Passed;
-        assert_eq!(
-            has_passed,
-            is_in_it(0) && plot.count_ones() >= 4,
-            "{plot:05b}"
-        );
-    }
+fn objections_count_only_if_the_host_records_them() {
+    let scenario: Scenario = r#"
+        name = "Three of five approve everything"
+        members = [{ name = "bank", count = 3, behaviour = "custom" }, { name = "clinic", count = 2 }]
+        votes = [{ day = 1, honest = "reject", propose = { authorize = "untested" } }]
+    "#.parse().unwrap();
+    let simulation = Simulation::default()
+        .with_adversary(&|turn| {
+            for vote in turn.state.proposals.open() {
+                turn.submit(
+                    0,
+                    Command::Vote(turn.ballot(vote, Decision::Approve, turn.now)),
+                );
+            }
+        })
+        .with_promise(&|_before, entry| match entry.event {
+            Event::AuthorizationGranted { .. } => Err("granted despite objections".to_owned()),
+            _ => Ok(()),
+        });
+    assert_eq!(simulation.run(&scenario, 1).unwrap().breach, None);
+
+    let report = simulation
+        .with_host(&IgnoresClinics)
+        .run(&scenario, 1)
+        .unwrap();
+    assert!(report.breach.unwrap().found.contains("despite objections"));
 }

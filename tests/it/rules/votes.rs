@@ -226,3 +226,17 @@ fn a_vote_that_runs_in_full_can_be_changed_until_its_end() {
     group.wait_days(7);
     assert_eq!(grants.map(|it| group.status(it)), [Passed, Rejected]);
 }
+
+/// Replay accepts such a history, so every version must put the decision in the same place.
+#[test]
+fn a_decision_cut_off_by_a_failover_follows_the_next_effect() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    let proposal = group.pass(&[0], authorize("triage"));
+    let ballot = group.ballot(1, proposal, Approve);
+    group.record(group.now, Event::VoteCast(ballot));
+    let election = group.election(group.host_change(1), &[0, 1]);
+    group.submit(&election).unwrap();
+    assert!(group.proposal(proposal).ended.is_none());
+    group.pass(&[0, 1], authorize("billing"));
+    assert!(group.state.grants.stands(proposal));
+}
