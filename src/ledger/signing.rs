@@ -83,6 +83,7 @@ impl SignError {
 
 /// A proposal before it is signed.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ProposalDraft {
     /// The action that follows if it passes.

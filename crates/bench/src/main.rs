@@ -11,6 +11,7 @@
 mod clients;
 mod enforcement;
 mod growth;
+mod inventory;
 mod pages;
 mod program;
 mod records;
@@ -40,7 +41,7 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --profile dist -p althing-bench [-- PART]
 
-PART is ledgers, growth, cedar, summaries, votes, enforcement, clients, pages, formats or records;
+PART is ledgers, growth, cedar, summaries, votes, enforcement, clients, inventory, pages, formats or records;
 all of them by default, which takes eight minutes and 2 GB of disk.
 Needs openssl and Python 3, and cedarpy for the comparison with Cedar.";
 
@@ -85,6 +86,7 @@ fn run() -> Outcome {
         ("enforcement", enforcement::measure),
         ("clients", clients::record),
         ("pages", pages::show),
+        ("inventory", inventory::show),
         ("formats", records::formats),
         ("records", records::log),
     ];

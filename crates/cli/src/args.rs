@@ -118,6 +118,13 @@ pub enum CliCommand {
     Init(commands::init::InitArgs),
     /// Replicate a ledger from its host.
     Join(commands::join::JoinArgs),
+    /// Invite someone to join from a browser, with a passkey.
+    Invite(commands::invite::InviteArgs),
+    /// Import an inventory of models and agents.
+    #[command(subcommand, after_long_help = commands::inventory::EXAMPLES)]
+    Inventory(commands::inventory::InventoryCommand),
+    /// Write a printable report for an auditor.
+    Report(commands::report::ReportArgs),
     /// Fail over to another host.
     #[command(subcommand, after_long_help = help!("  althing host stand --url https://ledger.borealis.example\n  althing host sign https://ledger.borealis.example"))]
     Host(commands::host::HostCommand),
@@ -223,7 +230,7 @@ pub fn each_pair(
         let (key, value) = argument
             .split_once('=')
             .ok_or_else(|| bad("expected KEY=VALUE".to_owned()))?;
-        take(key, value).map_err(|error| bad(error.to_string()))?;
+        take(&key.trim().to_ascii_lowercase(), value).map_err(|error| bad(error.to_string()))?;
     }
     Ok(())
 }

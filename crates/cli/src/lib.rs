@@ -91,6 +91,9 @@ fn usage_error(usage: &clap::Error) -> ExitCode {
 fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
     let session = &CliSession::new(&args.global)?;
     match args.command {
+        CliCommand::Invite(args) => commands::invite::run(&args, session, output),
+        CliCommand::Inventory(args) => commands::inventory::run(&args, session, output),
+        CliCommand::Report(args) => commands::report::run(&args, session, output),
         CliCommand::Demo(it) => commands::demo::run(&it, session, output),
         CliCommand::Status(it) => commands::status::run(&it, session, output),
         CliCommand::Key(it) => commands::key::run(&it, session, output),

@@ -1,6 +1,8 @@
 //! Scopes, and who may ask for what.
 
 mod bindings;
+mod people;
+mod proxy;
 
 use std::convert::Infallible;
 use std::fmt;
@@ -24,6 +26,9 @@ use crate::service::Service;
 use crate::tokens::{ApiToken, TokenFile};
 use althing::ledger::clock::system_time;
 use althing::{Digest, NodeId, Timestamp};
+
+pub(crate) use people::{KeySession, Person};
+pub use proxy::{ProxyLogin, ProxyRule};
 
 /// Something that a token opens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -123,6 +128,7 @@ pub(crate) struct Client {
     pub(crate) may_sign: bool,
     /// True if it may know what the member itself did: it has a token, or is on the member's own machine.
     pub(crate) is_own: bool,
+    pub(crate) person: Person,
 }
 
 impl ApiToken {
@@ -209,6 +215,7 @@ pub(crate) fn client(
             has_login: false,
             may_sign: false,
             is_own: false,
+            person: Person::default(),
         });
     }
     let given = match headers.get(header::AUTHORIZATION) {
@@ -235,20 +242,27 @@ pub(crate) fn client(
             has_login: end < Timestamp::MAX,
             may_sign: bindings::may_sign(service, &token),
             is_own: true,
+            person: Person::named(token.name.as_str()),
             token: Some((token.id, end)),
         });
     }
     let peer = request.extensions().get::<PeerAddress>();
     let address = peer.map(|PeerAddress(address, _)| address.ip().to_canonical());
     let is_own = address.is_some_and(|it| it.is_loopback());
+    if (is_reading || is_from_own_page(headers))
+        && let Some(client) = people::client(service, scope, headers, is_own)?
+    {
+        return Ok(client);
+    }
     if !service.access.admits(scope, is_own) {
         let message = format!("expected a bearer token with the scope {scope}");
         let status = StatusCode::UNAUTHORIZED;
         return Err(HttpError::new(status, "access.token-missing", message)
-            .hint("the operator makes one with `althing token create`"));
+            .hint("the operator can create one with `althing token create`"));
     }
     check_host(headers, address)?;
-    if !is_reading {
+    // Previews are forms that our own pages post.
+    if !(is_reading || scope == TokenScope::Read && is_from_own_page(headers)) {
         check_type(headers)?;
     }
     Ok(Client {
@@ -257,6 +271,7 @@ pub(crate) fn client(
         has_login: false,
         may_sign: false,
         is_own,
+        person: Person::default(),
     })
 }
 
@@ -334,7 +349,16 @@ fn check_type(headers: &HeaderMap) -> Result<(), HttpError> {
     let essence = given
         .and_then(|it| it.split(';').next())
         .unwrap_or_default();
-    if essence.trim().eq_ignore_ascii_case("application/json") {
+    // A page can send none of these to another origin without a preflight request.
+    let types = [
+        "application/json",
+        "application/x-ndjson",
+        "application/jsonl",
+        "application/gzip",
+        "text/csv",
+        "text/tab-separated-values",
+    ];
+    if types.contains(&essence.trim().to_ascii_lowercase().as_str()) {
         return Ok(());
     }
     let found = given.unwrap_or("none");

@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use axum::handler::Handler;
 use axum::routing::{self, MethodRouter};
+use schemars::{JsonSchema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
 use crate::access::TokenScope;
+use crate::schemas::{self, Derive};
 use crate::service::Service;
 use althing_views::View;
 
@@ -25,6 +27,8 @@ pub(crate) struct Endpoint {
     body: Option<Value>,
     kind: &'static str,
     answer: Value,
+    body_type: Derive,
+    answer_type: Derive,
 }
 
 /// Parameters by their names, which mean the same everywhere: an example, and what each is for.
@@ -32,23 +36,23 @@ const PARAMETERS: [(&str, &str, &str); 31] = [
     (
         "about",
         "about",
-        "The member with the request that a follow-up is about",
+        "The field with the request that a follow-up is about",
     ),
     (
         "actor",
         "clinic",
         "Only what a member did or what happened to it: its name, its id, or the start of that",
     ),
-    ("after", "1", "Only what is behind this entry"),
+    ("after", "1", "Only what comes after this entry"),
     (
         "as_known_at",
         "1",
-        "Only from what the first so many entries say, whatever came later; `at` is a time then",
+        "Use only the entries up to this one; `at` must then be a time",
     ),
     (
         "at",
         "2026-05-04T09:30:00Z",
-        "As of an entry's number, or of a time (RFC 3339); now unless given",
+        "As of an entry's number, or of a time (RFC 3339); now by default",
     ),
     (
         "before",
@@ -58,27 +62,27 @@ const PARAMETERS: [(&str, &str, &str); 31] = [
     (
         "context",
         "environment=prod",
-        "A circumstance, as KEY=VALUE",
+        "One item of context, as KEY=VALUE",
     ),
     (
         "input",
         "input",
-        "The member with the input, of which the hash is kept",
+        "The field with the input, of which the hash is kept",
     ),
-    ("model", "model", "The member with the name in the log"),
+    ("model", "model", "The field with the name in the log"),
     (
         "model_version",
         "model_version",
-        "The member with the version",
+        "The field with the version",
     ),
     (
         "person",
         "patient_id",
-        "The member with the person, of whom a pseudonym is kept",
+        "The field with the person, of whom a pseudonym is kept",
     ),
-    ("request", "request_id", "The member with the request"),
-    ("time", "timestamp", "The member with the time"),
-    ("tool", "tool", "The member with the tool"),
+    ("request", "request_id", "The field with the request"),
+    ("time", "timestamp", "The field with the time"),
+    ("tool", "tool", "The field with the tool"),
     (
         "what",
         "prediction",
@@ -94,18 +98,18 @@ const PARAMETERS: [(&str, &str, &str); 31] = [
     (
         "kind",
         "model",
-        "As what it acts: `model`, `agent` or `delegation`",
+        "The kind of grant: `model`, `agent` or `delegation`",
     ),
     (
         "limit",
         "10",
-        "At most so many entries, up to 1000; 100 unless given",
+        "The maximum number of entries, up to 1000; the default is 100",
     ),
     ("name", "00000000000000000001.jsonl", "The file's name"),
     (
         "node",
         "clinic",
-        "The member's name or id; everybody unless given",
+        "The member's name or id; everybody by default",
     ),
     ("operation", "vote_cast", "Only entries of this operation"),
     (
@@ -118,7 +122,7 @@ const PARAMETERS: [(&str, &str, &str); 31] = [
     (
         "size",
         "1",
-        "The number of entries of the tree; all unless given",
+        "The number of entries of the tree; all by default",
     ),
     ("status", "open", "Only proposals of this status"),
     (
@@ -172,6 +176,8 @@ impl Endpoint {
             body: None,
             kind: "application/json",
             answer: json!({}),
+            body_type: schemas::as_listed,
+            answer_type: schemas::as_listed,
         }
     }
 
@@ -201,9 +207,20 @@ impl Endpoint {
         self
     }
 
-    /// As [`gives`](Self::gives), of a view.
-    pub(crate) fn shows<V: View>(self, members: &str) -> Self {
-        self.gives(V::SCHEMA, members)
+    /// Derives the response from a view. `added` lists the fields that the handler adds to it.
+    pub(crate) fn shows<V: View + JsonSchema>(self, added: &str) -> Self {
+        self.gives(V::SCHEMA, added).returns(schemas::response::<V>)
+    }
+
+    pub(crate) fn returns(self, answer_type: Derive) -> Self {
+        Self {
+            answer_type,
+            ..self
+        }
+    }
+
+    pub(crate) fn accepts(self, body_type: Derive) -> Self {
+        Self { body_type, ..self }
     }
 
     /// Says that the answer is no JSON.
@@ -213,10 +230,10 @@ impl Endpoint {
         self
     }
 
-    fn describe(&self) -> Value {
+    fn describe(&self, generator: &mut SchemaGenerator) -> Value {
         let scope = self
             .scope
-            .map(|scope| format!(" Takes the scope `{scope}`."));
+            .map(|scope| format!(" Requires the scope `{scope}`."));
         let parameters = self.parameters.iter().filter_map(|it| self.parameter(it));
         let mut operation = json!({
             "operationId": self.name,
@@ -224,7 +241,7 @@ impl Endpoint {
             "description": format!("{}.{}", self.summary, scope.unwrap_or_default()),
             "parameters": parameters.collect::<Vec<_>>(),
             "responses": {
-                "200": {"description": "The answer", "content": {self.kind: {"schema": self.answer}}},
+                "200": {"description": "The answer", "content": {self.kind: {"schema": (self.answer_type)(generator, &self.answer)}}},
                 "default": {"$ref": "#/components/responses/Problem"},
             },
             "security": match self.scope {
@@ -235,7 +252,8 @@ impl Endpoint {
             },
         });
         if let Some(body) = &self.body {
-            let content = json!({"application/json": {"schema": body}});
+            let content =
+                json!({"application/json": {"schema": (self.body_type)(generator, body)}});
             operation["requestBody"] = json!({"required": true, "content": content});
         }
         operation
@@ -296,8 +314,9 @@ fn object(members: &str) -> Value {
 /// The description of all routes.
 pub(crate) fn describe(endpoints: &[Endpoint]) -> Value {
     let mut paths = json!({});
+    let mut generator = schemas::generator();
     for endpoint in endpoints {
-        paths[endpoint.path][endpoint.method] = endpoint.describe();
+        paths[endpoint.path][endpoint.method] = endpoint.describe(&mut generator);
     }
     let problem =
         object("type:string title:string? status:integer code:string detail:string hint:string?");
@@ -307,15 +326,16 @@ pub(crate) fn describe(endpoints: &[Endpoint]) -> Value {
             "title": "Althing",
             "version": env!("CARGO_PKG_VERSION"),
             "description": "A ledger of signed, weighted decisions about which AI models may run and which agents may act. \
-                            Answers have the JSON forms of the command line, named by their member `schema`.",
+                            Responses have the same JSON as the command line; the `schema` field names the format.",
         },
         // Wherever this document is.
         "servers": [{"url": "."}],
         "paths": paths,
         "components": {
+            "schemas": generator.take_definitions(true),
             "securitySchemes": {"bearer": {"type": "http", "scheme": "bearer"}},
             "responses": {"Problem": {
-                "description": "Why not (RFC 9457), with a stable code",
+                "description": "An error (RFC 9457), with a stable code",
                 "content": {"application/problem+json": {"schema": problem}},
             }},
         },

@@ -2,7 +2,12 @@
 
 use crate::access::TokenScope::{Check, Read, Record, Sign, Submit};
 use crate::description::{Endpoint, get, post};
+use crate::schemas::{one_or_list, plain, response};
 use crate::{events, feeds, files, group, history, hosting, proofs, records, routes, submit};
+use althing::Command;
+use althing::ledger::signing::ProposalDraft;
+use althing::rules::preview::Preview;
+use althing::rules::statements::HostElection;
 use althing_views::authorizations::{AuthorizationList, CheckView};
 use althing_views::evidence::{EvidenceList, EvidenceView};
 use althing_views::nodes::{NodeList, NodeView};
@@ -29,11 +34,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 /// The questions that programs and members ask most.
 fn questions() -> Vec<Endpoint> {
-    let check = "allowed:boolean sentence:string reason:string subject:string kind:string \
-                 at:string as_of_seq:integer grant:string? outside:strings obligations:object \
-                 fresh_within:integer? host_age_seconds:integer? local_denial:string? overridden:boolean";
-    let status = "at:string node:object? votes:array ended:array ending:array freezes:array \
-                  evidence:array unauthorized:array health:object blocks:array dropped:array";
+    let check = "host_age_seconds:integer? local_denial:string? overridden:boolean";
+    let status = "health:object blocks:array dropped:array";
     vec![
         get("checkAuthorization", "/v1/check", group::check, Check)
             .says("Whether a subject may act. A denial is also a 200, so read `allowed`; 503 means unavailable")
@@ -41,7 +43,7 @@ fn questions() -> Vec<Endpoint> {
             .shows::<CheckView>(check),
         post("recordUse", records::ROUTE, records::record, Record)
             .says("Records what a model or agent did: lines of its log, each as it stands. The parameters from \
-                   `about` to `tool` name members that are not called as usual")
+                   `about` to `tool` name fields that have unusual names")
             .takes("what subject context* about input model model_version person request time tool")
             .gives(
                 "althing.recorded/1",
@@ -51,9 +53,9 @@ fn questions() -> Vec<Endpoint> {
         get("explainAuthorization", "/v1/why", group::why, Read)
             .says("A check, and everything that its answer comes from")
             .takes("subject! kind! context* at as_known_at")
-            .shows::<WhyView>(&format!("{check} freezes:array open_vote:string? grants:array")),
+            .shows::<WhyView>(check),
         get("getStatus", "/v1/status", group::status, Read)
-            .says("What waits for a member's vote, and what ended behind an entry")
+            .says("What waits for a member's vote, and what ended after an entry")
             .takes("node after at as_known_at")
             .shows::<StatusView>(status),
     ]
@@ -61,29 +63,20 @@ fn questions() -> Vec<Endpoint> {
 
 /// The group, now or then.
 fn group() -> Vec<Endpoint> {
-    let state = "ledger:string name:string host:object entries:integer head:string at:string \
-                 state_hash:string signatures_checked:boolean nodes:array former:array \
-                 total_weight:integer remarks:strings authorizations:array open_proposals:integer \
-                 freezes:array";
-    let node = "id:string name:string weight:integer share:string roles:strings domain:string? \
-                is_host:boolean voting_key:string? machine_key:string? joined_at:string participation:object \
-                left_at:string? evidence:array";
-    let evidence = "seq:integer at:string node:object sentence:string proposal_id:string? \
-                    is_judged:boolean evidence:object";
     let routes = [
         get("getLedger", "/v1/ledger", group::ledger, Read)
             .says("The whole state, and its hash")
-            .shows::<StateView>(state),
+            .shows::<StateView>(""),
         get("getPolicy", "/v1/policy", group::policy, Read)
             .says("The policy in force")
             .gives("althing.policy/1", "requirements:array?"),
         get("listMembers", "/v1/nodes", group::nodes, Read)
             .says("The members, and what the group should know of its weights")
-            .shows::<NodeList>("nodes:array former:array total_weight:integer remarks:strings"),
+            .shows::<NodeList>(""),
         get("getMember", "/v1/nodes/{id}", group::node, Read)
             .says("One member")
             .takes("id")
-            .shows::<NodeView>(node),
+            .shows::<NodeView>(""),
         get(
             "listGrants",
             "/v1/authorizations",
@@ -91,14 +84,14 @@ fn group() -> Vec<Endpoint> {
             Read,
         )
         .says("All grants that were ever given")
-        .shows::<AuthorizationList>("at:string authorizations:array"),
+        .shows::<AuthorizationList>(""),
         get("listEvidence", "/v1/evidence", group::evidence_list, Read)
-            .says("All evidence of contradictions")
-            .shows::<EvidenceList>("evidence:array"),
+            .says("All evidence of equivocation")
+            .shows::<EvidenceList>(""),
         get("getEvidence", "/v1/evidence/{seq}", group::evidence, Read)
-            .says("One contradiction, with both statements")
+            .says("One equivocation, with both statements")
             .takes("seq")
-            .shows::<EvidenceView>(evidence),
+            .shows::<EvidenceView>(""),
     ];
     routes
         .map(|endpoint| endpoint.takes("at as_known_at"))
@@ -107,48 +100,41 @@ fn group() -> Vec<Endpoint> {
 
 /// Proposals, and the statements that they live on.
 fn proposals() -> Vec<Endpoint> {
-    let proposal = "proposal_id:string preview:object title:string kind:string subject:string? \
-                    status:string proposer:object approve_weight:integer reject_weight:integer \
-                    total_weight:integer opened_at:string deadline:string ended_at:string? description:string \
-                    action:object parameters:object proposal_hash:string seq:integer needs:strings \
-                    shortfalls:strings can_pass:boolean votes:array ended:object?";
-    let draft = "action:object title:string description:string? parameters:object?";
     let changes = [
         post("submitStatements", "/v1/statements", submit::submit, Submit)
-            .says("Records a signed statement, such as `{\"vote\": {…}}`, or a list of them"),
+            .says("Records a signed statement, such as `{\"vote\": {…}}`, or a list of them")
+            .accepts(one_or_list::<Command>),
         post("openProposal", "/v1/proposals", submit::propose, Sign)
             .says("Signs a proposal for the service's member, and opens it")
-            .reads(draft),
+            .accepts(plain::<ProposalDraft>),
         post("castVote", "/v1/proposals/{id}/votes", submit::vote, Sign)
             .says("Signs a vote for the service's member, and casts it")
             .takes("id")
-            .reads("decision:string rationale:string?"),
+            .accepts(plain::<submit::VoteRequest>),
         post(
             "withdrawProposal",
             "/v1/proposals/{id}/withdraw",
             submit::withdraw,
             Sign,
         )
-        .says("Takes a proposal of the service's member back")
+        .says("Withdraws a proposal of the server's member")
         .takes("id"),
     ];
-    let changes = changes.map(|it| it.gives("althing.submit/1", "recorded:array proposals:array"));
+    let changes = changes.map(|change| change.shows::<submit::SubmitView>(""));
     let mut routes = vec![
         get("listProposals", "/v1/proposals", group::proposals, Read)
             .says("All proposals")
             .takes("status at as_known_at")
-            .shows::<ProposalList>("proposals:array"),
+            .shows::<ProposalList>(""),
         get("getProposal", "/v1/proposals/{id}", group::proposal, Read)
             .says("One proposal with its votes, and what it lacks")
             .takes("id at as_known_at")
-            .shows::<ProposalView>(proposal),
+            .shows::<ProposalView>(""),
         post("previewAction", "/v1/preview", submit::preview, Read)
             .says("What an action would do, and what its vote needs: before anybody signs")
-            .reads(draft)
-            .gives(
-                "althing.preview/1",
-                "sentence:string changes:array warnings:strings needs:strings",
-            ),
+            .accepts(plain::<ProposalDraft>)
+            .gives("althing.preview/1", "needs:strings")
+            .returns(response::<Preview>),
     ];
     routes.extend(changes);
     routes
@@ -184,10 +170,9 @@ fn history() -> Vec<Endpoint> {
 
 /// Questions of other members' copies, and of those who want to write the ledger.
 fn following() -> Vec<Endpoint> {
-    let election = "signatures:object statement:object";
     vec![
         get("getLines", "/v1/entries", hosting::entries, Read)
-            .says("The lines behind an entry, in whole batches")
+            .says("The lines after an entry, in whole batches")
             .takes("after wait")
             .gives_text("application/jsonl"),
         get("getCheckpoint", "/v1/checkpoint", hosting::checkpoint, Read)
@@ -198,7 +183,7 @@ fn following() -> Vec<Endpoint> {
             .reads("checkpoint:string")
             .gives_text("text/plain; charset=utf-8"),
         post("logIn", "/v1/session", hosting::log_in, None)
-            .says("Lets a machine of a member in, by a statement under `althing/login/v1`")
+            .says("Logs in a member's machine with a statement under `althing/login/v1`")
             .reads("signature:string statement:object")
             .gives("althing.session/1", "token:string expires_at:string"),
         post(
@@ -219,19 +204,19 @@ fn following() -> Vec<Endpoint> {
             .says("The random id of this server process")
             .gives("althing.instance/1", "instance:string"),
         get("getCandidacy", "/v1/candidacy", hosting::candidacy, Read)
-            .says("The change of host that this member asks signatures for")
-            .gives("", election),
+            .says("The failover that this member is collecting signatures for")
+            .returns(plain::<HostElection>),
         post("signCandidacy", "/v1/candidacy", hosting::elect, Submit)
-            .says("Hands in signatures for it; with more than half of the weight it is carried out")
-            .reads(election)
-            .gives("", election),
+            .says("Submits signatures for the failover, which takes effect with more than half of the weight")
+            .accepts(plain::<HostElection>)
+            .returns(plain::<HostElection>),
         get(
             "getPublishedCheckpoint",
             "/.well-known/althing",
             hosting::checkpoint,
             None,
         )
-        .says("The same for everybody, to compare with what other members have seen")
+        .says("The latest checkpoint, without a token, for detecting a split view")
         .gives_text("text/plain; charset=utf-8"),
     ]
 }
@@ -270,10 +255,14 @@ fn service() -> Vec<Endpoint> {
             .says("What waits and what was decided, for feed readers")
             .gives_text(feeds::ATOM),
         get("getCalendar", "/calendar.ics", feeds::calendar, Read)
-            .says("Everything that ends, for calendars")
+            .says("Deadlines and expiry dates, for calendars")
             .gives_text(feeds::CALENDAR),
         get("getGrants", "/grants.csv", feeds::grants, Read)
-            .says("All grants that the group ever gave, as a table")
+            .says("All grants, as CSV")
+            .takes("at as_known_at")
+            .gives_text(feeds::CSV),
+        get("getInventory", "/inventory.csv", feeds::inventory, Read)
+            .says("One row for each model or agent, as CSV")
             .gives_text(feeds::CSV),
         get("getUses", "/uses.csv", feeds::uses, Read)
             .says("What the member used by day, and whether the group had allowed it")

@@ -5,7 +5,9 @@ use axum::response::{IntoResponse, Response};
 
 use crate::error::HttpError;
 use crate::group::Moment;
+use crate::parameters::Parameters;
 use crate::service::Asker;
+use althing_views::board::inventory;
 use althing_views::status::StatusView;
 use althing_views::{SettledState, authorizations, feeds, uses};
 
@@ -53,8 +55,25 @@ async fn written(
 pub(crate) const CSV: &str = "text/csv; charset=utf-8";
 
 /// Answers with all grants, as a table.
-pub(crate) async fn grants(asker: Asker) -> Result<Response, HttpError> {
-    written(asker, CSV, |_, state| authorizations::table(state)).await
+pub(crate) async fn grants(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Response, HttpError> {
+    let moment = Moment::take(&asker, &mut parameters).await?;
+    let table = asker.read(move || Ok(authorizations::table(&moment.settled())));
+    Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())
+}
+
+/// Returns the inventory as CSV.
+pub(crate) async fn inventory(asker: Asker, parameters: Parameters) -> Result<Response, HttpError> {
+    parameters.end()?;
+    let (authorizer, reader) = (asker.service.authorizer().await?, asker.clone());
+    let table = asker.read(move || {
+        let uses = reader.uses().transpose()?;
+        let systems = inventory::systems(&authorizer, uses.as_deref(), authorizer.now(), None);
+        Ok(inventory::csv(authorizer.state(), &systems))
+    });
+    Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())
 }
 
 /// Answers with everything that the member used, as a table.
@@ -62,7 +81,7 @@ pub(crate) async fn uses(asker: Asker) -> Result<Response, HttpError> {
     let it = asker.clone();
     let table = asker.read(move || {
         let foreign = || {
-            let message = "what a member used is for its own people to see";
+            let message = "this server's records are visible only to its own users";
             HttpError::new(StatusCode::FORBIDDEN, "records.foreign", message)
         };
         let uses = it.uses().ok_or_else(foreign)??;

@@ -88,7 +88,10 @@ impl Moment {
     }
 
     /// Takes `at` and `as_known_at` from the parameters: now unless given.
-    async fn take(asker: &Asker, parameters: &mut Parameters) -> Result<Self, HttpError> {
+    pub(crate) async fn take(
+        asker: &Asker,
+        parameters: &mut Parameters,
+    ) -> Result<Self, HttpError> {
         let asked = AsOf::new(parameters.number("as_known_at")?, parameters.take("at")?)?;
         let authorizer = asker.service.authorizer().await?;
         if asked.judged.is_none() && asked.known.is_none() {

@@ -99,7 +99,7 @@ pub(crate) async fn alert(service: Arc<Service>, mail: Option<MailSettings>) {
         let link = service.url.of("/").unwrap_or_default();
         match mail
             .as_ref()
-            .map(|mail| mail.send_alert(&subject, &format!("{text}\n{link}\n")))
+            .map(|mail| mail.send_alert(&service, &subject, &format!("{text}\n{link}\n")))
         {
             Some(Err(error)) => {
                 tracing::warn!(%error, "mail was not sent");

@@ -31,6 +31,8 @@ mod group;
 mod health;
 mod history;
 mod hosting;
+#[doc(hidden)]
+pub mod invitations;
 mod listen;
 mod mail;
 mod metrics;
@@ -42,8 +44,10 @@ mod proofs;
 mod public_url;
 mod records;
 mod routes;
+mod schemas;
 mod service;
 mod shares;
+mod signing_log;
 mod submit;
 mod tls;
 pub mod tokens;
@@ -61,7 +65,7 @@ use althing::ledger::signing::JournaledKey;
 use althing::storage::{FileStore, LockTimeout};
 use althing_hosting::{CopyError, HostError, MachineKey};
 
-pub use access::{AccessMode, TokenScope};
+pub use access::{AccessMode, ProxyLogin, ProxyRule, TokenScope};
 pub use mail::{MailAddress, MailSettings};
 pub use options::ServerOptions;
 pub use public_url::PublicUrl;

@@ -61,7 +61,7 @@ pub(crate) async fn run(
         webhook.transpose().map_err(ServeError::Webhook)?,
         config.mail.clone(),
     );
-    let service = Arc::new(Service::start(config, writer)?);
+    let service = Arc::new(Service::start(config, &options, writer)?);
     service.ledger.set_max_staleness(options.max_staleness);
     let pinner = options
         .pinned_heads

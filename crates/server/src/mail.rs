@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::str::FromStr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -19,11 +19,14 @@ use tokio::time::{sleep, timeout};
 use crate::error::HttpError;
 use crate::group::Moment;
 use crate::service::Service;
+use althing::rules::action::FreezeTarget;
 use althing::storage::files;
 use althing::values::time::Seconds;
+use althing::{Action, State};
+use althing_views::board::progress;
 use althing_views::feeds;
 use althing_views::pages::LinkStyle;
-use althing_views::status::{StatusItem, StatusSection, StatusView};
+use althing_views::status::{StatusItem, StatusSection, StatusSubject, StatusView};
 use althing_views::text::escaped;
 
 /// The people who get mail, and the program that sends it.
@@ -116,7 +119,7 @@ impl MailSettings {
         }
         sections.retain(|section| !section.items.is_empty());
         if !sections.is_empty() {
-            let message = self.message(view.state.name.as_str(), &sections, service);
+            let message = self.message(&state, &sections, service);
             let failed = |error| {
                 HttpError::busy(
                     "mail.not-sent",
@@ -132,10 +135,23 @@ impl MailSettings {
         Ok(())
     }
 
-    fn message(&self, group: &str, sections: &[StatusSection], service: &Service) -> String {
+    fn message(&self, state: &State, sections: &[StatusSection], service: &Service) -> String {
         let counts = sections.iter();
         let counts = counts.map(|it| format!("{} ({})", it.title, it.items.len()));
-        let subject = format!("{group}: {}", counts.collect::<Vec<_>>().join(", "));
+        let items = sections.iter().flat_map(|section| &section.items);
+        let freezes: BTreeSet<String> = items
+            .filter_map(|item| freeze_headline(state, item))
+            .collect();
+        let is_urgent = !freezes.is_empty();
+        let subject = if is_urgent {
+            format!(
+                "URGENT: {} ({})",
+                Vec::from_iter(freezes).join("; "),
+                state.name
+            )
+        } else {
+            format!("{}: {}", state.name, counts.collect::<Vec<_>>().join(", "))
+        };
         let mut text = String::new();
         for section in sections {
             let _ = writeln!(text, "{}\n", section.title);
@@ -146,28 +162,53 @@ impl MailSettings {
                     escaped(&item.sentence),
                     escaped(&item.lasting_note())
                 );
+                if let StatusSubject::Proposal(id) = item.subject
+                    && let Some(status) = state
+                        .proposals
+                        .get(id)
+                        .and_then(|proposal| progress::freeze_status(state, proposal))
+                {
+                    let _ = writeln!(text, "{status}");
+                }
                 if let Some(link) = service.url.of(&item.subject.link(LinkStyle::Paths)) {
                     let _ = writeln!(text, "{link}");
                 }
                 text.push('\n');
             }
         }
-        self.compose(&subject, &text)
+        self.compose(service, &subject, &text, is_urgent)
     }
 
     /// Sends a message about the server itself.
-    pub(crate) fn send_alert(&self, subject: &str, text: &str) -> io::Result<()> {
-        self.send(&self.compose(subject, text))
+    pub(crate) fn send_alert(
+        &self,
+        service: &Service,
+        subject: &str,
+        text: &str,
+    ) -> io::Result<()> {
+        self.send(&self.compose(service, subject, text, false))
     }
 
-    fn compose(&self, subject: &str, text: &str) -> String {
+    fn compose(&self, service: &Service, subject: &str, text: &str, is_urgent: bool) -> String {
+        let from = service
+            .mail_from
+            .as_ref()
+            .or(self.to.first())
+            .map_or("", |MailAddress(address)| address);
+        let date = httpdate::fmt_http_date(SystemTime::now()).replace("GMT", "+0000");
+        let priority = if is_urgent {
+            "Importance: high\nPriority: urgent\nX-Priority: 1\n"
+        } else {
+            ""
+        };
         let to: Vec<&str> = self
             .to
             .iter()
             .map(|MailAddress(address)| address.as_str())
             .collect();
         format!(
-            "To: {}\nSubject: {}\nAuto-Submitted: auto-generated\nMIME-Version: 1.0\n\
+            "To: {}\nSubject: {}\nFrom: Althing <{from}>\nDate: {date}\n{priority}\
+             Auto-Submitted: auto-generated\nMIME-Version: 1.0\n\
              Content-Type: text/plain; charset=utf-8\nContent-Transfer-Encoding: base64\n\n{}",
             to.join(", "),
             encoded_words(&escaped(subject)),
@@ -187,6 +228,28 @@ impl MailSettings {
         }
         Err(io::Error::other(status.to_string()))
     }
+}
+
+/// The subject line for a freeze that is proposed or in force.
+fn freeze_headline(state: &State, item: &StatusItem) -> Option<String> {
+    let StatusSubject::Proposal(id) = item.subject else {
+        return None;
+    };
+    let proposal = state.proposals.get(id)?;
+    let Action::EmergencyFreeze { target, .. } = &proposal.content.action else {
+        return None;
+    };
+    let name = match target {
+        FreezeTarget::Everything => "everything",
+        FreezeTarget::Subject(subject) => subject.as_str(),
+    };
+    if proposal.ended.is_none() {
+        return Some(format!("vote on freezing {name}"));
+    }
+    let mut freezes = state.grants.freezes(state.now);
+    freezes
+        .any(|(_, freeze)| freeze.by == id)
+        .then(|| format!("{name} is frozen"))
 }
 
 /// The id under which something is told: once when it is new, and once more a day before a vote ends that still waits for

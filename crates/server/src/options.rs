@@ -1,16 +1,33 @@
 //! Further settings of a server.
 
+use crate::{MailAddress, ProxyLogin};
 use althing::authorization::PinnedHeads;
 use althing::values::time::Seconds;
 
 /// Settings for [`serve_with`](crate::serve_with), in addition to a [`ServerConfig`](crate::ServerConfig).
 #[derive(Debug, Default)]
 pub struct ServerOptions {
+    pub(crate) proxy_login: Option<ProxyLogin>,
+    pub(crate) mail_from: Option<MailAddress>,
     pub(crate) max_staleness: Option<Seconds>,
     pub(crate) pinned_heads: Option<PinnedHeads>,
 }
 
 impl ServerOptions {
+    /// Accepts identities from an authenticating proxy. Everyone else then needs a token or a member's key.
+    #[must_use]
+    pub fn with_proxy_login(mut self, login: impl Into<Option<ProxyLogin>>) -> Self {
+        self.proxy_login = login.into();
+        self
+    }
+
+    /// Sets the sender of mail, which is otherwise the first recipient.
+    #[must_use]
+    pub fn with_mail_from(mut self, address: impl Into<Option<MailAddress>>) -> Self {
+        self.mail_from = address.into();
+        self
+    }
+
     /// Makes grants unavailable once the host's last signature is older than `limit`.
     #[must_use]
     pub fn with_max_staleness(mut self, limit: impl Into<Option<Seconds>>) -> Self {

@@ -44,6 +44,20 @@ impl Parameters {
         self
     }
 
+    /// Whether a checkbox was ticked.
+    pub(crate) fn flag(&mut self, name: &str) -> bool {
+        !self.all(name).is_empty()
+    }
+
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|(name, _)| name.as_str())
+    }
+
+    /// Takes all that are left.
+    pub(crate) fn rest(&mut self) -> Vec<(String, String)> {
+        std::mem::take(&mut self.0)
+    }
+
     pub(crate) fn has(&self, name: &str) -> bool {
         self.0.iter().any(|(it, _)| it == name)
     }
@@ -90,6 +104,24 @@ impl Parameters {
     }
 }
 
+/// The fields of a posted form, together with the parameters in its URL.
+pub(crate) struct Posted(pub(crate) Parameters);
+
+impl FromRequest<Arc<Service>> for Posted {
+    type Rejection = HttpError;
+
+    async fn from_request(request: Request, service: &Arc<Service>) -> Result<Self, HttpError> {
+        let (mut parts, body) = request.into_parts();
+        let mut parameters = Parameters::from_request_parts(&mut parts, service).await?;
+        let body = RequestBody::from_request(Request::from_parts(parts, body), service).await?;
+        let fields = form_urlencoded::parse(body.as_bytes()).into_owned();
+        parameters
+            .0
+            .extend(fields.filter(|(_, value)| !value.is_empty()));
+        Ok(Self(parameters))
+    }
+}
+
 /// The most bytes of a body.
 const MAX_BODY: usize = 1 << 20;
 
@@ -100,6 +132,23 @@ pub(crate) struct RequestBody {
 }
 
 impl FromRequest<Arc<Service>> for RequestBody {
+    type Rejection = HttpError;
+
+    async fn from_request(request: Request, service: &Arc<Service>) -> Result<Self, HttpError> {
+        let RawBody { bytes, room } = RawBody::from_request(request, service).await?;
+        let text = String::from_utf8(bytes)
+            .map_err(|error| HttpError::bad_request("body.malformed", error))?;
+        Ok(Self { text, room })
+    }
+}
+
+/// A body as bytes, and the room that it takes.
+pub(crate) struct RawBody {
+    pub(crate) bytes: Vec<u8>,
+    pub(crate) room: ShareGuard,
+}
+
+impl FromRequest<Arc<Service>> for RawBody {
     type Rejection = HttpError;
 
     async fn from_request(request: Request, service: &Arc<Service>) -> Result<Self, HttpError> {
@@ -126,9 +175,8 @@ impl FromRequest<Arc<Service>> for RequestBody {
             HttpError::new(StatusCode::REQUEST_TIMEOUT, "body.slow", message)
         })?;
         let bytes = received.map_err(|_| HttpError::bad_request("body.incomplete", expected))?;
-        let text = String::from_utf8(bytes.into());
         Ok(Self {
-            text: text.map_err(|error| HttpError::bad_request("body.malformed", error))?,
+            bytes: bytes.into(),
             room,
         })
     }

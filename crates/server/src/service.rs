@@ -18,7 +18,9 @@ use crate::pages::LoginCookies;
 use crate::records::RecordDesk;
 use crate::shares::{FairShares, ShareGuard};
 use crate::tokens::TokenFile;
-use crate::{PublicUrl, ServeError, ServerConfig, following};
+use crate::{
+    MailAddress, ProxyLogin, PublicUrl, ServeError, ServerConfig, ServerOptions, following,
+};
 use althing::authorization::{Authorizer, Block};
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::JournaledKey;
@@ -57,6 +59,8 @@ pub(crate) struct Service {
     pub(crate) files: LedgerFiles,
     pub(crate) news: Arc<LedgerNews>,
     pub(crate) access: AccessMode,
+    pub(crate) proxy_login: Option<ProxyLogin>,
+    pub(crate) mail_from: Option<MailAddress>,
     pub(crate) tokens: TokenFile,
     pub(crate) cookies: LoginCookies,
     pub(crate) patience: Duration,
@@ -106,6 +110,7 @@ impl LedgerObserver for LedgerNews {
 impl Service {
     pub(crate) fn start(
         config: ServerConfig,
+        server_options: &ServerOptions,
         writer: Option<LedgerWriter<FileStore>>,
     ) -> Result<Self, ServeError> {
         let news = Arc::new(LedgerNews {
@@ -136,7 +141,14 @@ impl Service {
             ledger,
             files,
             news,
-            access: config.access,
+            // Behind a proxy everyone seems to be on this machine.
+            access: if server_options.proxy_login.is_some() {
+                AccessMode::Tokens
+            } else {
+                config.access
+            },
+            proxy_login: server_options.proxy_login.clone(),
+            mail_from: server_options.mail_from.clone(),
             tokens: TokenFile::of_ledger(&config.ledger),
             dir: config.ledger,
             cookies: LoginCookies::new(

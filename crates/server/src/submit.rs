@@ -10,6 +10,7 @@ use crate::error::HttpError;
 use crate::group::{Answer, Moment, find_proposal};
 use crate::parameters::RequestBody;
 use crate::service::Asker;
+use crate::signing_log;
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
@@ -19,8 +20,8 @@ use althing_views::summary::EventSummary;
 use althing_views::{SettledState, View};
 
 /// The outcome of statements.
-#[derive(Serialize)]
-struct SubmitView {
+#[derive(Serialize, schemars::JsonSchema)]
+pub(crate) struct SubmitView {
     /// Everything that was recorded; nothing where all of it was recorded before.
     recorded: Vec<RecordedEntry>,
     /// The proposals that the statements are about, as they are now.
@@ -32,12 +33,12 @@ impl View for SubmitView {
 }
 
 /// An entry in a few words.
-#[derive(Serialize)]
+#[derive(Serialize, schemars::JsonSchema)]
 pub(crate) struct RecordedEntry {
     seq: u64,
     pub(crate) at: Timestamp,
     pub(crate) operation: &'static str,
-    sentence: String,
+    pub(crate) sentence: String,
 }
 
 impl RecordedEntry {
@@ -85,7 +86,9 @@ async fn record(asker: &Asker, commands: Vec<Command>) -> Answer {
             let mut problem = HttpError::from(error);
             if count > 1 {
                 problem.detail = format!("statement {number} of {count}: {}", problem.detail);
-                problem = problem.hint(format!("{taken} were taken; all may be sent again"));
+                problem = problem.hint(format!(
+                    "{taken} were accepted; it is safe to send all of them again"
+                ));
             }
             problem
         })?);
@@ -128,7 +131,7 @@ pub(crate) async fn preview(asker: Asker, body: RequestBody) -> Answer {
 
 /// A statement that was just signed, or the proposal on which the member has said the same before.
 enum SignResult {
-    Signed(Box<Command>),
+    Signed(Vec<Command>),
     Known(ProposalId),
 }
 
@@ -147,21 +150,26 @@ async fn sign(
     // The journal waits for the disk.
     match block_in_place(|| make(&mut key, &state))? {
         SignResult::Known(id) => Ok(Json(SubmitView::of(&state, &[], &[id]).to_json())),
-        SignResult::Signed(command) => {
-            let proposal = proposal_of(&command).map(|id| id.to_string());
-            tracing::info!(proposal, "signed for the service's member");
-            record(asker, vec![*command]).await
+        SignResult::Signed(commands) => {
+            for command in &commands {
+                let proposal = proposal_of(command);
+                block_in_place(|| signing_log::append(asker, member, proposal, command))?;
+                let proposal = proposal.map(|id| id.to_string());
+                tracing::info!(proposal, "signed for the service's member");
+            }
+            record(asker, commands).await
         }
     }
 }
 
 /// Signs a proposal and opens it.
 pub(crate) async fn propose(asker: Asker, body: RequestBody) -> Answer {
-    open(&asker, body.parse()?).await
+    open(&asker, body.parse()?, None).await
 }
 
 /// Signs a proposal and opens it, unless the same one is open.
-pub(crate) async fn open(asker: &Asker, draft: ProposalDraft) -> Answer {
+/// The vote is submitted together with it, so that a replica keeps both while the host is down.
+pub(crate) async fn open(asker: &Asker, draft: ProposalDraft, vote: Option<VoteRequest>) -> Answer {
     sign(asker, |key, state| {
         let node = key.member(state)?;
         let mut open = state.proposals.open();
@@ -170,18 +178,39 @@ pub(crate) async fn open(asker: &Asker, draft: ProposalDraft) -> Answer {
             return Ok(SignResult::Known(same.id));
         }
         let signed = key.propose(draft, state, state.at)?;
-        Ok(SignResult::Signed(Command::Propose(signed).into()))
+        let (hash, mut commands) = (
+            hash_of(&signed.statement),
+            vec![Command::Propose(signed.clone())],
+        );
+        if let Some(VoteRequest {
+            decision,
+            rationale,
+        }) = vote
+        {
+            let mut opened = State::clone(state);
+            opened.apply(state.at, &althing::Event::ProposalCreated(signed));
+            if let Some(proposal) = opened.proposals.named(&hash) {
+                commands.push(Command::Vote(key.vote(
+                    (decision, rationale),
+                    proposal,
+                    &opened,
+                    state.at,
+                )?));
+            }
+        }
+        Ok(SignResult::Signed(commands))
     })
     .await
 }
 
 /// A vote, and the reason for it.
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "CastVoteBody")]
 pub(crate) struct VoteRequest {
-    decision: Decision,
+    pub(crate) decision: Decision,
     #[serde(default)]
-    rationale: Prose,
+    pub(crate) rationale: Prose,
 }
 
 impl VoteRequest {
@@ -226,7 +255,7 @@ pub(crate) async fn cast(asker: &Asker, id: &str, vote: VoteRequest) -> Answer {
             return Ok(SignResult::Known(proposal.id));
         }
         let signed = key.vote((decision, rationale), proposal, state, state.at)?;
-        Ok(SignResult::Signed(Command::Vote(signed).into()))
+        Ok(SignResult::Signed(vec![Command::Vote(signed)]))
     })
     .await
 }
@@ -235,7 +264,7 @@ pub(crate) async fn cast(asker: &Asker, id: &str, vote: VoteRequest) -> Answer {
 pub(crate) async fn withdraw(asker: Asker, Path(id): Path<String>) -> Answer {
     sign(&asker, |key, state| {
         let signed = key.withdraw(find_proposal(state, &id)?, state, state.at)?;
-        Ok(SignResult::Signed(Command::Withdraw(signed).into()))
+        Ok(SignResult::Signed(vec![Command::Withdraw(signed)]))
     })
     .await
 }

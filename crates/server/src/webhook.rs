@@ -4,7 +4,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use aws_lc_rs::{hmac, rand};
 use base64::Engine as _;
@@ -18,9 +18,12 @@ use crate::error::HttpError;
 use crate::history;
 use crate::service::Service;
 use crate::submit::RecordedEntry;
+use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
 use althing::storage::files;
+use althing::{Entry, Event, State};
 use althing_hosting::{HostError, HttpReceiver};
+use althing_views::text::escaped;
 
 /// The file with the secret that the receiver knows, too.
 const SECRET: &str = "webhook-secret";
@@ -36,6 +39,23 @@ const MAX_BYTES: u64 = 1 << 20;
 /// Pauses after failures: each is twice as long as the one before, up to the last.
 const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(300)];
 
+/// The longest `Retry-After` that is honoured.
+const LONGEST_RETRY: Duration = Duration::from_secs(24 * 3_600);
+
+/// Why delivery stopped.
+enum Failure {
+    /// The receiver answered 410: it wants nothing more.
+    Gone,
+    /// Try again, but not before this time has passed.
+    Retry(HttpError, Duration),
+}
+
+impl<E: Into<HttpError>> From<E> for Failure {
+    fn from(error: E) -> Self {
+        Self::Retry(error.into(), Duration::ZERO)
+    }
+}
+
 /// A receiver, and the secret by which it knows who speaks.
 pub(crate) struct Webhook {
     receiver: HttpReceiver,
@@ -48,24 +68,29 @@ pub(crate) struct Webhook {
 struct TakenEntries {
     url: String,
     entry: u64,
+    /// The host's term when it was delivered. Absent in files from earlier releases.
+    term: Option<u64>,
 }
 
 impl Webhook {
     /// The receiver at an address, for the ledger in `dir`. The secret is made where there is none.
     pub(crate) fn open(dir: &Path, url: &str) -> Result<Self, HostError> {
         let failed = |error: io::Error| HostError::Unreachable {
-            url: url.to_owned(),
+            url: redacted(url),
             problem: format!("{}: {error}", dir.join(SECRET).display()),
         };
         Ok(Self {
-            receiver: HttpReceiver::new(url)?,
+            receiver: HttpReceiver::new(url).map_err(|_| HostError::Address {
+                url: redacted(url),
+                problem: "expected an https:// address, or http:// on this machine",
+            })?,
             key: hmac::Key::new(hmac::HMAC_SHA256, &secret(dir).map_err(failed)?),
             dir: dir.to_owned(),
         })
     }
 
     /// Tells everything that is recorded and was not taken. A new receiver begins with what comes.
-    fn tell_all(&self, service: &Service) -> Result<(), HttpError> {
+    fn tell_all(&self, service: &Service) -> Result<(), Failure> {
         let view = service
             .ledger
             .view()
@@ -75,34 +100,36 @@ impl Webhook {
         let known = files::read_if_there(&path, MAX_BYTES)?;
         let known = known.and_then(|text| serde_json::from_str::<TakenEntries>(&text).ok());
         let known = known.filter(|it| it.url == url);
-        let is_new = known.is_none();
+
         let mut taken = known.unwrap_or_else(|| TakenEntries {
             url: url.to_owned(),
             entry: view.head.seq,
+            term: None,
         });
         let put_down =
             |taken: &TakenEntries| files::replace(&path, MODE, json!(taken).to_string().as_bytes());
-        if is_new {
+        if taken.term != Some(view.state.term) {
+            if let Some(term) = taken.term {
+                taken.entry = taken.entry.min(last_of_term(service, &view, term)?);
+            }
+            taken.term = Some(view.state.term);
             put_down(&taken)?;
         }
         while taken.entry < view.head.seq {
             let entry = history::entry(&service.files, taken.entry + 1)?;
-            let said = RecordedEntry::of(&entry, &view.state);
-            let body = json!({
-                "type": said.operation,
-                "timestamp": said.at,
-                "data": {"ledger": view.state.ledger, "entry": said, "proposal_id": entry.event.proposal()},
-            });
-            let id = format!("{}-{}", view.state.ledger, entry.seq);
-            self.tell(&id, &body.to_string())
-                .map_err(|error| HttpError::busy("webhook.not-taken", error))?;
+            let mut id = format!("{}-{}", view.state.ledger, entry.seq);
+            // After a failover a number can mean another entry, and receivers drop ids that they have seen.
+            if view.state.term > 0 {
+                id = format!("{id}-{}", entry.hash.short());
+            }
+            self.tell(&id, &payload(service, &view.state, &entry))?;
             taken.entry += 1;
             put_down(&taken)?;
         }
         Ok(())
     }
 
-    fn tell(&self, id: &str, body: &str) -> Result<(), HostError> {
+    fn tell(&self, id: &str, body: &str) -> Result<(), Failure> {
         let now = (system_time().as_micros() / 1_000_000).to_string();
         let signature = hmac::sign(&self.key, format!("{id}.{now}.{body}").as_bytes());
         let headers = [
@@ -113,8 +140,84 @@ impl Webhook {
                 &format!("v1,{}", BASE64.encode(signature)),
             ),
         ];
-        self.receiver.tell(&headers, body)
+        let url = self.receiver.url();
+        let (problem, wait) = match self.receiver.post(&headers, body) {
+            Ok((200..300, _)) => return Ok(()),
+            Ok((410, _)) => return Err(Failure::Gone),
+            Ok((status, wait)) => (format!("{} answered {status}", redacted(url)), wait),
+            Err(error) => (error.to_string().replace(url, &redacted(url)), None),
+        };
+        let wait = wait.and_then(|header| retry_after(&header, SystemTime::now()));
+        Err(Failure::Retry(
+            HttpError::busy("webhook.not-taken", problem),
+            wait.unwrap_or_default(),
+        ))
     }
+}
+
+/// The last entry before the failover that ended `term`. Everything after it may have been replaced.
+fn last_of_term(service: &Service, view: &LedgerView, term: u64) -> Result<u64, HttpError> {
+    for (line, before) in service.files.range(1, view.head.seq)?.zip(0..) {
+        if str::from_utf8(&line?).is_ok_and(|line| line.contains("host_changed"))
+            && let Event::HostChanged(election) = history::entry(&service.files, before + 1)?.event
+            && election.statement.content().term > term
+        {
+            return Ok(before);
+        }
+    }
+    Ok(view.head.seq)
+}
+
+fn payload(service: &Service, state: &State, entry: &Entry) -> String {
+    let said = RecordedEntry::of(entry, state);
+    let page = entry
+        .event
+        .proposal()
+        .and_then(|id| service.url.of(&format!("/proposals/{id}")));
+    let place = page.unwrap_or_else(|| format!("Entry {}", entry.seq));
+    let payload = json!({
+        "type": said.operation,
+        "timestamp": said.at,
+        "text": chat_text(&format!("{}: {}", said.operation.replace('_', " "), said.sentence)),
+        // Mattermost reads `type` as a post type and rejects ours, unless there is an attachment.
+        "attachments": [{"fallback": place, "text": place}],
+        "data": {"ledger": state.ledger, "entry": said, "proposal_id": entry.event.proposal()},
+    });
+    payload.to_string()
+}
+
+/// Members' text must not mention a whole channel or disguise a link in Slack or Mattermost.
+fn chat_text(text: &str) -> String {
+    let text = escaped(text)
+        .replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;");
+    text.replace('@', "@\u{200b}").replace("](", "] (")
+}
+
+/// The host alone: chat services put their secret in the path.
+fn redacted(url: &str) -> String {
+    let uri = url.parse::<axum::http::Uri>().ok();
+    uri.as_ref()
+        .and_then(|uri| uri.host())
+        .unwrap_or("the webhook")
+        .to_owned()
+}
+
+fn retry_after(header: &str, now: SystemTime) -> Option<Duration> {
+    let date = || {
+        httpdate::parse_http_date(header)
+            .ok()?
+            .duration_since(now)
+            .ok()
+    };
+    let wait = header
+        .trim()
+        .parse()
+        .ok()
+        .map(Duration::from_secs)
+        .or_else(date)?;
+    Some(wait.min(LONGEST_RETRY))
 }
 
 fn secret(dir: &Path) -> io::Result<Vec<u8>> {
@@ -153,12 +256,53 @@ pub(crate) async fn run(service: Arc<Service>, webhook: Webhook) {
                     return;
                 }
             }
-            Ok(Err(HttpError { code, detail, .. })) => {
-                tracing::warn!(code, detail, "the webhook has not taken everything yet");
-                sleep(pause).await;
+            Ok(Err(Failure::Gone)) => {
+                tracing::error!(
+                    code = "webhook.gone",
+                    "the webhook answered 410: delivery is off until the server restarts"
+                );
+                return;
+            }
+            Ok(Err(Failure::Retry(HttpError { code, detail, .. }, wait))) => {
+                let wait = pause.max(wait);
+                tracing::warn!(
+                    code,
+                    detail,
+                    retry_seconds = wait.as_secs(),
+                    "webhook delivery failed"
+                );
+                sleep(wait).await;
                 pause = (pause * 2).min(longest);
             }
             Err(_) => return,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date() {
+        for (header, seconds) in [
+            ("120", Some(120)),
+            ("Thu, 01 Jan 1970 00:01:00 GMT", Some(60)),
+            ("9999999", Some(86_400)),
+            ("soon", None),
+        ] {
+            assert_eq!(
+                retry_after(header, SystemTime::UNIX_EPOCH),
+                seconds.map(Duration::from_secs)
+            );
+        }
+    }
+
+    #[test]
+    fn chat_text_has_no_mentions_or_hidden_links() {
+        assert_eq!(
+            chat_text("<!channel> @all [a](b)"),
+            "&lt;!channel&gt; @\u{200b}all [a] (b)"
+        );
     }
 }

@@ -15,7 +15,7 @@ use althing::{
 };
 
 /// One grant.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct GrantView {
     /// The grant, by the proposal that gave it.
     pub id: GrantId,
@@ -78,7 +78,7 @@ fn status(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> CheckReason {
 }
 
 /// All grants.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct AuthorizationList {
     /// The time of each status.
     pub at: Timestamp,
@@ -131,7 +131,7 @@ pub fn table(state: &SettledState<'_>) -> String {
 }
 
 /// A freeze that is on.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct FreezeView {
     /// The subject, or `*`.
     pub target: FreezeTarget,
@@ -172,7 +172,7 @@ impl FreezeView {
 }
 
 /// The answer to a check.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct CheckView {
     /// True if the subject may act.
     pub allowed: bool,

@@ -13,7 +13,7 @@ use althing::rules::statements::id_of;
 use althing::{Digest, ProposalId, Timestamp};
 
 /// One piece of evidence in a list.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct EvidenceSummary {
     /// The entry that keeps both statements.
     pub seq: u64,
@@ -67,7 +67,7 @@ fn is_judged(state: &SettledState<'_>, found: &FoundEvidence) -> bool {
 }
 
 /// All evidence.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct EvidenceList {
     /// The evidence, in the order in which it was recorded.
     pub evidence: Vec<EvidenceSummary>,
@@ -85,7 +85,7 @@ impl EvidenceList {
 }
 
 /// One piece of evidence with the two statements, for anybody to check alone.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct EvidenceView {
     /// Its summary in lists.
     #[serde(flatten)]

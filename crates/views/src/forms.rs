@@ -1,212 +1,38 @@
 //! Forms in which people fill in proposals, one for each kind.
 
+mod fields;
+pub(crate) mod rows;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::str::FromStr;
 
-use serde_json::Map;
+pub use fields::{FieldInput, FormField, fields, invitation};
 
 use super::authorizations::GrantView;
 use super::pages::links;
+use crate::board::facts::{self, SystemFacts};
+use crate::board::import::subject_of;
+use crate::input;
+use crate::uses::date;
 use althing::ledger::signing::{ClaimedKey, ProposalDraft};
 use althing::rules::action::{FreezeTarget, MemberChange, NewMember, RevocationTerms};
 use althing::rules::preview::duration;
 use althing::values::label::Prose;
 use althing::values::scope::ScopeDimension;
-use althing::values::slug::Slug;
+
 use althing::values::time::Seconds;
 use althing::{
-    Action, GrantId, GrantKind, GrantTerms, NodeId, Policy, ProposalKind, Scope, Subject,
-    Timestamp, Weight,
+    Action, GrantId, GrantKind, GrantTerms, NodeId, Policy, ProposalKind, Scope, State, Subject,
+    Weight,
 };
-
-/// A field of a form.
-#[derive(Debug, Clone, Copy)]
-pub struct FormField {
-    /// Its name.
-    pub name: &'static str,
-    /// The words before it.
-    pub label: &'static str,
-    /// An example, or what an empty one means.
-    pub hint: &'static str,
-    /// The way it is filled in.
-    pub input: FieldInput,
-    /// True if there is no proposal without it.
-    pub is_needed: bool,
-    /// True if few proposals have it.
-    pub is_rare: bool,
-}
-
-/// The way a field is filled in.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum FieldInput {
-    /// A line of text.
-    Line,
-    /// Several lines.
-    Lines,
-    /// One of the members.
-    Member,
-    /// One of the freezes that are on.
-    Freeze,
-}
-
-impl FormField {
-    const fn needed(name: &'static str, label: &'static str, hint: &'static str) -> Self {
-        Self {
-            is_needed: true,
-            ..Self::optional(name, label, hint)
-        }
-    }
-
-    const fn optional(name: &'static str, label: &'static str, hint: &'static str) -> Self {
-        Self {
-            name,
-            label,
-            hint,
-            input: FieldInput::Line,
-            is_needed: false,
-            is_rare: false,
-        }
-    }
-
-    const fn rare(name: &'static str, label: &'static str, hint: &'static str) -> Self {
-        Self {
-            is_rare: true,
-            ..Self::optional(name, label, hint)
-        }
-    }
-
-    const fn by(self, input: FieldInput) -> Self {
-        Self { input, ..self }
-    }
-}
-
-const SUBJECT: FormField = FormField::needed(
-    "subject",
-    "Model or agent",
-    "Its DID or URN, such as did:example:triage",
-);
-const SCOPE: FormField = FormField::optional(
-    "scope",
-    "Limits",
-    "KEY=VALUE, one a line: environment=prod, version=1.2, max_amount=100. Without any it may run everywhere",
-)
-.by(FieldInput::Lines);
-const DURATION: FormField = FormField::optional(
-    "duration",
-    "For how long",
-    "From the decision on, such as 90 days. Without one there is no end",
-);
-const EXPIRES: FormField = FormField::rare(
-    "expires_at",
-    "Until",
-    "A date or a time, such as 2027-06-30",
-);
-const NOT_BEFORE: FormField = FormField::rare("not_before", "Not before", "A date or a time");
-const FRESH: FormField = FormField::rare(
-    "fresh_within",
-    "Greatest age of an answer",
-    "Such as 5 minutes: whoever checks has to ask again then",
-);
-const REPLACES: FormField = FormField::rare(
-    "replaces",
-    "Grants that end with it",
-    "Their ids, one a line",
-)
-.by(FieldInput::Lines);
-const NAME: FormField = FormField::optional("name", "Name", "Such as st-mary");
-const WEIGHT: FormField = FormField::optional("weight", "Weight", "A whole number");
-const ROLES: FormField =
-    FormField::optional("roles", "Roles", "Such as doctor, with a space between two");
-const DOMAIN: FormField = FormField::optional(
-    "domain",
-    "Domain",
-    "Where it publishes what it has seen, such as st-mary.example",
-);
-const MEMBER: FormField = FormField::needed("node", "Member", "").by(FieldInput::Member);
-const CLAIM: FormField = FormField::needed(
-    "key",
-    "New key",
-    "Everything that `althing key claim` printed for its holder",
-)
-.by(FieldInput::Lines);
-const TITLE: FormField = FormField::needed("title", "Title", "The matter, in a line");
-const CASE: FormField = FormField::optional(
-    "description",
-    "The case for it",
-    "Why should others approve? Everybody can read it, for ever",
-)
-.by(FieldInput::Lines);
-
-const PARENT: FormField = FormField::needed("parent", "Grant that is passed on", "Its id");
-const GRANT: FormField = FormField::optional(
-    "grant",
-    "Only this grant",
-    "Its id; without one, all of them",
-);
-const TARGET: FormField = FormField::needed(
-    "target",
-    "Model or agent",
-    "Its DID or URN, or * for everything",
-);
-const LENGTH: FormField = FormField::optional(
-    "duration",
-    "For how long",
-    "At most 3 days, which it is without one",
-);
-const FREEZE: FormField = FormField::needed("target", "Freeze", "").by(FieldInput::Freeze);
-const POLICY: FormField =
-    FormField::needed("policy", "Policy", "The new one, whole").by(FieldInput::Lines);
-
-/// The fields of a kind's form.
-#[must_use]
-pub fn fields(kind: ProposalKind) -> Vec<FormField> {
-    use ProposalKind as Kind;
-    let terms = [
-        SUBJECT, SCOPE, DURATION, EXPIRES, NOT_BEFORE, FRESH, REPLACES,
-    ];
-    let mut fields = match kind {
-        Kind::AuthorizeModel | Kind::AuthorizeAgent => terms.to_vec(),
-        Kind::Delegation => [&[PARENT], terms.as_slice()].concat(),
-        Kind::RevokeModel | Kind::RevokeAgent | Kind::RevokeDelegation => vec![SUBJECT, GRANT],
-        Kind::EmergencyFreeze => vec![TARGET, LENGTH],
-        Kind::LiftFreeze => vec![FREEZE],
-        Kind::AddNode => vec![CLAIM, NAME, WEIGHT, ROLES, DOMAIN],
-        Kind::ChangeNode => vec![MEMBER, WEIGHT, NAME, ROLES, DOMAIN],
-        Kind::RemoveNode => vec![MEMBER],
-        Kind::ReplaceKey => vec![CLAIM],
-        Kind::UpdatePolicy => vec![POLICY],
-    };
-    fields.extend([TITLE, CASE]);
-    fields
-}
-
-/// The words in which people choose a kind.
-#[must_use]
-pub const fn invitation(kind: ProposalKind) -> &'static str {
-    match kind {
-        ProposalKind::AuthorizeModel => "Let a model run",
-        ProposalKind::RevokeModel => "Recall a model",
-        ProposalKind::AuthorizeAgent => "Let an agent act",
-        ProposalKind::RevokeAgent => "Recall an agent",
-        ProposalKind::Delegation => "Pass on a part of an agent's grant",
-        ProposalKind::RevokeDelegation => "End what was passed on to an agent",
-        ProposalKind::EmergencyFreeze => "Freeze something at once",
-        ProposalKind::LiftFreeze => "End a freeze early",
-        ProposalKind::AddNode => "Admit a member",
-        ProposalKind::ChangeNode => "Change a member's weight, name, roles or domain",
-        ProposalKind::RemoveNode => "Let a member go",
-        ProposalKind::ReplaceKey => "Give a member another key",
-        ProposalKind::UpdatePolicy => "Change what grants need",
-    }
-}
 
 /// A form, and what was filled in.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProposalForm {
     /// The kind of the proposal.
     pub kind: ProposalKind,
-    values: BTreeMap<&'static str, String>,
+    values: BTreeMap<String, String>,
 }
 
 /// A field that can't be read as what it is for.
@@ -222,13 +48,36 @@ pub struct FormProblem {
 impl ProposalForm {
     /// The form of a kind, filled in with what `value` has for each field.
     pub fn new(kind: ProposalKind, mut value: impl FnMut(&'static str) -> String) -> Self {
-        let values = fields(kind).into_iter().map(|it| (it.name, value(it.name)));
-        // In forms, browsers end lines in a way of their own.
-        let values = values.map(|(name, value)| (name, value.trim().replace("\r\n", "\n")));
-        Self {
-            kind,
-            values: values.filter(|(_, value)| !value.is_empty()).collect(),
+        let names = fields(kind).into_iter().map(|field| field.name);
+        Self::from_pairs(kind, names.map(|name| (name.to_owned(), value(name))))
+    }
+
+    /// The form as a browser posted it, including cited files and policy rows. Other names are ignored.
+    pub fn from_pairs(
+        kind: ProposalKind,
+        pairs: impl IntoIterator<Item = (String, String)>,
+    ) -> Self {
+        let (fields, mut values) = (fields(kind), BTreeMap::<String, String>::new());
+        for (name, value) in pairs {
+            // Browsers end lines with CRLF.
+            let value = value.trim().replace("\r\n", "\n");
+            if !value.is_empty()
+                && (rows::is_row_field(&name) || fields.iter().any(|field| field.name == name))
+            {
+                values
+                    .entry(name)
+                    .and_modify(|lines| lines.push('\n'))
+                    .or_default()
+                    .push_str(&value);
+            }
         }
+        Self { kind, values }
+    }
+
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.values
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
     fn with<const N: usize>(kind: ProposalKind, values: [(&str, String); N]) -> Self {
@@ -251,10 +100,19 @@ impl ProposalForm {
     /// Leads to the form on a server, as it is filled in.
     #[must_use]
     pub fn link(&self) -> String {
-        let values = self.values.iter();
-        let values = values.map(|(name, value)| (*name, value.clone()));
-        let kind = ("kind", self.kind.to_string());
-        links::query("/propose", std::iter::once(kind).chain(values))
+        self.query("/propose")
+    }
+
+    /// Like [`link`](Self::link), but in the fragment, which no proxy limits or logs. It needs JavaScript.
+    pub(crate) fn shared_link(&self) -> String {
+        self.query(&format!("/propose?kind={}#draft", self.kind))
+    }
+
+    fn query(&self, start: &str) -> String {
+        links::query(
+            start,
+            [("kind", self.kind.name())].into_iter().chain(self.pairs()),
+        )
     }
 
     /// The proposal that was filled in.
@@ -266,8 +124,74 @@ impl ProposalForm {
             action: self.action()?,
             title: self.need("title")?,
             description: self.read::<Prose>("description")?.unwrap_or_default(),
-            parameters: Map::new(),
+            parameters: facts::parameters(&self.facts()?, &self.citations()?),
         })
+    }
+
+    /// Like [`draft`](Self::draft), but refuses to freeze or revoke a name that the group does not know.
+    ///
+    /// # Errors
+    /// [`FormProblem`] with the first field that can't be used.
+    pub fn draft_in(&self, state: &State) -> Result<ProposalDraft, FormProblem> {
+        let draft = self.draft()?;
+        let (field, subject) = match (&draft.action, draft.action.revokes()) {
+            (
+                Action::EmergencyFreeze {
+                    target: FreezeTarget::Subject(subject),
+                    ..
+                },
+                _,
+            ) => ("target", subject),
+            // A revocation by full name only gets a warning: it costs nothing, and may be meant.
+            (_, Some((_, terms))) if terms.subject.as_str() != self.value("subject") => {
+                ("subject", &terms.subject)
+            }
+            _ => return Ok(draft),
+        };
+        let mut proposed = state
+            .proposals
+            .iter()
+            .filter_map(|proposal| proposal.content.action.grants());
+        if proposed.any(|(_, terms)| terms.subject == *subject) {
+            return Ok(draft);
+        }
+        let near = althing::names::suggestion(state, subject);
+        let advice = near.map_or("Choose it under Models & agents.".to_owned(), |near| {
+            format!("Did you mean {near}?")
+        });
+        Err(self.problem(
+            field,
+            format!("the group has never approved {subject}. {advice}"),
+        ))
+    }
+
+    fn facts(&self) -> Result<SystemFacts, FormProblem> {
+        let typed = self.value("subject");
+        let is_respelled =
+            self.kind.grants().is_some() && !self.subject()?.as_str().ends_with(typed);
+        Ok(SystemFacts {
+            name: if is_respelled {
+                typed.to_owned()
+            } else {
+                String::new()
+            },
+            owner: self.value("owner").to_owned(),
+            purpose: self.value("purpose").to_owned(),
+            risk: self.value("risk").to_lowercase(),
+            review_date: self
+                .typed("review_date", input::time)?
+                .map(date)
+                .unwrap_or_default(),
+        })
+    }
+
+    fn subject(&self) -> Result<Subject, FormProblem> {
+        let kind = match self.kind {
+            ProposalKind::AuthorizeModel | ProposalKind::RevokeModel => GrantKind::Model,
+            _ => GrantKind::Agent,
+        };
+        subject_of(&self.need::<String>("subject")?, kind)
+            .map_err(|error| self.problem("subject", error))
     }
 
     fn action(&self) -> Result<Action, FormProblem> {
@@ -291,8 +215,8 @@ impl ProposalForm {
             },
             Kind::AddNode => Action::AddNode(Box::new(self.newcomer()?)),
             Kind::ChangeNode => Action::ChangeNode(MemberChange {
-                domain: self.read("domain")?,
-                name: self.read("name")?,
+                domain: self.typed("domain", input::name)?,
+                name: self.typed("name", input::name)?,
                 node: self.need("node")?,
                 roles: self.list("roles")?,
                 weight: self.read("weight")?,
@@ -304,47 +228,37 @@ impl ProposalForm {
                 keys: Box::new(self.json::<ClaimedKey>("key")?.keys),
             },
             Kind::UpdatePolicy => Action::UpdatePolicy {
-                policy: self.json("policy")?,
+                policy: self.policy()?,
             },
         })
     }
 
     fn terms(&self) -> Result<GrantTerms, FormProblem> {
-        let mut scope = Scope::unrestricted();
-        for line in self
-            .value("scope")
-            .lines()
-            .filter(|it| !it.trim().is_empty())
-        {
-            let pair = line.split_once('=');
-            let (key, value) = pair.ok_or_else(|| self.problem("scope", "expected KEY=VALUE"))?;
-            let allowed = scope.allow(key.trim(), value.trim());
-            allowed.map_err(|error| self.problem("scope", error))?;
-        }
+        let scope = self.typed("scope", read_scope)?.unwrap_or_default();
         Ok(GrantTerms {
             duration_seconds: self.read("duration")?,
-            expires_at: self.time("expires_at")?,
+            expires_at: self.typed("expires_at", input::time)?,
             fresh_within: self.read("fresh_within")?,
-            not_before: self.time("not_before")?,
+            not_before: self.typed("not_before", input::time)?,
             replaces: self.list("replaces")?.unwrap_or_default(),
             scope,
-            subject: self.need("subject")?,
+            subject: self.subject()?,
         })
     }
 
     fn revocation(&self) -> Result<RevocationTerms, FormProblem> {
         Ok(RevocationTerms {
             grant_id: self.read("grant")?,
-            subject: self.need("subject")?,
+            subject: self.subject()?,
         })
     }
 
     fn newcomer(&self) -> Result<NewMember, FormProblem> {
         let claim: ClaimedKey = self.json("key")?;
         Ok(NewMember {
-            domain: self.read("domain")?,
+            domain: self.typed("domain", input::name)?,
             keys: claim.keys,
-            name: self.read::<Slug>("name")?.unwrap_or(claim.name),
+            name: self.typed("name", input::name)?.unwrap_or(claim.name),
             roles: self.list("roles")?.unwrap_or_default(),
             weight: self.read("weight")?.unwrap_or(Weight::ONE),
         })
@@ -365,11 +279,15 @@ impl ProposalForm {
 
     fn need<T: FromStr<Err: Display>>(&self, name: &str) -> Result<T, FormProblem> {
         self.read(name)?
-            .ok_or_else(|| self.problem(name, "expected, but empty"))
+            .ok_or_else(|| self.problem(name, "please fill this in"))
     }
 
-    fn time(&self, name: &str) -> Result<Option<Timestamp>, FormProblem> {
-        let value = self.values.get(name).map(|it| Timestamp::parse_rfc3339(it));
+    fn typed<T>(
+        &self,
+        name: &str,
+        parse: fn(&str) -> Result<T, String>,
+    ) -> Result<Option<T>, FormProblem> {
+        let value = self.values.get(name).map(|text| parse(text));
         value.transpose().map_err(|error| self.problem(name, error))
     }
 
@@ -381,6 +299,7 @@ impl ProposalForm {
         let Some(values) = self.values.get(name) else {
             return Ok(None);
         };
+        let values = values.to_ascii_lowercase();
         let values = values.split(|c: char| c.is_whitespace() || c == ',');
         let values = values.filter(|it| !it.is_empty()).map(str::parse);
         let values: Result<_, _> = values.collect();
@@ -445,14 +364,15 @@ impl ProposalForm {
             GrantKind::Agent => ProposalKind::RevokeAgent,
             GrantKind::Delegation => ProposalKind::RevokeDelegation,
         };
-        let title = format!("Recall {subject}");
+        let title = format!("Revoke {subject}");
         Self::with(kind, [("subject", subject.to_string()), ("title", title)])
     }
 
     /// A freeze.
     #[must_use]
     pub fn freeze(subject: &Subject) -> Self {
-        let title = format!("Freeze {subject}");
+        // A title is no longer than a subject may be.
+        let title = format!("Freeze {:.240}", subject.as_str());
         let values = [("target", subject.to_string()), ("title", title)];
         Self::with(ProposalKind::EmergencyFreeze, values)
     }
@@ -475,11 +395,64 @@ impl ProposalForm {
         Self::with(ProposalKind::UpdatePolicy, [("policy", policy)])
     }
 
+    /// The admission of a claim's holder, or the replacement of their key if they are a member.
+    #[must_use]
+    pub fn admit(state: &State, claim: &ClaimedKey) -> Self {
+        let (kind, title) = match state.members.get(claim.keys.node) {
+            Some(_) => (
+                ProposalKind::ReplaceKey,
+                format!("Replace the key of {}", claim.name),
+            ),
+            None => (ProposalKind::AddNode, format!("Admit {}", claim.name)),
+        };
+        Self::with(
+            kind,
+            [
+                ("key", serde_json::json!(claim).to_string()),
+                ("title", title),
+            ],
+        )
+    }
+
     /// A change of a member.
     #[must_use]
     pub fn change(kind: ProposalKind, node: NodeId) -> Self {
         Self::with(kind, [("node", node.to_string())])
     }
+}
+
+/// Reads limits. A line of the form `key="value"` is taken literally.
+fn read_scope(text: &str) -> Result<Scope, String> {
+    let mut scope = Scope::unrestricted();
+    let mut allow =
+        |key: &str, value: &str| scope.allow(key, value).map_err(|error| error.to_string());
+    for line in text
+        .lines()
+        .map(|line| line.trim().trim_end_matches([',', ';']))
+        .filter(|line| !line.is_empty())
+    {
+        let (key, value) = line
+            .split_once('=')
+            .ok_or("expected KEY=VALUE, such as environment=prod")?;
+        let quoted = value
+            .trim()
+            .strip_prefix('"')
+            .and_then(|value| value.strip_suffix('"'));
+        if let Some(value) = quoted.filter(|value| !value.contains("=\"")) {
+            allow(&key.trim().to_ascii_lowercase(), value)?;
+            continue;
+        }
+        for (key, value) in input::pairs(line)? {
+            // As one value, "prod, test" would escape every requirement for prod.
+            if value.contains([',', ';', '"', '“', '”']) {
+                return Err(format!(
+                    "{key}={value} is ambiguous. For several values, repeat the key: {key}=a, {key}=b. For one, give it a line of its own: {key}=\"a, b\""
+                ));
+            }
+            allow(&key, value)?;
+        }
+    }
+    Ok(scope)
 }
 
 /// A scope as people fill it in.
@@ -489,9 +462,12 @@ fn lines(scope: &Scope) -> String {
             ScopeDimension::Limit(limit) => vec![limit.to_string()],
             ScopeDimension::Values(values) => values.iter().cloned().collect(),
         };
-        values
-            .into_iter()
-            .map(move |value| format!("{key}={value}"))
+        values.into_iter().map(move |value| {
+            match value.contains([',', ';', '=', '"']) || value.trim() != value {
+                true => format!("{key}=\"{value}\""),
+                false => format!("{key}={value}"),
+            }
+        })
     });
     pairs.collect::<Vec<_>>().join("\n")
 }

@@ -9,6 +9,8 @@
 pub mod answer;
 pub mod audit;
 pub mod authorizations;
+#[doc(hidden)]
+pub mod board;
 pub mod checkpoint;
 pub mod evidence;
 pub mod feeds;

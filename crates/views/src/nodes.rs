@@ -14,7 +14,7 @@ use althing::values::slug::Slug;
 use althing::{Digest, Member, NodeId, PublicKey, State, Timestamp};
 
 /// A member, wherever a view speaks of one.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 pub struct NodeName {
     /// Its id.
     pub id: NodeId,
@@ -32,7 +32,7 @@ impl NodeName {
 }
 
 /// A member, or somebody who was one.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct NodeView {
     /// Its id and name.
     #[serde(flatten)]
@@ -62,7 +62,7 @@ pub struct NodeView {
 }
 
 /// The part of a member in the last hundred decisions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 pub struct Participation {
     /// The decisions that it voted on, in time or for the record.
     pub votes: usize,
@@ -140,7 +140,7 @@ impl NodeView {
 }
 
 /// All members.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct NodeList {
     /// The members, in the order of admission.
     pub nodes: Vec<NodeView>,

@@ -8,7 +8,7 @@ use super::nodes::{NodeList, NodeName};
 use althing::{Digest, LedgerId, Timestamp};
 
 /// Everything that holds, and where in the history that is.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct StateView {
     /// The ledger.
     pub ledger: LedgerId,

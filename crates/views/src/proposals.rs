@@ -16,7 +16,7 @@ use althing::{
 };
 
 /// One proposal in a list.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct ProposalSummary {
     /// The proposal.
     pub proposal_id: ProposalId,
@@ -81,7 +81,7 @@ impl ProposalSummary {
 }
 
 /// Proposals in the order in which they were opened.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct ProposalList {
     /// The proposals.
     pub proposals: Vec<ProposalSummary>,
@@ -100,7 +100,7 @@ impl ProposalList {
 }
 
 /// One proposal with everything that decides it.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct ProposalView {
     /// Its summary in lists.
     #[serde(flatten)]
@@ -128,7 +128,7 @@ pub struct ProposalView {
 }
 
 /// A member of an electorate, and how it voted.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 pub struct MemberVote {
     /// The member.
     pub voter: NodeName,
@@ -151,7 +151,7 @@ pub struct MemberVote {
 }
 
 /// The end of a vote.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct ProposalEnd {
     /// The time of the end.
     pub at: Timestamp,
@@ -260,10 +260,10 @@ const CONTRADICTED: &str = "signed two different ballots for one instant";
 const VOID: &str =
     "counts as a rejection until it votes again: it signed two different ballots for one instant";
 const LATE: &str = "came after the decision, for the record";
-const CHANGED: &str = "would vote otherwise since the decision";
+const CHANGED: &str = "changed their vote after the decision";
 const LEFT: &str = "does not count: the member has left";
 const OTHER_KEYS: &str =
-    "does not count until it is given again: the group has given the member other keys";
+    "does not count until it is given again: the group has replaced the member's key";
 const RESTING: &str = "does not count: the member has carried another freeze in the last 30 days";
 
 impl ProposalEnd {
@@ -305,8 +305,8 @@ fn superseding(
 fn reasons(state: &SettledState<'_>, proposal: &ProposalState, ended: &VoteEnd) -> Vec<String> {
     let mut reasons = match (&ended.decision, proposal.status) {
         (Some(decision), _) => counted(state, proposal, ended, decision),
-        (None, ProposalStatus::Withdrawn) => vec!["Its proposer took it back.".to_owned()],
-        (None, _) => vec!["A later decision on the same ended the vote.".to_owned()],
+        (None, ProposalStatus::Withdrawn) => vec!["Its proposer withdrew it.".to_owned()],
+        (None, _) => vec!["A later decision on the same subject ended the vote.".to_owned()],
     };
     let failure = ended.failure.as_deref().map(failure);
     reasons.extend(failure.map(|why| format!("It could not be carried out: {why}.")));
@@ -335,5 +335,4 @@ fn counted(
     said
 }
 
-const EARLY: &str =
-    "It was decided at once: it would have passed although all others had rejected.";
+const EARLY: &str = "It was decided at once: it would pass even if everyone else rejected it.";

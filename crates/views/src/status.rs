@@ -20,7 +20,7 @@ use althing::values::time::Seconds;
 use althing::{Digest, Grant, GrantId, GrantKind, NodeId, ProposalId, Timestamp};
 
 /// Everything that waits for one member, or for everybody.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct StatusView {
     /// The time of all this.
     pub at: Timestamp,
@@ -41,7 +41,7 @@ pub struct StatusView {
 }
 
 /// An open vote.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct OpenVote {
     /// The proposal.
     #[serde(flatten)]
@@ -61,21 +61,21 @@ impl OpenVote {
         let names: Vec<&str> = self.waits_for.iter().map(|it| it.name.as_str()).collect();
         match names.as_slice() {
             [] => "Everybody has voted.".to_owned(),
-            [only] => format!("Waits for {only}."),
+            [only] => format!("Waiting for {only}."),
             [some @ .., last] if some.len() < 4 => {
-                format!("Waits for {} and {last}.", some.join(", "))
+                format!("Waiting for {} and {last}.", some.join(", "))
             }
             [some @ .., _, _] => {
                 let (some, others) = some.split_at(3);
                 let others = plural(others.len() + 2, "other");
-                format!("Waits for {} and {others}.", some.join(", "))
+                format!("Waiting for {} and {others}.", some.join(", "))
             }
         }
     }
 }
 
 /// A vote that is over.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct EndedVote {
     /// The proposal.
     #[serde(flatten)]
@@ -131,8 +131,10 @@ pub struct StatusSection {
 }
 
 impl StatusSection {
+    pub(crate) const DECIDED: &'static str = "Recently decided";
+
     /// The heading of votes that wait for the member itself.
-    pub const YOURS: &'static str = "Waits for your vote";
+    pub const YOURS: &'static str = "Waiting for your vote";
 
     /// The heading of models and agents that this member used all the same.
     pub const UNAUTHORIZED: &'static str = "Used without being allowed";
@@ -222,7 +224,7 @@ impl StatusItem {
 }
 
 /// The whole status where it has no section.
-pub const NOTHING_WAITS: &str = "Nothing waits for anybody.";
+pub const NOTHING_WAITS: &str = "Nothing needs attention.";
 
 impl StatusView {
     /// Everything in it, the most urgent first.
@@ -237,12 +239,16 @@ impl StatusView {
         };
         let sections = [
             ("Frozen", true, items(&self.freezes)),
-            ("Evidence to judge", true, items(&self.evidence)),
+            ("Conflicting signatures", true, items(&self.evidence)),
             (StatusSection::YOURS, false, items(mine)),
             (others_title, false, items(others)),
-            ("Ends before a new vote would", false, items(&self.ending)),
+            ("Expiring soon", false, items(&self.ending)),
             (StatusSection::UNAUTHORIZED, true, items(&self.unauthorized)),
-            ("Decided lately", false, items(self.ended.iter().rev())),
+            (
+                StatusSection::DECIDED,
+                false,
+                items(self.ended.iter().rev()),
+            ),
         ];
         let sections = sections.into_iter().filter(|(.., items)| !items.is_empty());
         let sections = sections.map(|(title, is_urgent, items)| StatusSection {
@@ -283,7 +289,7 @@ impl From<&UnauthorizedUse> for StatusItem {
             subject: StatusSubject::Uses(found.kind, found.name.clone()),
             since: found.days.first().map_or(found.last, |it| it.day),
             time: Some(("last", found.last)),
-            remark: "Other members don't see this.".to_owned(),
+            remark: "From this installation's records; not in the shared ledger.".to_owned(),
             remedy: subject.map(|it| ("Propose to allow it", allow(it))),
         }
     }

@@ -16,7 +16,7 @@ use althing::{Grant, GrantKind, Subject, Timestamp};
 pub type UsesByReason = BTreeMap<CheckReason, u64>;
 
 /// Uses of one model or agent that the group had not allowed.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct UnauthorizedUse {
     /// The subject, or where the group has none its name in the log that it was recorded from.
     pub name: String,
@@ -36,7 +36,7 @@ pub struct UnauthorizedUse {
 }
 
 /// The uses of one day that the group had not allowed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 pub struct DeniedDay {
     /// The day's first instant, in UTC.
     pub day: Timestamp,

@@ -8,7 +8,7 @@ use super::proposals::ProposalView;
 use althing::{Context, GrantId, GrantKind, ProposalId, Subject};
 
 /// The answer to a check, and everything that it comes from.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct WhyView {
     /// The answer.
     #[serde(flatten)]
@@ -22,7 +22,7 @@ pub struct WhyView {
 }
 
 /// A grant and the decisions behind it.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct GrantOrigin {
     /// The grant.
     pub grant: GrantView,

@@ -1,5 +1,6 @@
 //! `althing demo`: the whole story on a fresh ledger, told by the commands that everybody has.
 
+mod board;
 mod script;
 
 use std::cell::RefCell;
@@ -24,12 +25,16 @@ use script::{DemoScene, STORY};
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
     "  althing demo
+  althing demo --serve
   althing demo --keep ./demo      (to look around in)"
 ))]
 pub struct DemoArgs {
     /// Keep the ledger and its keys in this directory.
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
+    /// Serve a populated review board, and vote on it in your browser
+    #[arg(long)]
+    serve: bool,
 }
 
 /// The outcome of the story.
@@ -83,6 +88,9 @@ pub fn run(
             temporary.path()
         }
     };
+    if demo.serve {
+        return board::serve(dir, session, output);
+    }
     let stage = DemoStage {
         dir,
         now: RefCell::new(start(session.now())),

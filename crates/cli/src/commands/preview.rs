@@ -5,6 +5,7 @@ use althing::rules::State;
 use althing::rules::action::Action;
 use althing::rules::kind::GrantKind;
 use althing::rules::preview::PreviewedChange;
+use althing_views::board::progress;
 
 /// The action in a sentence, and a table of what changes, below a heading.
 pub fn text(heading: &str, action: &Action, state: &State) -> String {
@@ -14,7 +15,8 @@ pub fn text(heading: &str, action: &Action, state: &State) -> String {
         text.push('\n');
         text += &changes(&preview.changes);
     }
-    for warning in &preview.warnings {
+    let further = progress::warning(state, action, state.now);
+    for warning in preview.warnings.iter().chain(&further) {
         text += &format!("\n! {}\n", escaped(warning));
     }
     if ends_nothing(action, state) {

@@ -11,6 +11,7 @@ use crate::session::{CliSession, PastArgs};
 use crate::style::{TextGrid, bold, dim, escaped, escaped_lines, fields};
 use althing::rules::kind::Decision;
 use althing::rules::state::ProposalStatus;
+use althing_views::board::facts::{Citation, SystemFacts};
 use althing_views::proposals::{ProposalEnd, ProposalList, ProposalView};
 use althing_views::{View, text};
 
@@ -84,12 +85,31 @@ impl CommandReport for ProposalView {
             ("proposed by", escaped(&summary.proposer.name)),
             ("title", escaped(&summary.title)),
         ]);
+        text += &facts(&self.parameters);
         for line in escaped_lines(&self.description) {
             text += &format!("  {line}\n");
         }
         text += &format!("\n{}\n{}", fields(&standing(self)), votes(self));
         text
     }
+}
+
+/// The inventory facts and cited files that a vote also approves.
+pub fn facts(parameters: &serde_json::Map<String, serde_json::Value>) -> String {
+    let facts = SystemFacts::of(parameters);
+    let stated = facts
+        .stated()
+        .map(|(label, value)| format!("{label}: {value}"));
+    let cited = Citation::all(parameters).into_iter().map(|file| {
+        format!(
+            "Cites {} (SHA-256 {}) {}",
+            file.name, file.sha256, file.link
+        )
+    });
+    stated
+        .chain(cited)
+        .map(|line| format!("  {}\n", escaped(&line)))
+        .collect()
 }
 
 /// The standing of a vote in lines, without the votes.

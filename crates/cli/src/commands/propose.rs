@@ -224,7 +224,7 @@ impl Desk<'_> {
 }
 
 /// The proposer's own ballot.
-fn approval(
+pub(super) fn approval(
     signer: &mut JournaledKey,
     state: &State,
     signed: &Signed<Proposal>,

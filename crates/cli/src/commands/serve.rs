@@ -14,8 +14,8 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::bold;
 use althing_server::{
-    AccessMode, MailAddress, MailSettings, PublicUrl, ServeError, ServerConfig, ServerOptions,
-    TlsFiles, serve_with,
+    AccessMode, MailAddress, MailSettings, ProxyLogin, ProxyRule, PublicUrl, ServeError,
+    ServerConfig, ServerOptions, TlsFiles, serve_with,
 };
 
 /// Arguments of `serve`.
@@ -57,6 +57,15 @@ pub struct ServeArgs {
     /// Mail to this address what waits and what was decided. Repeatable.
     #[arg(long, value_name = "ADDRESS")]
     mail: Vec<MailAddress>,
+    /// The sender of mail [default: the first --mail address]
+    #[arg(long, value_name = "ADDRESS", requires = "mail")]
+    mail_from: Option<MailAddress>,
+    /// Accept company logins from a proxy that sends the secret in this file; implies --access tokens
+    #[arg(long, value_name = "FILE", requires = "proxy_allow")]
+    proxy_secret_file: Option<PathBuf>,
+    /// What a company user or group may do, such as group:ai-board=read,submit; can be repeated
+    #[arg(long, value_name = "WHO=SCOPES", requires = "proxy_secret_file")]
+    proxy_allow: Vec<ProxyRule>,
     /// The program that sends mail.
     #[arg(long, value_name = "PROGRAM", default_value = "/usr/sbin/sendmail")]
     sendmail: PathBuf,
@@ -136,16 +145,33 @@ pub fn run(
     } else {
         "http"
     };
-    let takes_tokens = config.access == AccessMode::Tokens;
+    let takes_tokens = config.access == AccessMode::Tokens || serve.proxy_secret_file.is_some();
     let listening = |address: SocketAddr| {
         let url = format!("{scheme}://{address}");
         output.report(&ServeReport { url, takes_tokens });
     };
     let options = ServerOptions::default()
+        .with_proxy_login(proxy_login(serve)?)
+        .with_mail_from(serve.mail_from.clone())
         .with_max_staleness(session.max_staleness())
         .with_pinned_heads(session.memory().heads());
     serve_with(config, options, writer, listening)?;
     Ok(ExitReason::Ok)
+}
+
+fn proxy_login(serve: &ServeArgs) -> Result<Option<ProxyLogin>, CliError> {
+    let Some(path) = &serve.proxy_secret_file else {
+        return Ok(None);
+    };
+    let secret = zeroize::Zeroizing::new(crate::statement_file::read_text(path)?);
+    let login = ProxyLogin::new(secret.trim(), serve.proxy_allow.clone());
+    login.map(Some).map_err(|problem| {
+        CliError::usage(
+            "server.proxy-secret",
+            format!("{}: {problem}", path.display()),
+        )
+        .hint("create one with `openssl rand -hex 32`")
+    })
 }
 
 fn config(serve: &ServeArgs, session: &CliSession) -> Result<ServerConfig, CliError> {

@@ -59,6 +59,7 @@ pub fn run(
         let action = &proposal.content.action;
         let question = format!("You {} this:", vote.decision);
         let mut shown = preview::text(&question, action, state);
+        shown += &super::proposal::facts(&proposal.content.parameters);
         if proposal.status != ProposalStatus::Open {
             shown += "! This is already decided, so your vote is recorded but has no effect. To undo it, propose the \
              opposite.\n\n";

@@ -473,7 +473,7 @@ fn keys_get_lost_and_stolen(year: &Year) {
     assert!(
         year.ok("clinic", "status")
             .stdout
-            .contains("Evidence to judge")
+            .contains("Conflicting signatures")
     );
     year.accused("clinic", &["eir"]);
     // Its owner changes it; the thief has nothing left.

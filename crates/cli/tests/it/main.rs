@@ -11,6 +11,7 @@
 )]
 
 #[cfg(target_os = "linux")]
+mod board;
 mod consortium;
 mod enforcement;
 mod gate;

@@ -33,6 +33,10 @@ impl Asker {
 
     /// Rejects a token that belongs to another member. An unbound token is bound to `signer`, which waits for the disk.
     pub(crate) fn require_member(&self, signer: NodeId, state: &State) -> Result<(), HttpError> {
+        // Proxy rules belong to this one server, so they can't be meant for another member.
+        if self.client.person.is_from_proxy {
+            return Ok(());
+        }
         let token = self.token()?.ok_or_else(invalid)?;
         let owner = self
             .service

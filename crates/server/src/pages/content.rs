@@ -1,53 +1,35 @@
 //! The pages themselves, made of views.
 
-use maud::{Markup, html};
+use maud::html;
 
-use super::{PageContent, PageSource};
+use super::{Content, PageContent, PageSource};
 use crate::error::HttpError;
-use crate::group::{CheckQuery, find_evidence, find_proposal};
+use crate::group::find_evidence;
 use crate::history::{HistoryCursor, HistoryQuery};
 use crate::parameters::{Parameters, bad};
-use althing::{Context, Digest, GrantId, ProposalKind, ProposalStatus};
-use althing_views::authorizations::GrantView;
+use althing::{Digest, ProposalStatus};
 use althing_views::evidence::EvidenceView;
-use althing_views::forms::{ProposalForm, invitation};
-use althing_views::nodes::{NodeList, NodeName};
-use althing_views::pages::ballot::BallotForm;
+use althing_views::nodes::NodeName;
 use althing_views::pages::lists::ListPage;
-use althing_views::pages::propose::ProposalDesk;
 use althing_views::pages::timeline::TimelinePart;
 use althing_views::pages::verify::{LineSource, VerifyPage};
 use althing_views::pages::{self, LinkStyle, NavItem, links};
-use althing_views::proposals::{ProposalSummary, ProposalView};
+use althing_views::proposals::ProposalSummary;
 use althing_views::search;
-use althing_views::why::WhyView;
-
-type Content = Result<PageContent, HttpError>;
 
 const LINKS: LinkStyle = LinkStyle::Paths;
 
 /// Rows of a list or of the timeline that one page has.
-const ROWS: usize = 50;
+pub(super) const ROWS: usize = 50;
 
-/// Grants and pieces of evidence that one page has, each with everything about it.
+/// Pieces of evidence that one page has, each with everything about it.
 const DETAILS: usize = 15;
 
 /// The longest text to look for, in bytes.
 const LONGEST_SEARCH: usize = 256;
 
-impl PageContent {
-    fn of(item: NavItem, twin: impl Into<String>, body: Markup) -> Self {
-        Self {
-            title: item.title().to_owned(),
-            item,
-            twin: twin.into(),
-            body,
-        }
-    }
-}
-
 /// A part of a list, from the item `from` on, and where its neighbours are.
-fn part<'a, T>(
+pub(super) fn part<'a, T>(
     shown: &'a [T],
     (from, all): (usize, usize),
     link: impl Fn(&str) -> String,
@@ -61,10 +43,17 @@ fn part<'a, T>(
 }
 
 pub(super) fn today(source: &PageSource<'_>, _: &mut Parameters) -> Content {
-    let member = source.signer.map(|it| it.node);
+    let member = source.member.or(source.signer.map(|signer| signer.node));
     let status = source.asker.status(&source.state, member, None);
     let twin = links::query("/v1/status", member.map(|it| ("node", it.to_string())));
-    let body = pages::today::page(&status, LINKS);
+    let body = html! {
+        p.propose {
+            @if source.member.is_some() { a href="/review" { "Review and vote" } }
+            a href="/propose" { "Propose something" }
+            a.stop href="/stop" { "Stop a model or agent" }
+        }
+        (pages::today::page(&status, LINKS))
+    };
     Ok(PageContent::of(NavItem::Today, twin, body))
 }
 
@@ -118,43 +107,6 @@ pub(super) fn proposals(source: &PageSource<'_>, parameters: &mut Parameters) ->
     Ok(PageContent::of(NavItem::Proposals, twin, body))
 }
 
-pub(super) fn proposal(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
-    let id: String = parameters.require("id")?;
-    let proposal = ProposalView::of(&source.state, find_proposal(&source.state, &id)?);
-    let vote = BallotForm::of(&source.state, &proposal, source.signer);
-    let body = pages::proposals::single(&proposal, vote.as_ref(), LINKS);
-    let twin = format!("/v1/proposals/{}", proposal.summary.proposal_id);
-    Ok(PageContent {
-        title: format!("Decision {}", proposal.summary.proposal_id.short()),
-        ..PageContent::of(NavItem::Proposals, twin, body)
-    })
-}
-
-/// A form for a proposal, or the kinds that there are.
-pub(super) fn propose(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
-    let Some(kind) = parameters.take::<ProposalKind>("kind")? else {
-        return Ok(PageContent {
-            title: "Propose".to_owned(),
-            ..PageContent::of(NavItem::Proposals, "/v1/proposals", pages::propose::kinds())
-        });
-    };
-    let mut form = take_form(kind, parameters);
-    if form.is_blank() && kind == ProposalKind::UpdatePolicy {
-        form = ProposalForm::amend(&source.state.policy);
-    }
-    let desk = ProposalDesk::of(&source.state, &form, source.signer);
-    let body = pages::propose::page(&desk);
-    Ok(PageContent {
-        title: invitation(kind).to_owned(),
-        ..PageContent::of(NavItem::Proposals, "/v1/proposals", body)
-    })
-}
-
-/// A form as somebody has filled it in.
-pub(super) fn take_form(kind: ProposalKind, parameters: &mut Parameters) -> ProposalForm {
-    ProposalForm::new(kind, |name| parameters.all(name).join("\n"))
-}
-
 /// Everything with some words. Programs take the lists that it is in.
 pub(super) fn found(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let text: String = parameters.take("q")?.unwrap_or_default();
@@ -188,81 +140,6 @@ fn entry_with(source: &PageSource<'_>, hash: &Digest) -> Result<Option<u64>, Htt
         }
     }
     Ok(None)
-}
-
-pub(super) fn nodes(source: &PageSource<'_>, _: &mut Parameters) -> Content {
-    let body = pages::nodes::page(&NodeList::of(&source.state), LINKS);
-    Ok(PageContent::of(NavItem::Nodes, "/v1/nodes", body))
-}
-
-/// Why one subject may act or may not, or else some grants.
-pub(super) fn authorizations(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
-    if let Some(id) = parameters.take::<GrantId>("grant")? {
-        let unknown = || HttpError::not_found("grant.unknown", "there is no such grant");
-        let grant = source.state.grants.get(id).ok_or_else(unknown)?;
-        return Ok(why(
-            source,
-            &CheckQuery::of(grant.kind, grant.terms.subject.clone()),
-        ));
-    }
-    if parameters.has("subject") {
-        return Ok(why(source, &CheckQuery::take(parameters)?));
-    }
-    // A form without a subject says a kind all the same.
-    parameters.all("kind");
-    let from = parameters.take::<usize>("from")?.unwrap_or(0);
-    Ok(grants(source, from))
-}
-
-fn why(source: &PageSource<'_>, query: &CheckQuery) -> PageContent {
-    let CheckQuery {
-        subject,
-        kind,
-        context,
-        given,
-    } = query;
-    let why = WhyView::of(&source.state, *kind, subject, context);
-    let asked = [("subject", subject.to_string()), ("kind", kind.to_string())];
-    let given_again = given.iter().map(|pair| ("context", pair.clone()));
-    let twin = links::query("/v1/why", asked.into_iter().chain(given_again));
-    let uses = source.asker.uses().and_then(Result::ok);
-    let uses = uses.map(|uses| pages::uses::subject(&source.state, *kind, subject, &uses));
-    let body = html! {
-        (pages::authorizations::question(Some(&why), given))
-        (pages::authorizations::tree(&why, &uses.unwrap_or_default(), LINKS))
-        p { a href=(LINKS.place(NavItem::Authorizations)) { "All grants" } }
-    };
-    PageContent::of(NavItem::Authorizations, twin, body)
-}
-
-/// Some grants, the newest first, and a tree for each subject of theirs.
-fn grants(source: &PageSource<'_>, from: usize) -> PageContent {
-    let state = &source.state;
-    let mut all: Vec<_> = state.grants.iter().collect();
-    all.reverse();
-    let some = all.iter().skip(from).take(DETAILS);
-    let shown: Vec<_> = some
-        .map(|(id, grant)| GrantView::of(state, *id, grant))
-        .collect();
-    let mut asked: Vec<_> = shown
-        .iter()
-        .map(|it| (it.kind, &it.terms.subject))
-        .collect();
-    asked.sort_unstable();
-    asked.dedup();
-    let anywhere = Context::default();
-    let trees = asked
-        .into_iter()
-        .map(|(kind, it)| WhyView::of(state, kind, it, &anywhere));
-    let link = |from: &str| links::query("/authorizations", [("from", from)]);
-    let list = part(&shown, (from, all.len()), link);
-    let body = html! {
-        (pages::authorizations::question(None, &[]))
-        (pages::authorizations::page(state.at, &shown, &trees.collect::<Vec<_>>(), LINKS))
-        (list.steps("Other grants"))
-        @if let Some(Ok(uses)) = source.asker.uses() { (pages::uses::names(&uses, LINKS)) }
-    };
-    PageContent::of(NavItem::Authorizations, "/v1/authorizations", body)
 }
 
 pub(super) fn evidence(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {

@@ -15,7 +15,8 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 
 use super::bare;
-use crate::access::{AccessMode, TokenScope, require, token_of};
+use super::key_login::UsedChallenges;
+use crate::access::{TokenScope, require, token_of};
 use crate::error::HttpError;
 use crate::service::Service;
 use crate::tokens::ApiToken;
@@ -32,6 +33,7 @@ pub(crate) struct LoginCookies {
     key: hmac::Key,
     is_secure: bool,
     path: String,
+    pub(super) used_challenges: UsedChallenges,
 }
 
 impl LoginCookies {
@@ -44,12 +46,18 @@ impl LoginCookies {
             key,
             is_secure,
             path,
+            used_challenges: UsedChallenges::default(),
         })
     }
 
     /// The header that logs the holder of a token in until `end`.
     fn give(&self, token: &ApiToken, end: Timestamp) -> String {
         self.header(&self.sign(&token.id, end))
+    }
+
+    /// The header that logs in a session that has no token.
+    pub(super) fn log_in(&self, id: &str) -> String {
+        self.header(&self.sign(id, system_time().saturating_add(LASTS)))
     }
 
     /// A text that names somebody until `end`, and that nobody else can make.
@@ -74,8 +82,9 @@ impl LoginCookies {
     fn header(&self, value: &str) -> String {
         let secure = if self.is_secure { "; Secure" } else { "" };
         let age = if value.is_empty() { "; Max-Age=0" } else { "" };
+        // Lax, so that a link from webmail finds the login. Writes are accepted only from our own pages.
         format!(
-            "{}={value}; Path={}; HttpOnly; SameSite=Strict{age}{secure}",
+            "{}={value}; Path={}; HttpOnly; SameSite=Lax{age}{secure}",
             self.name(),
             self.path
         )
@@ -111,14 +120,8 @@ pub(super) struct LoginForm {
     to: String,
 }
 
-/// Asks for a token, where one is needed.
-pub(super) async fn form(
-    State(service): State<Arc<Service>>,
-    Query(aim): Query<LoginForm>,
-) -> Response {
-    if service.access == AccessMode::Open && service.signer().is_err() {
-        return see(path_of(&aim.to));
-    }
+/// Shows the login page.
+pub(super) async fn form(Query(aim): Query<LoginForm>) -> Response {
     bare("Log in", &pages::login(None, path_of(&aim.to)))
 }
 
@@ -149,7 +152,7 @@ pub(super) fn see(path: &str) -> Response {
 }
 
 /// A path of this server, whatever was sent: nobody is led elsewhere.
-fn path_of(to: &str) -> &str {
+pub(super) fn path_of(to: &str) -> &str {
     let is_plain = to
         .bytes()
         .all(|byte| byte.is_ascii_graphic() && byte != b'\\');

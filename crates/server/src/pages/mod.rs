@@ -4,40 +4,58 @@
 //! programs the same.
 
 mod content;
+mod import;
+mod inventory;
+mod join;
+mod key_login;
 mod login;
+mod members;
+mod proposing;
+mod report;
+mod stop;
+mod system;
+mod voting;
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
+use axum::Router;
 use axum::extract::{DefaultBodyLimit, Path, Request};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
-use axum::{Form, Json, Router};
 use maud::Markup;
-use serde::Deserialize;
 
 use crate::access::TokenScope;
 use crate::error::HttpError;
-use crate::group::Moment;
-use crate::parameters::Parameters;
+
+use crate::parameters::{Parameters, Posted};
 use crate::routes::gated;
 use crate::service::{Asker, Service};
-use crate::submit::{VoteRequest, cast, open};
+use althing::authorization::Authorizer;
 use althing::ledger::LedgerView;
 use althing::storage::LedgerFiles;
+use althing::{Digest, NodeId};
 use althing_views::SettledState;
 use althing_views::pages::signing::ServerSigner;
-use althing_views::pages::{self, ICON, LedgerHeading, NavItem, PageShell, SERVED_SCRIPT, STYLE};
+use althing_views::pages::{
+    self, ICON, LedgerHeading, NavItem, PageShell, Reader, SERVED_SCRIPT, STYLE,
+};
 
 pub(crate) use login::LoginCookies;
 
-/// The paths of style, script and icon, which another version has elsewhere: browsers keep them.
-const ASSETS: [&str; 3] = [
-    concat!("/assets/", env!("CARGO_PKG_VERSION"), "/page.css"),
-    concat!("/assets/", env!("CARGO_PKG_VERSION"), "/page.js"),
-    concat!("/assets/", env!("CARGO_PKG_VERSION"), "/icon.svg"),
-];
+/// The paths of style, script and icon. Browsers cache them for ever, so they change with the contents.
+fn assets() -> [&'static str; 3] {
+    static PATHS: LazyLock<[String; 3]> = LazyLock::new(|| {
+        [
+            ("page.css", STYLE),
+            ("page.js", SERVED_SCRIPT),
+            ("icon.svg", ICON),
+        ]
+        .map(|(name, text)| format!("/assets/{}/{name}", Digest::of(text.as_bytes()).short()))
+    });
+    PATHS.each_ref().map(String::as_str)
+}
 
 /// Everything that a page is made of.
 struct PageSource<'a> {
@@ -45,7 +63,18 @@ struct PageSource<'a> {
     files: &'a LedgerFiles,
     view: &'a LedgerView,
     state: SettledState<'a>,
+    authorizer: &'a Authorizer,
     signer: Option<ServerSigner>,
+    /// The member that the reader votes as, if the login says so.
+    member: Option<NodeId>,
+}
+
+impl PageSource<'_> {
+    fn require_member(&self) -> Result<NodeId, HttpError> {
+        let message = "This page is for voting members. Log in with your passkey or key file.";
+        self.member
+            .ok_or_else(|| HttpError::new(StatusCode::UNAUTHORIZED, "access.member", message))
+    }
 }
 
 /// A page without what stands around it.
@@ -53,41 +82,109 @@ struct PageContent {
     title: String,
     item: NavItem,
     /// The place where programs find the same.
-    twin: String,
+    twin: Option<String>,
     body: Markup,
 }
 
-type MakePage = fn(&PageSource<'_>, &mut Parameters) -> Result<PageContent, HttpError>;
+impl PageContent {
+    fn of(item: NavItem, twin: impl Into<String>, body: Markup) -> Self {
+        Self {
+            twin: Some(twin.into()),
+            ..Self::titled(item.title(), item, body)
+        }
+    }
+
+    fn titled(title: impl Into<String>, item: NavItem, body: Markup) -> Self {
+        Self {
+            title: title.into(),
+            item,
+            twin: None,
+            body,
+        }
+    }
+}
+
+type Content = Result<PageContent, HttpError>;
+
+type MakePage = fn(&PageSource<'_>, &mut Parameters) -> Content;
 
 /// The pages' routes. Whoever reads them needs what reading needs elsewhere.
 pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
+    let read = |handler| gated(service, TokenScope::Read, handler);
+    let sign = |handler| gated(service, TokenScope::Sign, handler);
     let page = |make: MakePage| {
-        let answer = move |asker: Asker, parameters: Parameters| show(asker, parameters, make);
-        gated(service, TokenScope::Read, get(answer))
+        read(get(move |asker: Asker, parameters: Parameters| {
+            show(asker, parameters, make)
+        }))
     };
-    let proposal = |asker: Asker, Path(id): Path<String>, parameters: Parameters| {
-        show(asker, parameters.with("id", id), content::proposal)
+    let posted = |make: MakePage| {
+        read(post(move |asker: Asker, Posted(parameters): Posted| {
+            show(asker, parameters, make)
+        }))
     };
-    let [style, script, icon] = ASSETS;
+    // A login, or a restored tab, asks for a form's result by GET.
+    let back = |path: &'static str| get(async move || login::see(path));
+    let decision = |asker: Asker, Path(id): Path<String>, parameters: Parameters| {
+        show(asker, parameters.with("id", id), voting::decision)
+    };
+    let one_key = DefaultBodyLimit::max(16 << 10);
     Router::new()
         .route("/", page(content::today))
         .route("/timeline", page(content::timeline))
         .route("/proposals", page(content::proposals))
         .route(
             "/proposals/{id}",
-            gated(service, TokenScope::Read, get(proposal)).merge(gated(
-                service,
-                TokenScope::Sign,
-                post(vote),
-            )),
+            read(get(decision)).merge(sign(post(voting::sign_one))),
+        )
+        .route(
+            "/review",
+            page(voting::review).merge(sign(post(voting::sign_several))),
         )
         .route(
             "/propose",
-            page(content::propose).merge(gated(service, TokenScope::Sign, post(propose))),
+            page(proposing::page).merge(sign(post(proposing::sign))),
         )
-        .route("/nodes", page(content::nodes))
+        .route(
+            "/propose/preview",
+            posted(proposing::page).merge(back("/propose")),
+        )
+        .route("/stop", page(stop::page).merge(sign(post(stop::sign))))
+        .route("/stop/block", read(post(stop::block)).merge(back("/stop")))
+        .route(
+            "/stop/unblock",
+            read(post(stop::unblock)).merge(back("/authorizations")),
+        )
+        .route("/nodes", page(members::page))
+        .route(
+            "/invitations",
+            posted(members::invite).merge(back("/nodes")),
+        )
+        .route(
+            "/invitations/cancel",
+            posted(members::cancel).merge(back("/nodes")),
+        )
+        .route(
+            "/invitations/confirm",
+            posted(members::confirm).merge(back("/nodes")),
+        )
+        .route(
+            "/join/{secret}",
+            get(join::page).post(join::accept).layer(one_key),
+        )
+        .route("/login/challenge", post(key_login::challenge))
+        .route("/login/key", post(key_login::enter).layer(one_key))
         .route("/search", page(content::found))
-        .route("/authorizations", page(content::authorizations))
+        .route("/authorizations", page(inventory::page))
+        .route(
+            "/inventory/import",
+            page(import::page).merge(sign(post(import::sign))),
+        )
+        .route(
+            "/inventory/preview",
+            posted(import::page).merge(back("/inventory/import")),
+        )
+        .route("/report", page(report::page))
+        .route("/report.html", read(get(report::download)))
         .route("/evidence", page(content::evidence))
         .route("/verify", page(content::verify))
         .route(
@@ -99,17 +196,20 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
         .route("/logout", post(login::leave))
         .fallback(unknown)
         .layer(from_fn(for_people))
-        .route(style, asset("text/css; charset=utf-8", STYLE))
         .route(
-            script,
+            "/assets/{version}/page.css",
+            asset("text/css; charset=utf-8", STYLE),
+        )
+        .route(
+            "/assets/{version}/page.js",
             asset("text/javascript; charset=utf-8", SERVED_SCRIPT),
         )
-        .route(icon, asset("image/svg+xml", ICON))
+        .route("/assets/{version}/icon.svg", asset("image/svg+xml", ICON))
 }
 
 async fn unknown() -> HttpError {
     HttpError::not_found("request.unknown-path", "there is nothing here")
-        .hint("GET /openapi.json describes all that there is")
+        .hint("GET /openapi.json lists the routes")
 }
 
 fn asset(kind: &'static str, text: &'static str) -> MethodRouter<Arc<Service>> {
@@ -125,20 +225,24 @@ async fn show(
     mut parameters: Parameters,
     make: MakePage,
 ) -> Result<Response, HttpError> {
-    let view = asker.service.view().await?;
-    let now = Moment::now(&asker.service, &view);
+    let authorizer = asker.service.authorizer().await?;
     let it = asker.clone();
     let html = asker.read(move || {
         let Asker { service, client } = &it;
+        let (view, person) = (authorizer.view(), &client.person);
+        // Someone who logged in with their own key votes as themselves, never as the server's member.
+        let signer = service
+            .signs_for(&view.state)
+            .filter(|_| person.member.is_none());
+        let is_reader = client.may_sign && (client.has_login || person.is_from_proxy);
         let source = PageSource {
             asker: &it,
             files: &service.files,
-            view: &view,
-            state: now.settled(),
-            signer: service.signs_for(&view.state).map(|node| ServerSigner {
-                node,
-                is_reader: client.has_login && client.may_sign,
-            }),
+            view,
+            state: SettledState::at_hand(&view.state, authorizer.state(), authorizer.now()),
+            authorizer: &authorizer,
+            signer: signer.map(|node| ServerSigner { node, is_reader }),
+            member: person.member.or(signer.filter(|_| is_reader)),
         };
         let content = make(&source, &mut parameters)?;
         parameters.end()?;
@@ -150,49 +254,23 @@ async fn show(
             }),
             title: &content.title,
             place: Some(content.item),
-            twin: Some(content.twin),
+            twin: content.twin,
             can_leave: client.has_login,
-            assets: ASSETS,
+            assets: assets(),
         };
-        Ok(pages::served(&shell, &content.body))
+        let name = person.name.clone().map(|name| {
+            match source.member.map(|node| source.state.members.name_of(node)) {
+                Some(member) if member != name => format!("{name} for {member}"),
+                _ => name,
+            }
+        });
+        let reader = Reader {
+            name,
+            warning: authorizer.health().warning(),
+        };
+        Ok(pages::served_to(&reader, &shell, &content.body))
     });
     Ok(html_of(html.await?))
-}
-
-/// Signs a vote for the service's member, and shows the decision again.
-async fn vote(
-    asker: Asker,
-    Path(id): Path<String>,
-    Form(vote): Form<VoteRequest>,
-) -> Result<Response, HttpError> {
-    cast(&asker, &id, vote.with_plain_lines()).await.map(drop)?;
-    Ok(login::see(&format!("/proposals/{id}")))
-}
-
-/// Signs the proposal that stands in the address, which the page there has shown, and shows the vote on it.
-async fn propose(
-    asker: Asker,
-    mut parameters: Parameters,
-    Form(choice): Form<ProposerChoice>,
-) -> Result<Response, HttpError> {
-    let form = content::take_form(parameters.require("kind")?, &mut parameters);
-    parameters.end()?;
-    let draft = form.draft();
-    let draft = draft.map_err(|problem| HttpError::bad_request("request.query", problem))?;
-    let Json(opened) = open(&asker, draft).await?;
-    let id = opened["proposals"][0]["proposal_id"].as_str();
-    let id = id.unwrap_or_default();
-    if choice.approve.is_some() {
-        cast(&asker, id, VoteRequest::approval()).await.map(drop)?;
-    }
-    Ok(login::see(&format!("/proposals/{id}")))
-}
-
-/// A proposer's choice besides the proposal.
-#[derive(Deserialize)]
-struct ProposerChoice {
-    /// There if the member votes for it, too.
-    approve: Option<String>,
 }
 
 fn html_of(html: String) -> Response {
@@ -207,7 +285,7 @@ fn bare(title: &str, body: &Markup) -> Response {
         place: None,
         twin: None,
         can_leave: false,
-        assets: ASSETS,
+        assets: assets(),
     };
     html_of(pages::served(&shell, body))
 }
@@ -222,8 +300,7 @@ fn wants_html(headers: &HeaderMap) -> bool {
 /// Shows problems as pages to whoever asks for pages, and says what a browser may do with them.
 async fn for_people(request: Request, next: Next) -> Response {
     let wants_html = wants_html(request.headers());
-    let path = request.uri().path();
-    let fetches = ["/verify", "/propose"].contains(&path) || path.starts_with("/proposals/");
+
     let to = request.uri().path_and_query().map(ToString::to_string);
     let mut response = next.run(request).await;
     let problem = response.extensions().get::<HttpError>().cloned();
@@ -233,7 +310,8 @@ async fn for_people(request: Request, next: Next) -> Response {
         page.extensions_mut().insert(problem);
         response = page;
     }
-    let policy = pages::content_security_policy(fetches);
+    // Any page can turn into the login page, whose script talks to the server.
+    let policy = pages::content_security_policy(true);
     let coop = HeaderName::from_static("cross-origin-opener-policy");
     for (name, value) in [
         (header::CONTENT_SECURITY_POLICY, policy),
@@ -250,10 +328,10 @@ async fn for_people(request: Request, next: Next) -> Response {
 }
 
 fn problem_page(problem: &HttpError, to: &str) -> Response {
-    if problem.status == StatusCode::UNAUTHORIZED {
-        let is_wrong = problem.code == "access.token-invalid";
+    if problem.status == StatusCode::UNAUTHORIZED || problem.code == "access.scope" {
+        let is_wrong = problem.code != "access.token-missing";
         let words = is_wrong.then_some(problem.detail.as_str());
-        return bare("Log in", &pages::login(words, to));
+        return bare("Log in", &pages::login(words, login::path_of(to)));
     }
     let title = problem.status.canonical_reason().unwrap_or("Problem");
     let (status, hint) = (problem.status.as_u16(), problem.hint.as_deref());

@@ -4,14 +4,15 @@ import sys
 
 from althing_client import AuthenticatedClient
 from althing_client.api.default import cast_vote, check_authorization, list_proposals
-from althing_client.models import CastVoteBody
+from althing_client.models import CastVoteBody, Decision
 
 url, token = sys.argv[1:]
 client = AuthenticatedClient(base_url=url, token=token)
 answer = check_authorization.sync(client=client, subject="urn:model:triage", kind="model")
 assert answer.allowed is True, answer
 [proposal] = list_proposals.sync(client=client, status="open").proposals
-vote = CastVoteBody(decision="reject", rationale="Said in Python.")
-voted = cast_vote.sync(proposal["proposal_id"], client=client, body=vote)
-assert voted.proposals[0]["reject_weight"] == 1, voted
+vote = CastVoteBody(decision=Decision.REJECT, rationale="Said in Python.")
+voted = cast_vote.sync(proposal.proposal_id, client=client, body=vote)
+assert voted.proposals[0].reject_weight == 1, voted
+assert voted.proposals[0].action.subject == "urn:model:other", voted
 assert cast_vote.sync("unknown", client=client, body=vote).code == "proposal.unknown"

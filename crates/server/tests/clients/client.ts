@@ -12,6 +12,8 @@ const open = await client.GET("/v1/proposals", { params: { query: { status: "ope
 const [proposal] = open.data?.proposals ?? [];
 const vote = (id: string) =>
   client.POST("/v1/proposals/{id}/votes", { params: { path: { id } }, body: { decision: "abstain", rationale: "Said in TypeScript." } });
-const voted = await vote(String(proposal?.["proposal_id"]));
+const voted = await vote(String(proposal?.proposal_id));
 assert.equal(voted.data?.recorded.length, 1);
+const action = voted.data?.proposals[0]?.action;
+assert.equal(action?.kind === "authorize-model" && action.subject, "urn:model:other");
 assert.equal((await vote("unknown")).error?.code, "proposal.unknown");

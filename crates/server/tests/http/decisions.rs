@@ -115,7 +115,7 @@ fn of_several_statements_each_is_taken_as_if_it_had_come_alone() {
         problem["hint"]
             .as_str()
             .unwrap()
-            .starts_with("2 were taken"),
+            .starts_with("2 were accepted"),
         "{problem}"
     );
     assert_eq!(server.get(CHECK)["allowed"], true);

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use super::harness::{Answer, Group, Server, key_of};
 
 /// Returns where `answer` is not what the description says of a 200, if anywhere.
-fn problem(operation: &Value, answer: &Answer) -> Option<String> {
+fn problem(description: &Value, operation: &Value, answer: &Answer) -> Option<String> {
     let (kind, content) = operation["responses"]["200"]["content"]
         .as_object()?
         .iter()
@@ -29,7 +29,11 @@ fn problem(operation: &Value, answer: &Answer) -> Option<String> {
     if kind != "application/json" {
         return None;
     }
-    let (schema, found) = (&content["schema"], answer.json());
+    let resolve = |schema: &Value| match schema["$ref"].as_str() {
+        Some(path) => description.pointer(&path[1..]).unwrap().clone(),
+        None => schema.clone(),
+    };
+    let (schema, found) = (resolve(&content["schema"]), answer.json());
     let members = schema["properties"].as_object()?;
     for (name, member) in members {
         let value = &found[name];
@@ -41,10 +45,14 @@ fn problem(operation: &Value, answer: &Answer) -> Option<String> {
             Some("object") => value.is_object(),
             _ => value.is_null(),
         };
-        let kinds = &member["type"];
+        let member = resolve(member);
+        let kinds = match member["anyOf"].as_array().or(member["oneOf"].as_array()) {
+            Some(all) => all.iter().map(|one| resolve(one)["type"].clone()).collect(),
+            None => member["type"].clone(),
+        };
         let is_it = kinds
             .as_array()
-            .map_or_else(|| fits(kinds), |all| all.iter().any(fits));
+            .map_or_else(|| fits(&kinds), |all| all.iter().any(fits));
         if !is_it || member.get("const").is_some_and(|name| name != value) {
             return Some(format!("{name}: expected {member}, found {value}"));
         }
@@ -196,7 +204,7 @@ fn every_route_answers_as_it_is_described() {
             let answer = ask(&method.to_uppercase(), &filled, &body);
             // Nothing else is recorded meanwhile.
             Candidacy::withdraw(&dir).unwrap();
-            let wrong = problem(operation, &answer);
+            let wrong = problem(&description, operation, &answer);
             assert_eq!(wrong, None, "{method} {path}: {}", answer.text());
         }
     }

@@ -20,7 +20,7 @@ use althing::{
 };
 use althing_hosting::{HostLogin, MachineKey};
 use althing_server::tokens::TokenFile;
-use althing_server::{AccessMode, MailSettings, ServerConfig, TlsFiles, TokenScope, serve};
+use althing_server::{AccessMode, MailSettings, ServerConfig, TlsFiles, TokenScope, serve_with};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -161,6 +161,7 @@ fn serve_in_this_process() {
     let writer = LedgerWriter::open_dir(&ledger, LockTimeout::default()).unwrap();
     let mut config = ServerConfig::new(ledger);
     config.listen.set_port(0);
+    let mut more = althing_server::ServerOptions::default();
     let options = env::var("ALTHING_OPTIONS").unwrap_or_default();
     for option in options.split_whitespace() {
         match option.split_once('=').unwrap_or((option, "0")) {
@@ -172,6 +173,13 @@ fn serve_in_this_process() {
             ("connections", count) => config.connections = count.parse().unwrap(),
             ("patience", seconds) => {
                 config.patience = Duration::from_secs(seconds.parse().unwrap());
+            }
+            ("proxy", _) => {
+                let rules = super::board::PROXY_RULES.map(|rule| rule.parse().unwrap());
+                more = more.with_proxy_login(
+                    althing_server::ProxyLogin::new(super::board::PROXY_SECRET, rules.into())
+                        .unwrap(),
+                );
             }
             ("url", url) => config.url = url.parse().unwrap(),
             ("webhook", url) => config.webhook = Some(url.to_owned()),
@@ -190,7 +198,7 @@ fn serve_in_this_process() {
             _ => panic!("{option}"),
         }
     }
-    serve(config, writer, |address| {
+    serve_with(config, more, writer, |address| {
         fs::write(dir.join("address.new"), address.to_string()).unwrap();
         fs::rename(dir.join("address.new"), dir.join("address")).unwrap();
     })

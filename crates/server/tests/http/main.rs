@@ -9,6 +9,7 @@
 )]
 
 mod access;
+mod board;
 mod decisions;
 mod described;
 mod documents;

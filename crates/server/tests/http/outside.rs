@@ -8,11 +8,13 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use althing::rules::statements::{HostChange, HostElection};
 use althing::testing::actions;
+use althing::{Command, Statement};
 use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::harness::{Group, PATIENCE, Server};
 
@@ -109,6 +111,12 @@ fn a_webhook_is_told_of_each_entry_until_it_has_taken_it_also_after_a_restart() 
         (seqs, &said[1]["type"]),
         ([2, 3], &"proposal_created".into())
     );
+    assert!(
+        said[1]["text"]
+            .as_str()
+            .unwrap()
+            .contains("member-1 proposes: ")
+    );
     // As every library for these webhooks checks it.
     let path = group.dir.join("ledger/webhook-secret");
     assert_eq!(
@@ -178,7 +186,7 @@ fn mail_tells_what_is_new_and_nothing_twice() {
         );
         let body = String::from_utf8(BASE64.decode(body.replace('\n', "")).unwrap()).unwrap();
         assert!(
-            body.starts_with("Waits for your vote\n\nThe model "),
+            body.starts_with("Waiting for your vote\n\nThe model "),
             "{body}"
         );
         assert!(
@@ -189,5 +197,76 @@ fn mail_tells_what_is_new_and_nothing_twice() {
             !body.contains(&other.to_string()) && !body.contains("Decided"),
             "{body}"
         );
+    }
+}
+
+#[test]
+fn a_webhook_gets_the_entries_that_replaced_others_in_a_failover() {
+    let group = Group::new();
+    let view = group.ledger.view().unwrap();
+    let change = Statement::new(HostChange {
+        host: view.state.host.clone(),
+        ledger: view.state.ledger,
+        root: view.merkle.root(),
+        size: 1,
+        term: 1,
+    })
+    .unwrap();
+    let signatures = group.keys.iter().map(|member| {
+        (
+            member.key.node_id(),
+            member.key.sign_message(&change.message()).unwrap(),
+        )
+    });
+    let election = HostElection {
+        signatures: signatures.collect(),
+        statement: change,
+    };
+    group
+        .ledger
+        .submit(Command::ChangeHost(Box::new(election)))
+        .unwrap();
+    // The receiver had five entries from the previous host, four of which are gone.
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (url, taken) = (
+        format!("http://{}", listener.local_addr().unwrap()),
+        group.dir.join("ledger/webhook.json"),
+    );
+    fs::write(
+        &taken,
+        json!({"url": url, "entry": 5, "term": 0}).to_string(),
+    )
+    .unwrap();
+
+    let _server = Server::start(&group, &format!("webhook={url}"));
+    assert!(wait_for(&taken, "\"term\":1").contains("\"entry\":1"));
+    let (head, body) = receive(&listener, 200);
+    assert!(body.contains("host_changed"), "{body}");
+    assert_ne!(
+        header(&head, "webhook-id"),
+        format!("{}-2", view.state.ledger)
+    );
+}
+
+#[test]
+fn freeze_mail_is_urgent_and_names_the_subject() {
+    let mut group = Group::new();
+    let freeze = group.open(actions::freeze("triage", 1));
+    let (program, sent) = (group.dir.join("sendmail"), group.dir.join("sent"));
+    fs::write(&program, format!("#!/bin/sh\ncat > {}\n", sent.display())).unwrap();
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o700)).unwrap();
+    let _server = Server::start(&group, &format!("mail={}", program.display()));
+    wait_for(&group.dir.join("ledger/mail.json"), &freeze.to_string());
+    let sent = fs::read_to_string(sent).unwrap();
+    let subject = BASE64.decode(sent.split('?').nth(3).unwrap()).unwrap();
+    assert!(
+        subject.starts_with(b"URGENT: vote on freezing urn:model:triage"),
+        "{sent}"
+    );
+    for line in [
+        "\nFrom: Althing <board@clinic.example>\nDate: ",
+        " +0000\nImportance: high\n",
+    ] {
+        assert!(sent.contains(line), "{sent}");
     }
 }

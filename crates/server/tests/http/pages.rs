@@ -30,7 +30,13 @@ fn every_link_of_every_page_leads_to_an_answer() {
     let mut next = 0;
     while let Some(path) = paths.get(next).cloned() {
         next += 1;
-        let answer = server.ask("GET", &path, &[HTML], "").is(200);
+        // Only members can import.
+        let status = if path == "/inventory/import" {
+            401
+        } else {
+            200
+        };
+        let answer = server.ask("GET", &path, &[HTML], "").is(status);
         if !answer
             .header("content-type")
             .unwrap()
@@ -157,8 +163,11 @@ fn a_vote_in_a_browser_comes_from_the_services_own_pages_alone() {
     let [voter, reader] = [TokenScope::Sign, TokenScope::Read].map(login);
     let page = format!("/proposals/{open}");
     let text = |cookie: &str| server.ask("GET", &page, &[("cookie", cookie)], "").text();
-    assert!(text(&voter).contains("Vote for"));
-    assert!(!text(&reader).contains("Vote for") && text("").contains("/login?to=%2Fproposals%2F"));
+    assert!(text(&voter).contains("This server signs for"));
+    assert!(
+        !text(&reader).contains("This server signs for")
+            && text("").contains("/login?to=%2Fproposals%2F")
+    );
     let own = ("origin", "http://localhost");
     for (cookie, from, expected) in [
         (&voter, vec![], 401),

@@ -64,7 +64,7 @@ fn what_a_member_used_is_for_its_own_people_to_see() {
         ("/v1/status", said),
         ("/feed.atom", said),
         ("/", said),
-        ("/authorizations", "Used here in the last 90 days"),
+        ("/authorizations", "urn:model:shadow"),
         (
             subject,
             "2 predictions in the last 90 days; 2 were not allowed",

@@ -10,6 +10,7 @@ use crate::authorizations::GrantView;
 use crate::forms::ProposalForm;
 use crate::proposals::ProposalView;
 use crate::why::{GrantOrigin, WhyView};
+use althing::rules::grants::CheckReason;
 use althing::values::scope::{ScopeDimension, ScopeKey};
 use althing::{GrantKind, Timestamp};
 
@@ -17,9 +18,8 @@ use althing::{GrantKind, Timestamp};
 #[must_use]
 pub fn page(at: Timestamp, grants: &[GrantView], trees: &[WhyView], links: LinkStyle) -> Markup {
     html! {
-        p.quiet { "As of " (parts::utc(at)) ". Whoever asks names the circumstances of an action; "
-            "here none are named, so a grant that is limited to some allows nothing by itself." }
-        @if grants.is_empty() { p { "Nothing was ever granted." } }
+        p.quiet { "As of " (parts::utc(at)) ". These answers assume no context, so a grant that is limited to an environment or version shows as out of scope." }
+        @if grants.is_empty() { p { "Nothing has been approved yet." } }
         @else {
             (list(grants.iter(), links))
             @if links == LinkStyle::Paths { p { a href="/grants.csv" { "All grants as a table" } } }
@@ -56,17 +56,17 @@ pub fn question(why: Option<&WhyView>, given: &[String]) -> Markup {
     let others = given.iter().filter(|pair| !is_choice(pair));
     let others = others.map(String::as_str).chain([""]);
     html! {
-        form.filters.question method="get" action=(action) aria-label="May it run?" {
-            label { "Subject " input type="text" name="subject" autocomplete="off" spellcheck="false"
-                required pattern="(did|urn):\\S+" title="Its DID or URN, such as did:example:triage" placeholder="did:example:triage" value=[why.map(|it| it.check.subject.as_str())]; }
-            label { "Acts as " select name="kind" {
+        form.filters.question method="get" action=(action) autocapitalize="none" autocorrect="off" aria-label="May it run?" {
+            label { "Name " input type="text" name="subject" autocomplete="off" spellcheck="false"
+                required placeholder="triage" value=[why.map(|it| it.check.subject.as_str())]; }
+            label { "Kind " select name="kind" {
                 @for it in GrantKind::ALL {
                     option value=(it) selected[why.is_some_and(|why| why.check.kind == *it)] { (it) }
                 }
             } }
             @for (key, pairs) in &choices {
                 label { (key) " " select name="context" {
-                    option value="" { "not said" }
+                    option value="" { "not given" }
                     @for pair in pairs {
                         option value=(pair) selected[given.contains(pair)] { (pair.split_once('=').map_or("", |it| it.1)) }
                     }
@@ -102,22 +102,31 @@ pub fn tree(why: &WhyView, uses: &Markup, links: LinkStyle) -> Markup {
     html! {
         article.why {
             h3 { (check.kind) " " (parts::said(check.subject.as_str())) }
-            p { (parts::grant_status(check.reason)) " " (check.sentence) }
+            p { @if check.allowed || check.reason != CheckReason::Granted { (parts::grant_status(check.reason)) } " " (check.sentence) }
             @if let Some(vote) = why.open_vote { p { a href=(links.proposal(vote)) { "The open vote on it" } } }
             (parts::proposable(&proposable(why), links))
             (uses)
-            ul.tree {
-                @for freeze in &why.freezes {
-                    li { p { (freeze.sentence) " " a href=(links.proposal(freeze.by)) { "The decision" } } }
-                }
-                @for origin in &why.grants { li id=(grant_anchor(origin.grant.id)) { (grant(origin, links)) } }
+            (history(why, links))
+        }
+    }
+}
+
+/// The freezes and grants of one subject, with the votes on each.
+#[doc(hidden)]
+pub fn history(why: &WhyView, links: LinkStyle) -> Markup {
+    html! {
+        ul.tree {
+            @for freeze in &why.freezes {
+                li { p { (freeze.sentence) " " a href=(links.proposal(freeze.by)) { "The decision" } } }
             }
+            @for origin in &why.grants { li id=(grant_anchor(origin.grant.id)) { (grant(origin, links)) } }
         }
     }
 }
 
 /// Proposals that are at hand: another grant, the end of all, a freeze or the end of one.
-fn proposable(why: &WhyView) -> Vec<(&'static str, ProposalForm)> {
+#[doc(hidden)]
+pub fn proposable(why: &WhyView) -> Vec<(&'static str, ProposalForm)> {
     let (kind, subject) = (why.check.kind, &why.check.subject);
     let last = why.grants.last().map(|it| &it.grant);
     let stands = |it: &GrantOrigin| it.grant.ended_at.is_none() && !it.grant.is_over(why.check.at);
@@ -126,7 +135,7 @@ fn proposable(why: &WhyView) -> Vec<(&'static str, ProposalForm)> {
         Some(last) => ("Propose to renew it", ProposalForm::renew(last)),
         None => ("Propose to allow it", ProposalForm::allow(kind, subject)),
     };
-    let recall = ("Propose to recall it", ProposalForm::recall(kind, subject));
+    let recall = ("Propose to revoke it", ProposalForm::recall(kind, subject));
     let freeze = match why.freezes.first() {
         Some(freeze) => (
             "Propose to lift the freeze",
@@ -144,10 +153,10 @@ fn grant(origin: &GrantOrigin, links: LinkStyle) -> Markup {
     html! {
         p { (parts::grant_status(origin.grant.status)) " " (origin.grant.sentence) }
         ul {
-            @if let Some(given) = &origin.granted_by { li { (decision("Given", given, links)) } }
+            @if let Some(given) = &origin.granted_by { li { (decision("Approved", given, links)) } }
             @if let Some(ended) = &origin.ended_by { li { (decision("Ended", ended, links)) } }
             @for parent in &origin.parents {
-                li { p { "Passed on from " a href=(links.grant(parent.id)) { (parent.terms.subject) } " "
+                li { p { "Delegated by " a href=(links.grant(parent.id)) { (parent.terms.subject) } " "
                     (parts::grant_status(parent.status)) } }
             }
         }
@@ -159,7 +168,7 @@ fn decision(what: &str, decision: &ProposalView, links: LinkStyle) -> Markup {
     html! {
         p { (what) " by " a href=(links.proposal(id)) { "decision " (id.short()) }
             ", proposed as “" (parts::said(&decision.summary.title)) "”"
-            @if let Some(ended) = &decision.ended { ", " (parts::utc(ended.at)) ". " (ended.reasons.join(" ")) } }
+            @if let Some(ended) = &decision.ended { ", " (parts::utc(ended.at)) ". " (decision.summary.approve_weight) " of " (decision.summary.total_weight) " votes for it." } }
         ul {
             @for vote in decision.votes.iter().filter(|it| it.decision.is_some()) {
                 li {

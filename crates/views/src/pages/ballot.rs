@@ -1,19 +1,22 @@
 //! Voting in a browser.
 
+use std::collections::BTreeMap;
+
 use maud::{Markup, html};
+use serde_json::json;
 
 use super::parts;
-use super::signing::{self, BrowserSigning, KeyHolder, ServerSigner};
+use super::signing::{ServerSigner, Signing};
 use crate::SettledState;
 use crate::proposals::ProposalView;
-use althing::{Decision, ProposalStatus};
+use althing::{Decision, NodeId, ProposalStatus, Timestamp};
 
 /// Everything that a ballot on one proposal is made of.
 #[derive(Debug)]
 pub struct BallotForm<'a> {
     proposal: &'a ProposalView,
-    signing: BrowserSigning,
-    signer: Option<ServerSigner>,
+    signing: Signing,
+    voter: Option<NodeId>,
 }
 
 impl<'a> BallotForm<'a> {
@@ -24,63 +27,82 @@ impl<'a> BallotForm<'a> {
         proposal: &'a ProposalView,
         signer: Option<ServerSigner>,
     ) -> Option<Self> {
-        let voters = proposal.votes.iter();
-        let voters = voters.filter_map(|it| KeyHolder::of(state, it.voter.id, it.cast_at));
-        let is_open = proposal.summary.status == ProposalStatus::Open;
-        is_open.then(|| Self {
+        let signer = signer.filter(|signer| {
+            proposal
+                .votes
+                .iter()
+                .any(|vote| vote.voter.id == signer.node)
+        });
+        (proposal.summary.status == ProposalStatus::Open).then(|| Self {
             proposal,
-            signing: BrowserSigning {
-                ledger: state.ledger,
-                members: voters.collect(),
-                ballot_on: Some(proposal.proposal_hash),
-                proposal: None,
-            },
-            signer: signer.filter(|it| proposal.votes.iter().any(|vote| vote.voter.id == it.node)),
+            signing: Signing::new(state, signer),
+            voter: signer.map(|signer| signer.node),
         })
+    }
+
+    /// The form for the member who is logged in, if anyone is.
+    #[must_use]
+    pub fn with_voter(self, voter: Option<NodeId>) -> Self {
+        Self { voter, ..self }
     }
 }
 
 /// The form.
 #[must_use]
 pub fn form(form: &BallotForm<'_>) -> Markup {
-    let id = form.proposal.summary.proposal_id;
-    let votes = &form.proposal.votes;
-    let signer = form.signer.as_ref();
-    let own = signer.and_then(|it| votes.iter().find(|vote| vote.voter.id == it.node));
+    let own = form
+        .proposal
+        .votes
+        .iter()
+        .find(|vote| Some(vote.voter.id) == form.voter);
+    let path = format!("/proposals/{}", form.proposal.summary.proposal_id);
     html! {
         section.ballot aria-labelledby="vote" {
-            h4 #vote { "Your vote" }
-            @if let (Some(own), Some(signer)) = (own, signer) {
-                @if let Some(decision) = own.decision {
-                    p role="status" { (parts::said(&own.voter.name)) " has voted: " strong { (decision) }
-                        ". Another vote takes the place of this one until the voting ends." }
+            h3.label #vote { "Your vote" }
+            @if form.voter.is_some() && own.is_none() {
+                p { "This vote opened before you joined, so you can't take part in it. You can vote on everything proposed since." }
+            } @else {
+                @if let Some((own, decision)) = own.and_then(|own| Some((own, own.decision?))) {
+                    p role="status" {
+                        (parts::said(&own.voter.name)) " has voted: " strong { (decision) } ". You can change that until the vote ends."
+                    }
                 }
-                @if signer.is_reader {
-                    form method="post" { (choice(own.decision, own.rationale.as_deref()))
-                        p { button type="submit" { "Vote for " (parts::said(&own.voter.name)) } } }
-                } @else {
-                    (signing::log_in(&own.voter.name, &format!("/proposals/{id}")))
-                }
-            }
-            @if !signer.is_some_and(|it| it.is_reader) {
-                @let command = format!("althing vote {} approve", id.short());
-                (signing::in_browser(&form.signing, &choice(None, None), "vote", &command))
+                (form.signing.form(&path, &choice(form.proposal, false), "vote"))
             }
         }
     }
 }
 
-fn choice(last: Option<Decision>, rationale: Option<&str>) -> Markup {
+/// The `data-ballot` attribute: the proposal's hash, and the time of each voter's last ballot.
+#[doc(hidden)]
+pub fn data(proposal: &ProposalView) -> String {
+    let voters = proposal
+        .votes
+        .iter()
+        .map(|vote| (vote.voter.id, vote.cast_at.map_or(0, Timestamp::as_micros)));
+    json!({"proposal": proposal.proposal_hash, "voters": voters.collect::<BTreeMap<_, _>>()})
+        .to_string()
+}
+
+/// The fields of one ballot. As one of several, it can be skipped, and its fields end in the proposal's id.
+#[doc(hidden)]
+pub fn choice(proposal: &ProposalView, is_one_of_several: bool) -> Markup {
+    let id = is_one_of_several
+        .then(|| format!(".{}", proposal.summary.proposal_id))
+        .unwrap_or_default();
     html! {
-        fieldset.choice {
-            legend.unseen { "Decision" }
-            @for (decision, word) in [
-                (Decision::Approve, "Approve"), (Decision::Reject, "Reject"), (Decision::Abstain, "Abstain")
-            ] {
-                label { input type="radio" name="decision" value=(decision) required checked[last == Some(decision)]; " " (word) }
+        div data-ballot=(data(proposal)) {
+            fieldset.choice {
+                legend.unseen { "Your vote" }
+                @for (decision, word) in [(Decision::Approve, "Approve"), (Decision::Reject, "Reject"), (Decision::Abstain, "Abstain")] {
+                    label { input type="radio" name={ "decision" (id) } value=(decision) required; " " (word) }
+                }
+                @if is_one_of_several { label { input type="radio" name={ "decision" (id) } value="" checked; " Later" } }
+            }
+            label.field {
+                "Reason (optional, stays on the record)"
+                textarea name={ "rationale" (id) } rows=(if is_one_of_several { 1 } else { 3 }) maxlength="4000" {}
             }
         }
-        p { label { "Why? Everybody can read it, for ever."
-            textarea name="rationale" rows="3" maxlength="4000" { "\n" (rationale.unwrap_or_default()) } } }
     }
 }

@@ -10,7 +10,7 @@ use crate::evidence::{ComparedValue, EvidenceView};
 #[must_use]
 pub fn page(evidence: &[EvidenceView], links: LinkStyle) -> Markup {
     html! {
-        @if evidence.is_empty() { p { "No member was found to contradict itself." } }
+        @if evidence.is_empty() { p { "No member has signed two conflicting statements." } }
         @for evidence in evidence { (detail(evidence, links)) }
     }
 }
@@ -27,8 +27,8 @@ fn detail(evidence: &EvidenceView, links: LinkStyle) -> Markup {
                     ", on " a href=(links.proposal(proposal)) { "proposal " (proposal.short()) }
                 }
                 ". "
-                @if summary.is_judged { "The group has decided about it since, or it has left." }
-                @else { "Nobody has judged it yet: members can propose to remove it, or to give it another key." }
+                @if summary.is_judged { "The group has since decided about this member, or the member has left." }
+                @else { "Nobody has acted on this yet. You can propose to remove the member or to replace their key." }
             }
             div.scroll tabindex="0" role="group" aria-label={ "Evidence of entry " (summary.seq) } {
                 table.compared {

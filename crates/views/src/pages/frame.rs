@@ -12,19 +12,29 @@ use super::{
 };
 
 /// The style of all pages.
-pub const STYLE: &str = include_str!("assets/page.css");
+pub const STYLE: &str = concat!(
+    include_str!("assets/page.css"),
+    include_str!("assets/board.css")
+);
 
 /// The script of all pages, which none of them needs.
 pub const SCRIPT: &str = concat!(
     include_str!("assets/signatures.js"),
+    include_str!("assets/vendor/noble.js"),
     include_str!("assets/page.js")
 );
 
 /// The script of served pages: [`SCRIPT`], the reader's own times, and ballots.
 pub const SERVED_SCRIPT: &str = concat!(
     include_str!("assets/signatures.js"),
+    include_str!("assets/vendor/noble.js"),
     include_str!("assets/page.js"),
-    include_str!("assets/served.js")
+    include_str!("assets/common.js"),
+    include_str!("assets/served.js"),
+    include_str!("assets/keys.js"),
+    include_str!("assets/signing.js"),
+    include_str!("assets/account.js"),
+    include_str!("assets/forms.js")
 );
 
 /// The icon of served pages.

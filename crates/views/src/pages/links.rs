@@ -69,7 +69,7 @@ impl NavItem {
             Self::Authorizations => ("authorizations", "Models & agents"),
             Self::Nodes => ("nodes", "Members"),
             Self::Timeline => ("timeline", "Timeline"),
-            Self::Evidence => ("evidence", "Evidence"),
+            Self::Evidence => ("evidence", "Conflicts"),
             Self::Verify => ("verify", "Verify"),
         }
     }
@@ -97,6 +97,7 @@ pub(super) fn audit_pages(here: Option<NavItem>, links: LinkStyle) -> Markup {
             @for place in NavItem::ALL.into_iter().filter(|it| it.is_audit()) {
                 a href=(links.place(place)) aria-current=[(here == Some(place)).then_some("page")] { (place.title()) }
             }
+            @if links == LinkStyle::Paths { a href="/report" { "Report" } }
         }
     }
 }

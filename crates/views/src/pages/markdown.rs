@@ -1,18 +1,29 @@
 //! The case for a proposal, in the Markdown that its author wrote.
 //!
-//! Paragraphs, lists, quotations, code, emphasis and links are shown. Anything else is text: HTML, and pictures, which would
+//! Paragraphs, lists, tables, quotations, code, emphasis and links are shown. Anything else is text: HTML, and pictures, which would
 //! be fetched from elsewhere. A link always says where it leads.
 
 use maud::{Markup, PreEscaped, html};
-use pulldown_cmark::{Event, Parser, Tag, TagEnd};
+use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
 use crate::text::{escaped, escaped_lines};
 
 /// Text as markup.
 pub(super) fn markdown(text: &str) -> Markup {
     let (mut out, mut targets) = (String::new(), Vec::new());
-    for event in Parser::new(text) {
+    let mut cell = "td";
+    for event in Parser::new_ext(text, Options::ENABLE_TABLES) {
         match event {
+            Event::Start(Tag::TableHead) => {
+                cell = "th";
+                out += "<thead><tr>";
+            }
+            Event::End(TagEnd::TableHead) => {
+                cell = "td";
+                out += "</tr></thead>";
+            }
+            Event::Start(Tag::TableCell) => out += &format!("<{cell}>"),
+            Event::End(TagEnd::TableCell) => out += &format!("</{cell}>"),
             Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) => {
                 targets.push((out.len(), dest_url));
             }
@@ -51,11 +62,18 @@ fn element(tag: TagEnd, slash: &str) -> String {
         TagEnd::List(true) => "ol",
         TagEnd::List(false) => "ul",
         TagEnd::Item => "li",
+        TagEnd::Table => "table",
+        TagEnd::TableRow => "tr",
         TagEnd::Emphasis => "em",
         TagEnd::Strong => "strong",
         _ => return String::new(),
     };
     format!("<{slash}{name}>")
+}
+
+/// A link that shows its own address.
+pub(super) fn address(target: &str) -> Markup {
+    link(&html! { (escaped(target)) }.into_string(), target)
 }
 
 /// Words that are markup, and the place where they lead. Only addresses of the web can be followed.
@@ -79,6 +97,10 @@ mod tests {
     #[test]
     fn nothing_but_the_authors_structure_becomes_markup() {
         for (text, expected) in [
+            (
+                "|a|b|\n|-|-|\n|1|<i>|",
+                "<table><thead><tr><th>a</th><th>b</th></tr></thead><tr><td>1</td><td>&lt;i&gt;</td></tr></table>",
+            ),
             ("one\ntwo", "<p>one<br>two</p>"),
             (
                 "# A\n**b** *c* `<d>`",

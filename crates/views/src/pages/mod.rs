@@ -13,14 +13,18 @@
 
 pub mod authorizations;
 pub mod ballot;
+#[doc(hidden)]
+pub mod decision;
 mod document;
 pub mod evidence;
 mod frame;
+mod inputs;
 pub mod links;
 pub mod lists;
 mod markdown;
 pub mod nodes;
-mod parts;
+#[doc(hidden)]
+pub mod parts;
 pub mod proposals;
 pub mod propose;
 pub mod search;
@@ -35,3 +39,5 @@ pub use document::LedgerDocument;
 pub use frame::{ICON, SCRIPT, SERVED_SCRIPT, STYLE, csp, file};
 pub use links::{LinkStyle, NavItem};
 pub use served::{LedgerHeading, PageShell, content_security_policy, login, problem, served};
+#[doc(hidden)]
+pub use served::{Reader, served_to};

@@ -13,7 +13,7 @@ use althing::{Digest, ProposalKind};
 #[must_use]
 pub fn page(members: &NodeList, links: LinkStyle) -> Markup {
     html! {
-        p { "The weight of all members is " strong { (members.total_weight) } "." }
+        p { "Total voting weight: " strong { (members.total_weight) } "." }
         @if !members.remarks.is_empty() {
             ul.plain { @for remark in &members.remarks { li { (remark) } } }
         }
@@ -28,7 +28,7 @@ fn detail(view: &NodeView, links: LinkStyle) -> Markup {
     html! {
         article.node id=(node_anchor(view.node.id)) {
             h3 { (parts::said(&view.node.name)) " "
-                @if view.is_host { (parts::badge("plain", "writes the ledger")) }
+                @if view.is_host { (parts::badge("plain", "hosts the ledger")) }
                 @if view.left_at.is_some() { (parts::badge("over", "left")) } }
             dl.facts {
                 dt { "Weight" } dd { (view.weight) ", " (view.share) " of all votes" }
@@ -41,7 +41,7 @@ fn detail(view: &NodeView, links: LinkStyle) -> Markup {
                 dt { "Joined" } dd { (parts::utc(view.joined_at)) }
                 @if let Some(left) = view.left_at { dt { "Left" } dd { (parts::utc(left)) } }
                 @for found in &view.evidence {
-                    dt { "Evidence" }
+                    dt { "Conflict" }
                     dd { a href=(links.evidence(found.seq)) { (found.sentence) } }
                 }
             }
@@ -49,7 +49,7 @@ fn detail(view: &NodeView, links: LinkStyle) -> Markup {
                 @let form = |kind| ProposalForm::change(kind, view.node.id);
                 (parts::proposable(&[
                     ("Propose a change", form(ProposalKind::ChangeNode)),
-                    ("Propose to let it go", form(ProposalKind::RemoveNode)),
+                    ("Propose removal", form(ProposalKind::RemoveNode)),
                 ], links))
             }
         }

@@ -9,15 +9,15 @@ use crate::text::{self, escaped, escaped_lines};
 use althing::rules::grants::CheckReason;
 use althing::rules::preview::Preview;
 use althing::values::display_text;
-use althing::{Digest, ProposalStatus, Timestamp};
+use althing::{Decision, Digest, ProposalStatus, Timestamp};
 
 /// A line of text from the ledger: no character of it moves another one, or is invisible.
-pub(super) fn said(text: &str) -> Markup {
+pub fn said(text: &str) -> Markup {
     html! { bdi { (escaped(text)) } }
 }
 
 /// Longer text from the ledger, line by line.
-pub(super) fn prose(text: &str) -> Markup {
+pub fn prose(text: &str) -> Markup {
     let lines = escaped_lines(text);
     html! {
         @for (index, line) in lines.iter().enumerate() {
@@ -28,7 +28,7 @@ pub(super) fn prose(text: &str) -> Markup {
 }
 
 /// A hash, whole.
-pub(super) fn hash(digest: &Digest) -> Markup {
+pub fn hash(digest: &Digest) -> Markup {
     html! { code.hash { (digest) } }
 }
 
@@ -38,7 +38,7 @@ pub(super) fn time(at: Timestamp) -> Markup {
 }
 
 /// An instant with its zone, which a script changes to the reader's.
-pub(super) fn utc(at: Timestamp) -> Markup {
+pub fn utc(at: Timestamp) -> Markup {
     html! { time.utc datetime=(at) { (text::time(at)) " UTC" } }
 }
 
@@ -53,12 +53,12 @@ pub(super) fn entry(seq: u64, links: LinkStyle) -> Markup {
 }
 
 /// A word about how something stands; the colour says nothing that the word does not.
-pub(super) fn badge(class: &str, word: &str) -> Markup {
+pub fn badge(class: &str, word: &str) -> Markup {
     html! { span class={ "badge " (class) } { (word) } }
 }
 
 /// The place of a proposal in its life.
-pub(super) fn status(status: ProposalStatus) -> Markup {
+pub fn status(status: ProposalStatus) -> Markup {
     let class = match status {
         ProposalStatus::Passed => "good",
         ProposalStatus::Open => "open",
@@ -79,7 +79,7 @@ pub(super) fn grant_status(status: CheckReason) -> Markup {
 }
 
 /// Forms that people may want to fill in now. A single file has none.
-pub(super) fn proposable(forms: &[(&str, ProposalForm)], links: LinkStyle) -> Markup {
+pub fn proposable(forms: &[(&str, ProposalForm)], links: LinkStyle) -> Markup {
     html! {
         @if links == LinkStyle::Paths && !forms.is_empty() {
             p.propose { @for (words, form) in forms { a href=(form.link()) { (words) } " " } }
@@ -88,11 +88,11 @@ pub(super) fn proposable(forms: &[(&str, ProposalForm)], links: LinkStyle) -> Ma
 }
 
 /// Everything that an action changes, from today to then.
-pub(super) fn changes(preview: &Preview) -> Markup {
+pub fn changes(preview: &Preview) -> Markup {
     let changes = preview.changes.iter().filter(|it| it.today != it.after);
     let changes: Vec<_> = changes.collect();
     html! {
-        @for warning in &preview.warnings { p { strong { (warning) } } }
+        @for warning in &preview.warnings { p.notice.open { (warning) } }
         @if !changes.is_empty() {
             div.scroll tabindex="0" role="group" aria-label="Changes" {
                 table.changes {
@@ -120,4 +120,36 @@ pub(super) fn raw(text: &str) -> Markup {
         }
     }
     PreEscaped(out)
+}
+
+/// A member's vote.
+pub(super) fn decision(decision: Decision) -> Markup {
+    let tone = match decision {
+        Decision::Approve => "good",
+        Decision::Reject => "bad",
+        Decision::Abstain => "over",
+    };
+    badge(tone, decision.name())
+}
+
+/// A link to hand to someone else.
+pub fn share(link: &str, label: &str) -> Markup {
+    html! {
+        div.share {
+            p { a href=(link) { (label) } " " button.second.needs-script type="button" hidden { "Copy link" } }
+            div role="alert" {}
+        }
+    }
+}
+
+/// A table that scrolls sideways on a narrow screen.
+pub fn table(label: &str, headings: &[&str], rows: &Markup) -> Markup {
+    html! {
+        div.scroll tabindex="0" role="group" aria-label=(label) {
+            table {
+                thead { tr { @for heading in headings { th scope="col" { (heading) } } } }
+                tbody { (rows) }
+            }
+        }
+    }
 }

@@ -3,12 +3,11 @@
 use maud::{Markup, html};
 
 use super::links::LinkStyle;
-use super::parts;
-use super::signing::{self, BrowserSigning, KeyHolder, ServerSigner};
+use super::signing::{ServerSigner, Signing};
+use super::{decision, inputs, parts};
 use crate::SettledState;
-use crate::authorizations::FreezeView;
-use crate::forms::{FieldInput, FormField, ProposalForm, fields, invitation};
-use crate::nodes::NodeName;
+use crate::board::progress;
+use crate::forms::{ProposalForm, invitation};
 use althing::ledger::signing::ProposalDraft;
 use althing::replay::UncheckedSignatures;
 use althing::rules::decide;
@@ -32,11 +31,9 @@ pub fn kinds() -> Markup {
 #[derive(Debug)]
 pub struct ProposalDesk<'a> {
     form: &'a ProposalForm,
-    members: Vec<NodeName>,
-    freezes: Vec<FreezeView>,
+    inputs: Markup,
     /// The draft, or what is wrong with it; none where nothing was filled in.
     draft: Option<Result<CheckedDraft, String>>,
-    signer: Option<(ServerSigner, NodeName)>,
 }
 
 /// A draft that the rules take.
@@ -46,7 +43,8 @@ struct CheckedDraft {
     needs: Vec<String>,
     /// An open vote on the very same action.
     same: Option<ProposalId>,
-    signing: BrowserSigning,
+    case: Markup,
+    signing: Signing,
 }
 
 impl<'a> ProposalDesk<'a> {
@@ -57,31 +55,32 @@ impl<'a> ProposalDesk<'a> {
         form: &'a ProposalForm,
         signer: Option<ServerSigner>,
     ) -> Self {
-        let members = state.members.iter();
         let draft = || {
-            let draft = form.draft().map_err(|problem| problem.to_string())?;
-            CheckedDraft::of(state, draft, signer.map(|it| it.node))
+            let draft = form
+                .draft_in(state)
+                .map_err(|problem| problem.to_string())?;
+            CheckedDraft::of(state, draft, signer)
         };
         Self {
             form,
-            members: members.map(|(id, _)| NodeName::of(state, id)).collect(),
-            freezes: FreezeView::all(state, None),
+            inputs: inputs::form(state, form),
             // A template that was just opened has yet to get its title.
             draft: (!form.value("title").is_empty()).then(draft),
-            signer: signer.map(|it| (it, NodeName::of(state, it.node))),
         }
     }
 }
 
 impl CheckedDraft {
-    /// Asks the rules whether `proposer`, or else anybody, can propose this.
+    /// Asks the rules whether the member who will sign, or else anybody, can propose this.
     fn of(
         state: &SettledState<'_>,
         draft: ProposalDraft,
-        proposer: Option<NodeId>,
+        signer: Option<ServerSigner>,
     ) -> Result<Self, String> {
         let everybody: Vec<NodeId> = state.members.iter().map(|(id, _)| id).collect();
-        let proposers = proposer.map_or_else(|| everybody.clone(), |it| vec![it]);
+        let proposers = signer
+            .filter(|signer| signer.is_reader)
+            .map_or(everybody, |signer| vec![signer.node]);
         let mut found = Err("nobody can propose anything".to_owned());
         for proposer in proposers {
             found = proposal_by(state, &draft, proposer);
@@ -89,34 +88,38 @@ impl CheckedDraft {
                 break;
             }
         }
+        found?;
+        let mut signing = Signing::new(state, signer);
+        signing.propose(&draft);
+        let mut preview = state.preview(&draft.action);
+        preview
+            .warnings
+            .extend(progress::warning(state, &draft.action, state.at));
         let rules = state.constitution.rules(&state.policy, &draft.action);
         let same = state
             .proposals
             .open()
             .find(|it| it.content.action == draft.action);
         Ok(Self {
-            preview: state.preview(&draft.action),
+            preview,
             needs: rules.iter().map(ToString::to_string).collect(),
             same: same.map(|it| it.id),
-            signing: BrowserSigning {
-                ledger: state.ledger,
-                members: everybody
-                    .into_iter()
-                    .filter_map(|it| KeyHolder::of(state, it, None))
-                    .collect(),
-                ballot_on: None,
-                proposal: Some(found?),
-            },
+            case: decision::case(
+                draft.description.as_str(),
+                &draft.parameters,
+                LinkStyle::Anchors,
+            ),
+            signing,
         })
     }
 }
 
-/// The text of a proposal, if the rules would take it with a signature.
+/// Checks that the rules would accept the proposal once it is signed.
 fn proposal_by(
     state: &SettledState<'_>,
     draft: &ProposalDraft,
     proposer: NodeId,
-) -> Result<String, String> {
+) -> Result<(), String> {
     let ProposalDraft {
         action,
         title,
@@ -133,105 +136,49 @@ fn proposal_by(
         title,
     };
     let statement = Statement::new(proposal).map_err(|error| error.to_string())?;
-    let text = statement.as_str().to_owned();
+
     let unsigned = Signature::new(&[]).map_err(|error| error.to_string())?;
     let command = Command::Propose(statement.with_signature(unsigned));
     let judged = decide(state, &command, state.at, &UncheckedSignatures);
-    judged.map(|_| text).map_err(|refusal| refusal.to_string())
+    judged.map(drop).map_err(|refusal| refusal.to_string())
 }
 
 /// The page.
 #[must_use]
 pub fn page(desk: &ProposalDesk<'_>) -> Markup {
-    let (rare, usual): (Vec<_>, Vec<_>) = fields(desk.form.kind)
-        .into_iter()
-        .partition(|it| it.is_rare);
-    let has_rare = rare.iter().any(|it| !desk.form.value(it.name).is_empty());
     html! {
         div.desk {
             @match &desk.draft {
                 None => {},
                 Some(Err(problem)) => p.notice.bad role="alert" { (parts::prose(problem)) },
-                Some(Ok(draft)) => (checked(desk, draft)),
+                Some(Ok(draft)) => (checked(desk.form, draft)),
             }
-            form.draft method="get" action="/propose" aria-label=(invitation(desk.form.kind)) {
-                input type="hidden" name="kind" value=(desk.form.kind);
-                @for field in &usual { (input(desk, field)) }
-                @if !rare.is_empty() {
-                    details open[has_rare] { summary { "More terms" } @for field in &rare { (input(desk, field)) } }
-                }
-                p { button type="submit" { "Show what it would do" } }
-            }
+            (desk.inputs)
         }
         p { a href="/propose" { "Propose something else" } }
     }
 }
 
-/// The proposer's own vote, which nobody should forget.
-fn approves() -> Markup {
-    html! { p { label { input type="checkbox" name="approve" checked; " Vote for it, too" } } }
-}
-
-fn checked(desk: &ProposalDesk<'_>, draft: &CheckedDraft) -> Markup {
-    let signer = desk.signer.as_ref();
-    let command = format!("althing propose {}", desk.form.kind);
-    html! {
-        section.ballot aria-labelledby="preview" {
-            p.kicker { "If it passes" }
-            h3 #preview { (draft.preview.sentence) }
-            (parts::changes(&draft.preview))
-            @if let Some(same) = draft.same {
-                p { strong { "A vote on exactly this is open already: " }
-                    a href=(LinkStyle::Paths.proposal(same)) { "decision " (same.short()) } }
-            }
-            p { "It needs" }
-            ul.plain { @for need in &draft.needs { li { (need) } } }
-            @match signer {
-                Some((ServerSigner { is_reader: true, .. }, member)) => {
-                    // To this very address, which has the draft.
-                    form method="post" { (approves()) p { button type="submit" { "Propose it for " (parts::said(&member.name)) } } }
-                }
-                _ => {
-                    @if let Some((_, member)) = signer { (signing::log_in(&member.name, &desk.form.link())) }
-                    (signing::in_browser(&draft.signing, &approves(), "propose it", &command))
-                }
-            }
-        }
-    }
-}
-
-fn input(desk: &ProposalDesk<'_>, field: &FormField) -> Markup {
-    let FormField {
-        name,
-        label,
-        hint,
-        is_needed,
-        ..
-    } = *field;
-    let value = desk.form.value(name);
-    let (id, note) = (
-        format!("field-{name}"),
-        (!hint.is_empty()).then(|| format!("{name}-note")),
-    );
-    let option = |id: String, text: &str| {
-        html! { option value=(id) selected[id == value] { (crate::text::escaped(text)) } }
+fn checked(form: &ProposalForm, draft: &CheckedDraft) -> Markup {
+    let link = form.shared_link();
+    let fields = html! {
+        @for (name, value) in form.pairs() { input type="hidden" name=(name) value=(value); }
+        p { label { input type="checkbox" name="approve" checked; " Also vote for it" } }
     };
     html! {
-        p {
-            label for=(id) { (label) @if !is_needed { " " small { "(optional)" } } } br;
-            @match field.input {
-                FieldInput::Line => input type="text" id=(id) name=(name) value=(value) required[is_needed]
-                    autocomplete="off" aria-describedby=[note.as_ref()];,
-                FieldInput::Lines => textarea id=(id) name=(name) rows="4" required[is_needed]
-                    aria-describedby=[note.as_ref()] { "\n" (value) },
-                FieldInput::Member => select id=(id) name=(name) required[is_needed] {
-                    @for member in &desk.members { (option(member.id.to_string(), &member.name)) }
-                },
-                FieldInput::Freeze => select id=(id) name=(name) required[is_needed] {
-                    @for freeze in &desk.freezes { (option(freeze.target.to_string(), &freeze.sentence)) }
-                },
+        section.ballot aria-labelledby="preview" {
+            p.label { "If it passes" }
+            h3 #preview { (draft.preview.sentence) }
+            (parts::changes(&draft.preview))
+            (draft.case)
+            @if let Some(same) = draft.same {
+                p.notice.open { "The same thing has been proposed already: " a href=(LinkStyle::Paths.proposal(same)) { "go to that vote" } "." }
             }
-            @if let Some(note) = &note { br; small id=(note) { (hint) } }
+            p.label { "It needs" }
+            ul.plain { @for need in &draft.needs { li { (need) } } }
+            (draft.signing.form(&link, &fields, "propose"))
+            p.label { "No vote of your own? Send this draft to a member" }
+            (parts::share(&link, "Link to this draft"))
         }
     }
 }

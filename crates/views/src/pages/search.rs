@@ -11,8 +11,8 @@ use crate::text::escaped;
 pub fn page(text: &str, found: &[FoundItem]) -> Markup {
     html! {
         p role="status" {
-            @if text.is_empty() { "Look for a model, a member, a title, an id or the number of an entry." }
-            @else if found.is_empty() { "Nothing has “" (parts::said(text)) "”." }
+            @if text.is_empty() { "Search for a model, a member, a title, an id or an entry number." }
+            @else if found.is_empty() { "No results for “" (parts::said(text)) "”." }
             @else { (crate::text::plural(found.len(), "result")) " for “" (parts::said(text)) "”." }
         }
         ul.due {

@@ -59,15 +59,30 @@ pub const fn content_security_policy(fetches: bool) -> &'static str {
 /// A page of a server.
 #[must_use]
 pub fn served(shell: &PageShell<'_>, body: &Markup) -> String {
+    served_to(&Reader::default(), shell, body)
+}
+
+/// What the frame tells one reader.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct Reader {
+    /// Who is logged in.
+    pub name: Option<String>,
+    /// Why this server's answers may be out of date.
+    pub warning: Option<String>,
+}
+
+#[doc(hidden)]
+pub fn served_to(reader: &Reader, shell: &PageShell<'_>, body: &Markup) -> String {
     let markup = html! {
         (DOCTYPE)
         html lang="en" {
             (head(shell))
             body {
                 a.skip href="#main" { "Skip to the content" }
-                (header(shell))
-                @if shell.ledger.is_some() { (navigation(shell)) }
+                (header(shell, reader))
                 main #main tabindex="-1" {
+                    @if let Some(warning) = &reader.warning { p.notice.bad #health role="alert" { (escaped(warning)) } }
                     section id=[shell.place.map(NavItem::name)] aria-labelledby="title" {
                         div.title {
                             h2 #title { (escaped(shell.title)) }
@@ -75,13 +90,14 @@ pub fn served(shell: &PageShell<'_>, body: &Markup) -> String {
                                 a.twin href=(twin) type="application/json" { "JSON" span.unseen { " of this page" } }
                             }
                         }
-                        @if shell.place.is_some_and(NavItem::is_audit) { (links::audit_pages(shell.place, LinkStyle::Paths)) }
+                        @if shell.place.is_some_and(NavItem::is_audit) { (links::audit_pages(shell.place.filter(|place| place.title() == shell.title), LinkStyle::Paths)) }
                         (body)
                     }
                 }
-                footer { p { "Served by althing " (env!("CARGO_PKG_VERSION")) ". Times without a zone are UTC. "
+                footer { p { @if let Some(ledger) = &shell.ledger { (ledger.entries) " entries, as of " (parts::utc(ledger.at)) ". " }
+                        "Served by althing " (env!("CARGO_PKG_VERSION")) ". Times without a zone are UTC. "
                     a href="/feed.atom" { "Feed" } ", " a href="/calendar.ics" { "calendar" } ", "
-                    a href="/openapi.json" { "Everything for programs" } "." } }
+                    a href="/openapi.json" { "API" } "." } }
             }
         }
     };
@@ -111,55 +127,54 @@ fn head(shell: &PageShell<'_>) -> Markup {
     }
 }
 
-fn header(shell: &PageShell<'_>) -> Markup {
-    let is_first = shell.place == Some(NavItem::Today);
+fn header(shell: &PageShell<'_>, reader: &Reader) -> Markup {
     html! {
-        header.small[!is_first] {
-            p.kicker { "Governance ledger" }
-            @match &shell.ledger {
-                None => h1 { "Althing" },
-                Some(ledger) => {
-                    h1 { (parts::said(ledger.name)) }
-                    p.quiet { (ledger.entries) " entries, as of " (parts::utc(ledger.at)) }
-                    form.search role="search" method="get" action="/search" {
-                        input type="search" name="q" aria-label="Search" autocomplete="off" spellcheck="false"
-                            placeholder="A model, a member, a title, a number";
-                        " " button type="submit" { "Search" }
-                    }
+        header.top {
+            h1 { (parts::said(shell.ledger.map_or("Althing", |ledger| ledger.name))) }
+            @if shell.ledger.is_some() {
+                nav.sections aria-label="Sections" { ol { (links::places(shell.place, LinkStyle::Paths)) } }
+                form.search role="search" method="get" action="/search" {
+                    input type="search" name="q" aria-label="Search" autocomplete="off" autocapitalize="none" spellcheck="false"
+                        placeholder="Search models, people, decisions";
+                }
+                div.reader {
+                    @if let Some(name) = &reader.name { span { span.unseen { "Logged in as " } (parts::said(name)) } }
+                    @if shell.can_leave {
+                        form method="post" action="/logout" { button.plain type="submit" { "Log out" } }
+                    } @else if reader.name.is_none() { a href="/login" { "Log in" } }
                 }
             }
         }
     }
 }
 
-fn navigation(shell: &PageShell<'_>) -> Markup {
-    html! {
-        nav.sections aria-label="Sections" {
-            ol {
-                (links::places(shell.place, LinkStyle::Paths))
-                @if shell.can_leave {
-                    li.leave { form method="post" action="/logout" { button.plain type="submit" { "Log out" } } }
-                }
-            }
-        }
-    }
-}
-
-/// The body of a page that asks for a token; `to` is where its reader wants to go.
+/// The body of the login page; `to` is where its reader wants to go.
 #[must_use]
 pub fn login(problem: Option<&str>, to: &str) -> Markup {
     html! {
         @if let Some(problem) = problem { p.notice.bad role="alert" #wrong { (escaped(problem)) } }
-        p { "Whoever runs this server gives you a token: " code { "althing token create NAME --scope read" }
-            " for reading, and " code { "--scope sign" } " to vote for the member whose server this is." }
-        form.login method="post" action="/login" {
+        div.card.slim.account.needs-script hidden data-to=(to) {
+            h3 { "Members" }
+            p { button #login-passkey type="button" { "Use my passkey" } }
+            details.more {
+                summary { "Use a key file instead" }
+                label.field { "Your key file (it stays on your device)" input #login-file type="file"; }
+            }
+            div role="alert" {}
+        }
+        form.login.card.slim method="post" action="/login" {
+            h3 { "With a token" }
+            p {
+                "The operator of this server creates one with " code { "althing token create NAME --scope read" } ". Add "
+                code { "--scope submit" } " to vote with your own key, or " code { "--scope sign" } " to have this server sign for its member."
+            }
             input type="hidden" name="to" value=(to);
             p { label for="token" { "Token" } br;
                 input #token type="password" name="token" required autocomplete="current-password" spellcheck="false"
                     aria-describedby=[problem.map(|_| "wrong")]; }
             p { button type="submit" { "Log in" } }
         }
-        p.quiet { "Your browser does not keep the token, but a cookie that does the same on these pages alone, for at most a day." }
+        p.quiet { "A login lasts for at most a day. Your browser keeps a cookie, not the key or token." }
     }
 }
 
@@ -170,6 +185,6 @@ pub fn problem(status: u16, code: &str, detail: &str, hint: Option<&str>) -> Mar
         p.notice.bad { (parts::prose(detail)) }
         @if let Some(hint) = hint { p { (parts::prose(hint)) } }
         p.quiet { "Status " (status) ", code " code { (code) } "." }
-        p { a href="/" { "To the first page" } }
+        p { a href="/" { "Go to Today" } }
     }
 }

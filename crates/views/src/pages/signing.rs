@@ -1,12 +1,15 @@
-//! Signing in a browser: a member's own server does it, or a script with the member's key, or another machine did.
+//! The form that signs: through the member's own server, or in the browser with a passkey or a key file.
+
+use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 use serde::Serialize;
+use serde_json::{Value, json};
 
-use super::parts;
+use super::{links, parts};
 use crate::SettledState;
-use crate::nodes::NodeName;
-use althing::{Digest, LedgerId, NodeId, Timestamp};
+use althing::ledger::signing::ProposalDraft;
+use althing::{Digest, LedgerId, NodeId, Subject};
 
 /// The member that a server signs for.
 #[derive(Debug, Clone, Copy)]
@@ -17,79 +20,99 @@ pub struct ServerSigner {
     pub is_reader: bool,
 }
 
-/// A member, as a script finds it by its key.
+/// What `signing.js` needs to know. Ballots describe themselves among the form's fields.
+#[doc(hidden)]
 #[derive(Debug, Serialize)]
-pub(super) struct KeyHolder {
-    #[serde(flatten)]
-    node: NodeName,
-    /// The fingerprint of its voting key.
-    key: Digest,
-    /// The time of its last ballot, which another one has to be later than.
-    last: Option<Timestamp>,
+pub struct Signing {
+    ledger: LedgerId,
+    now: u64,
+    /// Members by the fingerprints of their voting keys.
+    members: BTreeMap<Digest, NodeId>,
+    /// Proposals without their proposer and time.
+    proposals: Vec<Value>,
+    /// A subject to block on this server as well.
+    pub block: Option<Subject>,
+    #[serde(skip)]
+    server: Option<(ServerSigner, String)>,
 }
 
-impl KeyHolder {
-    /// A member who can sign.
-    pub(super) fn of(
-        state: &SettledState<'_>,
-        node: NodeId,
-        last: Option<Timestamp>,
-    ) -> Option<Self> {
-        let member = state.members.present(node)?;
-        Some(Self {
-            node: NodeName::of(state, node),
-            key: member.voting_key()?.fingerprint(),
-            last,
-        })
-    }
-}
-
-/// Everything that a script signs with.
-#[derive(Debug)]
-pub(super) struct BrowserSigning {
-    pub(super) ledger: LedgerId,
-    pub(super) members: Vec<KeyHolder>,
-    /// The proposal that a ballot is about.
-    pub(super) ballot_on: Option<Digest>,
-    /// The text of a proposal, in the name of some member and of now.
-    pub(super) proposal: Option<String>,
-}
-
-/// The way to a server that signs for a member, where the reader has yet to log in.
-pub(super) fn log_in(member: &str, to: &str) -> Markup {
-    html! {
-        p { a href=(super::links::query("/login", [("to", to)])) { "Log in" } " to sign for " (parts::said(member))
-            ", whose server this is." }
-    }
-}
-
-/// The form of a script that signs, with `fields`, and one for a file that `command` has written elsewhere.
-pub(super) fn in_browser(
-    signing: &BrowserSigning,
-    fields: &Markup,
-    does: &str,
-    command: &str,
-) -> Markup {
-    let members = serde_json::to_string(&signing.members).unwrap_or_default();
-    html! {
-        form.needs-script #signing hidden data-ledger=(signing.ledger) data-members=(members)
-            data-ballot=[signing.ballot_on.as_ref()] data-draft=[signing.proposal.as_ref()] {
-            (fields)
-            p { label for="signing-key" { "The file of your voting key" } br;
-                input #signing-key type="file" accept=".pem" required aria-describedby="signing-key-note";
-                br; small #signing-key-note { "It signs in this browser, and is sent to nobody." } }
-            p { button type="submit" { "Sign and " (does) } }
+impl Signing {
+    pub fn new(state: &SettledState<'_>, signer: Option<ServerSigner>) -> Self {
+        let members = state.members.iter();
+        Self {
+            ledger: state.ledger,
+            now: state.at.as_micros(),
+            members: members
+                .filter_map(|(node, member)| Some((member.voting_key()?.fingerprint(), node)))
+                .collect(),
+            proposals: Vec::new(),
+            block: None,
+            server: signer.map(|signer| (signer, state.members.name_of(signer.node))),
         }
-        div #signing-result role="alert" {}
-        details.elsewhere {
-            summary { "Sign elsewhere" }
-            p { "On a machine that has the ledger and your key, say under a passphrase: " code { (command) }
-                ". It shows what you sign." }
-            form.needs-script #signed hidden {
-                p { label for="signed-file" { "With " code { "--out FILE" } " it writes the signed statement to a file, for here" } br;
-                    input #signed-file type="file" required; }
-                p { button type="submit" { "Hand in" } }
+    }
+
+    pub fn propose(&mut self, draft: &ProposalDraft) {
+        let ProposalDraft {
+            action,
+            title,
+            description,
+            parameters,
+        } = draft;
+        let mut proposal = json!({"action": action, "description": description, "ledger": self.ledger, "title": title});
+        if !parameters.is_empty() {
+            proposal["parameters"] = json!(parameters);
+        }
+        self.proposals.push(proposal);
+    }
+
+    /// The form with the button "Sign and `verb`". If the server signs, it is posted to `path`, which is also
+    /// where a login leads back to.
+    pub fn form(&self, path: &str, fields: &Markup, verb: &str) -> Markup {
+        html! {
+            div.signing {
+                @if let Some((ServerSigner { is_reader: true, .. }, name)) = &self.server {
+                    form method="post" action=(path.split('#').next().unwrap_or(path)) {
+                        (fields)
+                        p { button type="submit" { "Sign and " (verb) } }
+                        p { small { "This server signs for " (parts::said(name)) ", and records that you asked it to." } }
+                    }
+                } @else {
+                    (self.in_browser(fields, verb))
+                    @if let Some((_, name)) = &self.server {
+                        p { a href=(login_link(path)) { "Log in" } " to have this server sign for " (parts::said(name)) "." }
+                    }
+                }
             }
         }
     }
+
+    fn in_browser(&self, fields: &Markup, verb: &str) -> Markup {
+        html! {
+            p.without-script { "Signing in the browser needs JavaScript." }
+            form.needs-script #signing hidden data-signing=(json!(self).to_string()) {
+                (fields)
+                details.more {
+                    summary { "Use a key file instead of a passkey" }
+                    label.field { "Your key file" input #signing-key type="file"; }
+                }
+                p { button type="submit" { "Sign and " (verb) } }
+            }
+            div #signing-result role="alert" {}
+            p { small { "Your key signs in this browser and is never sent. You do trust this server to deliver an honest page." } }
+            details.more {
+                summary { "Sign elsewhere" }
+                p { "On a computer with your key and the ledger, run " code { "althing vote" } " or " code { "althing propose" } " with " code { "--out FILE" } "." }
+                form.needs-script #signed hidden {
+                    label.field { "The signed file" input #signed-file type="file" required; }
+                    p { button.second type="submit" { "Submit" } }
+                }
+            }
+        }
+    }
+}
+
+/// A draft in the fragment stays a fragment, which the login page passes on.
+fn login_link(to: &str) -> String {
+    let (path, fragment) = to.split_at(to.find('#').unwrap_or(to.len()));
+    links::query("/login", [("to", path)]) + fragment
 }

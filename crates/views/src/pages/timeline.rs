@@ -18,7 +18,7 @@ pub const GROUPS: [(&str, &str); 6] = [
     ("ballots", "Votes"),
     ("grants", "Grants and freezes"),
     ("nodes", "Members, keys and the policy"),
-    ("byzantine", "Contradictions"),
+    ("byzantine", "Conflicts"),
     ("records", "Records"),
 ];
 
@@ -96,7 +96,7 @@ fn looked_at(part: &TimelinePart<'_>) -> Markup {
             Some((first, last)) if is_filtered => {
                 @if part.rows.is_empty() { "None" } @else { "Those" }
                 " of entries " (first) " to " (last) " that match, the newest first."
-                @if part.older.is_some() { " Older ones have not been looked at yet." }
+                @if part.older.is_some() { " Older entries have not been searched yet." }
             },
             Some((first, last)) => { "Entries " (first) " to " (last) ", the newest first." },
         }
@@ -107,7 +107,7 @@ fn form(part: &TimelinePart<'_>, links: LinkStyle) -> Markup {
     let filter = part.filter;
     let minute = |at: Option<Timestamp>| at.map(|at| time(at).replace(' ', "T"));
     html! {
-        form.filters method="get" action=(links.place(NavItem::Timeline)) aria-label="Filters" {
+        form.filters method="get" action=(links.place(NavItem::Timeline)) aria-label="Filters" autocapitalize="none" {
             label { "Operation " select name="operation" {
                 option value="" { "any" }
                 @for operation in OPERATIONS {
@@ -148,7 +148,7 @@ fn damaged(damaged: &DamagedLine) -> Markup {
     html! {
         li.entry.bad data-seq=(damaged.seq) {
             div.problem {
-                p { "Entry " (damaged.seq) " does not hold: " (escaped(&damaged.problem)) }
+                p { "Entry " (damaged.seq) " is invalid: " (escaped(&damaged.problem)) }
                 @if let Some((stated, computed)) = &damaged.hashes {
                     p { "expected " (parts::hash(stated)) }
                     p { "found " (parts::hash(computed)) }

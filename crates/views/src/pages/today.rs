@@ -18,7 +18,7 @@ pub fn page(status: &StatusView, links: LinkStyle) -> Markup {
     html! {
         @if sections.is_empty() { p { (NOTHING_WAITS) } }
         @for section in &sections {
-            h3 { (section.title) }
+            h3.label { (section.title) @if [StatusSection::UNAUTHORIZED, StatusSection::DECIDED].contains(&section.title) { " (last 30 days)" } }
             @if section.title == StatusSection::UNAUTHORIZED { (uses::denied(status.at, &status.unauthorized)) }
             (list(section, status.at, links))
         }
@@ -39,6 +39,7 @@ fn list(section: &StatusSection, now: Timestamp, links: LinkStyle) -> Markup {
 
 fn item(item: &StatusItem, now: Timestamp, links: LinkStyle) -> Markup {
     html! {
+        @if let Some(status) = item.time.and_then(|(what, _)| what.parse().ok()) { (parts::status(status)) " " }
         a href=(item.subject.link(links)) { (escaped(&item.sentence)) }
         p { @if let Some((what, at)) = item.time { (what) " " (parts::utc(at)) ", " (distance(now, at)) ". " }
             (escaped(&item.remark)) }

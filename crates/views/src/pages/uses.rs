@@ -45,13 +45,13 @@ pub fn subject(
     let (words, days) = (summary(kind, found), chart_of(state, &name, found));
     html! {
         figure.uses {
-            h4 { "Use by day" }
+            p.label { "Use by day" }
             (chart(&days, &words))
-            figcaption { (words) " What was allowed stands above the line."
+            figcaption { (words) " Allowed use is above the line."
                 @if days.iter().any(|it| it.standing != Some(DayStanding::None)) {
-                    " The strip is high while a grant held, low while it was frozen."
+                    " The strip below is thick while it was approved, and thin while it was frozen."
                 }
-                " " a href=(TABLE) { "As a table" } }
+                " " a href=(TABLE) { "Download as CSV" } }
         }
     }
 }
@@ -109,7 +109,7 @@ fn summary(kind: GrantKind, uses: &DailyUses) -> String {
 }
 
 /// Bars for days: what was allowed above the line, everything else below it.
-fn chart(days: &[ChartDay], words: &str) -> Markup {
+pub(crate) fn chart(days: &[ChartDay], words: &str) -> Markup {
     let has_strip = days.iter().any(|it| it.standing.is_some());
     let most = |count: fn(&ChartDay) -> u64| days.iter().map(count).max().unwrap_or(0);
     let (up, down) = (most(|it| it.allowed), most(|it| it.denied));
@@ -118,7 +118,8 @@ fn chart(days: &[ChartDay], words: &str) -> Markup {
         _ => (count.saturating_mul(BARS) / (up + down)).max(2),
     };
     // Where nothing was allowed, and nobody asks, there is only one sort of bars.
-    let line = if has_strip { height(up) } else { height(down) };
+    let is_split = has_strip || up > 0;
+    let line = if is_split { height(up) } else { height(down) };
     let strip = height(up) + height(down) + 6;
     let bottom = strip + if has_strip { 10 } else { 0 };
     let ends = (days.first(), days.last());
@@ -127,7 +128,7 @@ fn chart(days: &[ChartDay], words: &str) -> Markup {
             @for (index, day) in days.iter().enumerate() {
                 @let (x, allowed, denied) = (index * DAY, height(day.allowed), height(day.denied));
                 @if allowed > 0 { rect.good x=(x + 1) y=(line - allowed) width=(DAY - 2) height=(allowed) {} }
-                @if denied > 0 { rect.bad x=(x + 1) y=(if has_strip { line } else { line - denied }) width=(DAY - 2) height=(denied) {} }
+                @if denied > 0 { rect.bad x=(x + 1) y=(if is_split { line } else { line - denied }) width=(DAY - 2) height=(denied) {} }
                 @match day.standing {
                     Some(DayStanding::Authorized) => rect.good x=(x) y=(strip) width=(DAY) height="10" {},
                     Some(DayStanding::Frozen) => rect.bad x=(x) y=(strip + 5) width=(DAY) height="5" {},

@@ -55,9 +55,8 @@ pub fn page(verify: &VerifyPage<'_>, links: LinkStyle) -> Markup {
     html! {
         p { "Your browser computes every hash, every link and the Merkle root of this ledger itself, and checks the "
             "signatures of all members, from the lines as they were recorded" @if is_served { ", which it fetches from this server" } ". " }
-        p.notice { "That shows that the history is consistent, which one that was written anew would be, too. Compare a "
-            "checkpoint that you got elsewhere, from a member that signed it or from your last audit: then nothing that "
-            "it covers can have been changed, left out or cut off." }
+        p.notice { "This shows that the history is consistent, but a rewritten history can be consistent too. Add a checkpoint "
+            "from a member or from your last audit to prove that nothing it covers was changed or removed." }
         div #verifier data-entries=(verify.entries) data-head=(verify.head) data-root=(verify.root)
             data-lines=(verify.lines.name()) {
             (form(verify.lines))
@@ -70,7 +69,7 @@ pub fn page(verify: &VerifyPage<'_>, links: LinkStyle) -> Markup {
         h3 { "What it is compared with" }
         dl.facts {
             dt { "Ledger" } dd { code.hash { (verify.ledger) } }
-            dt { "Written by" } dd { (parts::node(verify.host, links)) }
+            dt { "Hosted by" } dd { (parts::node(verify.host, links)) }
             dt { "Entries" } dd { (verify.entries) }
             dt { "Head" } dd { (parts::hash(&verify.head)) }
             dt { "Merkle root" } dd { (parts::hash(&verify.root)) }
@@ -78,8 +77,8 @@ pub fn page(verify: &VerifyPage<'_>, links: LinkStyle) -> Markup {
         }
         @if let Some(checkpoint) = verify.checkpoint { (note(checkpoint, links)) }
         h3 { "By hand" }
-        p { "Browsers decide nothing again; " code { "althing verify" } " does. "
-            "It takes neither this page's word for anything nor its script's." }
+        p { "The browser does not recount the votes; " code { "althing verify" } " does. "
+            "It trusts neither this page nor its script." }
         @if is_served { pre tabindex="0" { (COPY) } }
         p { "The hash of line 5, and what the line states:" }
         pre tabindex="0" { "sed -n 5p FILE | head -c -82 | sha256sum\nsed -n 5p FILE | jq -r .entry_hash" }
@@ -100,14 +99,14 @@ fn form(lines: LineSource) -> Markup {
                 p { a href="/v1/checkpoint" download="checkpoint.txt" { "Save today's checkpoint" }
                     " and compare the ledger with it next time." }
             }
-            p { label for="verify-note" { "A checkpoint that you hold:" } br;
+            p { label for="verify-note" { "Paste a checkpoint that you saved earlier:" } br;
                 textarea #verify-note rows="5" spellcheck="false" autocomplete="off" {} br;
                 label for="verify-note-file" { "or open it: " }
                 input #verify-note-file type="file" accept=".txt,text/plain"; }
             details open[lines == LineSource::Files] {
                 summary { "Verify files of your own" }
                 @if lines == LineSource::Files {
-                    p { "The ledger is too long for its lines to stand in this page. Choose its files." }
+                    p { "The ledger is too large to include in this page. Choose its files." }
                 }
                 p { label for="verify-files" { "Files of the ledger, " code { "*.jsonl" } ", all of them: " }
                     input #verify-files type="file" multiple accept=".jsonl"; }

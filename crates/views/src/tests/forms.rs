@@ -33,11 +33,15 @@ fn each_kind_becomes_its_action_or_says_what_is_missing() {
             json!({"subject": "did:example:x", "scope": {"environment": ["prod"], "max_amount": 7},
                 "duration_seconds": 2_592_000, "expires_at": "2027-06-30T00:00:00.000000Z"}),
         ),
-        ("authorize-agent", "subject=x", json!("Model or agent: ")),
+        (
+            "authorize-agent",
+            "subject=x",
+            json!({"subject": "urn:agent:x"}),
+        ),
         (
             "authorize-agent",
             "",
-            json!("Model or agent: expected, but empty"),
+            json!("Model or agent: please fill this in"),
         ),
         (
             "authorize-agent",
@@ -62,7 +66,7 @@ fn each_kind_becomes_its_action_or_says_what_is_missing() {
         (
             "delegation",
             "subject=did:example:x",
-            json!("Grant that is passed on: "),
+            json!("Grant to delegate from: "),
         ),
         (
             "emergency-freeze",
@@ -112,7 +116,7 @@ fn each_kind_becomes_its_action_or_says_what_is_missing() {
         }
     }
     let untitled = filled("lift-freeze", "target=*").draft().unwrap_err();
-    assert_eq!(untitled.to_string(), "Title: expected, but empty");
+    assert_eq!(untitled.to_string(), "Title: please fill this in");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The views of groups that are driven step by step.
 
 mod authorizations;
+mod board;
 mod forms;
 mod history;
 mod pages;

@@ -59,8 +59,7 @@ fn a_vote_says_what_it_lacks_and_why_it_ended() {
         (
             "passed",
             "Of a weight of 3, 2 approved and 0 rejected.; It had what it needed: approval by more than 1/2 of the weight, by at least 2/3 of \
-             those who approve or reject, by 2 members, 7 days for voting.; It was decided at once: it would have passed although \
-             all others had rejected.",
+             those who approve or reject, by 2 members, 7 days for voting.; It was decided at once: it would pass even if everyone else rejected it.",
             "member-1",
         ),
         (
@@ -69,10 +68,10 @@ fn a_vote_says_what_it_lacks_and_why_it_ended() {
              approve and 1 reject, of whom at least 2/3 must approve.; Too little: 1 member approves, 2 needed.",
             "member-2",
         ),
-        ("withdrawn", "Its proposer took it back.", ""),
+        ("withdrawn", "Its proposer withdrew it.", ""),
         (
             "superseded",
-            "A later decision on the same ended the vote.",
+            "A later decision on the same subject ended the vote.",
             "",
         ),
         (
@@ -125,7 +124,7 @@ fn a_vote_that_does_not_count_as_given_says_why() {
         ("approves, and leaves", Some("the member has left"), false),
         (
             "approves, and gets other keys",
-            Some("given the member other keys"),
+            Some("replaced the member's key"),
             true,
         ),
         (

@@ -40,17 +40,17 @@ fn a_member_sees_what_waits_for_its_vote() {
     );
     assert_eq!(
         votes[0].waiting(),
-        "Waits for member-0, member-1, member-2 and 3 others."
+        "Waiting for member-0, member-1, member-2 and 3 others."
     );
     assert_eq!(
         votes[1].waiting(),
-        "Waits for member-1, member-2, member-3 and 2 others."
+        "Waiting for member-1, member-2, member-3 and 2 others."
     );
     approve(&mut group, &[1], slow);
     let votes = StatusView::of(&settled(&group), None, None).votes;
     assert_eq!(
         votes[1].waiting(),
-        "Waits for member-2, member-3, member-4 and member-5."
+        "Waiting for member-2, member-3, member-4 and member-5."
     );
     assert!(votes[0].own.is_none());
 }
@@ -289,11 +289,11 @@ fn every_front_says_the_same_of_the_same_things() {
     let titles: Vec<_> = sections.iter().map(|it| it.title).collect();
     let expected = [
         "Frozen",
-        "Evidence to judge",
-        "Waits for your vote",
-        "Ends before a new vote would",
+        "Conflicting signatures",
+        "Waiting for your vote",
+        "Expiring soon",
         "Used without being allowed",
-        "Decided lately",
+        "Recently decided",
     ];
     assert_eq!(titles, expected);
     let page = today::page(&status, LinkStyle::Paths).into_string();

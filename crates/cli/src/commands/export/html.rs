@@ -11,8 +11,11 @@ use crate::output::CliOutput;
 use crate::session::{CliSession, each_line};
 use crate::statement_file;
 use crate::style::escaped;
+use althing::Context;
+use althing::authorization::Question;
 use althing::storage::files;
 use althing_views::SettledState;
+use althing_views::answer::AnswerView;
 use althing_views::filter::EntryFilter;
 use althing_views::pages::{self, LedgerDocument};
 use althing_views::timeline::TimelineReader;
@@ -29,10 +32,11 @@ pub(super) fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let view = session.view()?;
+    let authorizer = session.ledger()?.authorizer()?;
+    let view = authorizer.view();
     let checkpoint = export.checkpoint.as_deref();
     let checkpoint = checkpoint
-        .map(|file| held(file, &view, session))
+        .map(|file| held(file, view, session))
         .transpose()?;
     let reader = session.reader()?;
     let keeps_lines = reader.bytes() <= MAX_EMBEDDED_BYTES;
@@ -57,14 +61,27 @@ pub(super) fn run(
         history.extend(timeline.row(seq, raw));
         Ok(true)
     })?;
-    let state = SettledState::new(&view.state, session.now().max(view.state.now));
-    let document = LedgerDocument::of(
+    let state = SettledState::at_hand(&view.state, authorizer.state(), authorizer.now());
+    let mut document = LedgerDocument::of(
         &state,
         view.head.hash,
         view.merkle.root(),
         history,
         checkpoint,
     );
+    for why in &mut document.authorizations {
+        let (subject, context) = (why.check.subject.clone(), Context::default());
+        let question = Question::new(why.check.kind, &subject, &context);
+        match authorizer.authorize(question) {
+            Ok(answer) => why.check = AnswerView::check(&authorizer, question, &answer).view,
+            Err(unavailable) => {
+                why.check.allowed = false;
+                why.check.sentence = format!(
+                    "This installation can't confirm that the grant still holds: {unavailable}."
+                );
+            }
+        }
+    }
     let page = pages::file(&document);
     match export.out.as_deref() {
         Some(dir) if dir.is_dir() => write_into(dir, &page, output)?,

@@ -16,10 +16,6 @@ const home = document.currentScript.src.split("/assets/")[0];
   for (const element of document.querySelectorAll(".needs-script")) element.hidden = false;
   for (const element of document.querySelectorAll(".without-script")) element.hidden = true;
 
-  // On a narrow screen the way to the present page may be out of sight.
-  const here = document.querySelector("body > nav [aria-current]");
-  if (here) here.closest("ol").scrollLeft = here.offsetLeft - 20;
-
   // A link into something folded unfolds it.
   const unfold = () => {
     const target = location.hash.length > 1 && byId(location.hash.slice(1));
@@ -73,7 +69,7 @@ const home = document.currentScript.src.split("/assets/")[0];
 
   class Unanswered extends Error {
     constructor(what, found) {
-      super(`The server did not give ${what}: ${found}.`);
+      super(`The server did not send ${what}: ${found}.`);
     }
   }
 
@@ -167,10 +163,10 @@ const home = document.currentScript.src.split("/assets/")[0];
     const version = /^\{"v":([0-9]+),/.exec(text);
     if (version && version[1] !== "1") fail("line.version", "The line has another version.", "1", version[1]);
     const parts = FORM.exec(text);
-    if (!parts) fail("line.malformed", "The line has not the form of a line.", "the form of LINE-1", text.slice(0, 80));
+    if (!parts) fail("line.malformed", "The line is malformed.", "the form of LINE-1", text.slice(0, 80));
     const [, seq, index, count, timestamp, operation, data, prev, hash] = parts;
-    try { JSON.parse(data); } catch { fail("line.data", "The data of the line are no JSON.", "JSON", data.slice(0, 80)); }
-    if (seq !== String(number)) fail("chain.sequence", "A line is missing, or too many.", `number ${number}`, `number ${seq}`);
+    try { JSON.parse(data); } catch { fail("line.data", "The line's data is not JSON.", "JSON", data.slice(0, 80)); }
+    if (seq !== String(number)) fail("chain.sequence", "A line is missing or was added.", `number ${number}`, `number ${seq}`);
     if (prev !== chain.head) fail("chain.link", "The line does not follow the one before it.", chain.head, prev);
     const place = `${index} of ${count}`;
     const due = chain.index < chain.count ? `${chain.index + 1} of ${chain.count}` : `1 of ${count}`;
@@ -179,14 +175,14 @@ const home = document.currentScript.src.split("/assets/")[0];
     if (line.row) {
       const { seq: place, operation: shown, time } = line.row.dataset;
       if (shown !== operation || place !== seq || time !== timestamp) {
-        fail("page.shown", "The page says something else of the entry than its line.", `${seq}, ${operation}, ${timestamp}`, `${place}, ${shown}, ${time}`);
+        fail("page.shown", "The page and the line disagree about this entry.", `${seq}, ${operation}, ${timestamp}`, `${place}, ${shown}, ${time}`);
       }
     }
     if (number === 1) chain.founding = data;
     try {
       Object.assign(line, { number, signatures: chain.book.read(operation, data) });
     } catch {
-      fail("event.data", "The data are not those of the operation.", operation, data.slice(0, 80));
+      fail("event.data", "The data does not fit the operation.", operation, data.slice(0, 80));
     }
     Object.assign(chain, { lines: number, head: hash, index: Number(index), count: Number(count), time: timestamp });
     return unhex(hash);
@@ -224,8 +220,7 @@ const home = document.currentScript.src.split("/assets/")[0];
       const { number, bytes } = wrong.line;
       throw Object.assign(new Problem(number, "statement.signature", "The member has not signed this.", "a signature of the key that the member had", "another one"), { bytes });
     }
-    if (holds.includes(null)) chain.signatures = null;
-    else if (chain.signatures !== null) chain.signatures += holds.length;
+    chain.signatures += holds.length;
   };
 
   // Follows the chain. At each of `sizes` it puts down what the head and the root are there.
@@ -277,7 +272,7 @@ const home = document.currentScript.src.split("/assets/")[0];
   const result = byId("verify-result");
   const show = (good, what, expected, found) => {
     const item = make("li");
-    item.append(make("span", good ? "holds" : "differs", `badge ${good ? "good" : "bad"}`));
+    item.append(make("span", good ? "matches" : "differs", `badge ${good ? "good" : "bad"}`));
     const words = make("div");
     words.append(make("p", what));
     if (!good) {
@@ -292,12 +287,12 @@ const home = document.currentScript.src.split("/assets/")[0];
   };
 
   const compareNote = async (name, note, text, chain) => {
-    if (!note) return show(false, `${name} can't be read as one, so that nothing was compared with it.`, "a checkpoint of a ledger", text.slice(0, 60));
+    if (!note) return show(false, `${name} is not a valid checkpoint, so nothing was compared with it.`, "a checkpoint of a ledger", text.slice(0, 60));
     // The statement stands behind the signatures, which hold no quotes.
     const [, statement] = /,"statement":(.*)\}$/s.exec(chain.founding) || [null, ""];
     const ledger = hex(await sha256(encoder.encode(statement)));
-    if (note.ledger !== ledger) return show(false, `${name} is of another ledger.`, note.ledger, ledger);
-    if (note.size > chain.lines) return show(false, `${name} is over more entries: the end was cut off.`, `${note.size} entries`, `${chain.lines} entries`);
+    if (note.ledger !== ledger) return show(false, `${name} belongs to another ledger.`, note.ledger, ledger);
+    if (note.size > chain.lines) return show(false, `${name} covers more entries: the end was cut off.`, `${note.size} entries`, `${chain.lines} entries`);
     const { root } = chain.at.get(note.size);
     return show(root === note.root, `${name}: the Merkle root over its ${note.size} entries.`, note.root, root);
   };
@@ -331,7 +326,7 @@ const home = document.currentScript.src.split("/assets/")[0];
     const text = new TextDecoder().decode(problem.bytes.subarray(0, 1 << 16));
     const place = make("p", undefined, "what");
     const link = make("a", "Its place in the timeline");
-    link.href = `/timeline?before=${problem.line + 1}`;
+    link.href = `${home}/timeline?before=${problem.line + 1}`;
     place.append(link);
     // What can't be seen stands as its number.
     const shown = text.replace(/[\p{Cc}\p{Cf}]/gu, (c) => `\\u{${c.codePointAt(0).toString(16)}}`);
@@ -384,7 +379,7 @@ const home = document.currentScript.src.split("/assets/")[0];
     const { entries, head, root } = verifier.dataset;
     const { lines, total, served, note } = await source();
     if (!lines) {
-      report(false, "The lines do not stand in this page: choose the ledger's files.", []);
+      report(false, "This page does not include the ledger: choose the ledger's files.", []);
       return;
     }
     const texts = [["The checkpoint of this page", byId("checkpoint-note")?.textContent], ["The server's own checkpoint", note],
@@ -400,13 +395,12 @@ const home = document.currentScript.src.split("/assets/")[0];
       show(there.head === head, "The head: the hash of the last line.", head, there.head),
       show(there.root === root, "The Merkle root over all lines.", root, there.root),
     ];
-    if (chain.signatures !== null) items.push(show(true, `${chain.signatures} signatures of members, each by the key that the member had.`));
+    items.push(show(chain.signatures > 0, `${chain.signatures} signatures of members, each by the key that the member had.`, "at least one", "none"));
     for (const [name, note, text] of notes) items.push(await compareNote(name, note, text, chain));
     const good = items.every((item) => item.querySelector(".badge.good"));
-    const told = report(good, good ? `Your browser verified all ${chain.lines} lines.` : "The lines fit together, but not with what they are compared with.", items);
-    if (chain.signatures === null) told.append(" It has no ML-DSA, and checked no signatures.");
+    const told = report(good, good ? `Your browser verified all ${chain.lines} lines.` : "The lines are consistent, but a check below failed.", items);
     if (good && served && !byId("verify-note").value.trim()) {
-      told.append(" That is what the server says about itself. With a checkpoint that you hold it is more than that.");
+      told.append(" All of this came from the server. Add a checkpoint of your own for independent proof.");
     }
   };
 
@@ -418,7 +412,7 @@ const home = document.currentScript.src.split("/assets/")[0];
   byId("verify-start").addEventListener("click", async (event) => {
     const button = event.currentTarget;
     if (!globalThis.crypto?.subtle) {
-      report(false, "This browser gives no hashes to pages that come over plain http. Open the page over https, from localhost, or as a file.", []);
+      report(false, "The browser can't verify over plain http. Open the page over https, from localhost, or as a file.", []);
       return;
     }
     button.disabled = true;
@@ -428,18 +422,18 @@ const home = document.currentScript.src.split("/assets/")[0];
       await verify();
     } catch (problem) {
       if (problem instanceof Unanswered) {
-        report(false, `${problem.message} Nothing is shown by that; try again.`, []);
+        report(false, `${problem.message} Nothing was verified; try again.`, []);
         return;
       }
       if (!(problem instanceof Problem)) throw problem;
       const isBelow = Boolean(byId("verify-place"));
       const id = byId("verify-files").files.length && !isBelow ? null : mark(problem);
       const items = id && isBelow ? [] : [show(false, `${problem.message} [${problem.code}]`, problem.expected, problem.found)];
-      const notice = report(false, `Entry ${problem.line} does not hold. `, items);
+      const notice = report(false, `Entry ${problem.line} is invalid. `, items);
       if (id && isBelow) {
-        notice.append(`Those before it do. ${problem.message}`);
+        notice.append(`The entries before it are valid. ${problem.message}`);
       } else if (id) {
-        const link = make("a", "See it at its place.");
+        const link = make("a", "Show the entry.");
         link.href = `#${id}`;
         notice.append(link);
       }

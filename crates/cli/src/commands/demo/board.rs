@@ -1,0 +1,330 @@
+//! `althing demo --serve`: a review board with two months of history, in which the visitor has a vote.
+
+use std::error::Error;
+use std::fs;
+use std::net::SocketAddr;
+use std::path::Path;
+
+use clap::Parser as _;
+use serde::Serialize;
+use serde_json::json;
+
+use crate::args::CliArgs;
+use crate::error::CliError;
+use crate::exit::ExitReason;
+use crate::output::{CliOutput, CommandReport};
+use crate::session::CliSession;
+use crate::style::bold;
+use althing::Decision::{self, Approve, Reject};
+use althing::ProposalKind::{self, AuthorizeAgent, AuthorizeModel, RevokeModel};
+use althing::records::{EventKind, RecordEvent};
+use althing::values::time::Seconds;
+use althing::{Command, Digest, Timestamp};
+use althing_server::tokens::{TokenBinding, TokenFile};
+use althing_server::{ServerConfig, TokenScope};
+use althing_views::forms::ProposalForm;
+use althing_views::uses::date;
+
+const MEMBERS: [&str; 4] = ["medicine", "nursing", "privacy", "visitor"];
+
+type Vote = (&'static str, Decision, &'static str);
+const PASSES: &[Vote] = &[
+    ("medicine", Approve, ""),
+    ("nursing", Approve, ""),
+    ("privacy", Approve, ""),
+];
+
+/// Name, owner, purpose and risk class.
+const APPROVED: [(ProposalKind, &str); 5] = [
+    (
+        AuthorizeModel,
+        "Sepsis warning|Intensive care|Flags early signs of sepsis in adults|high",
+    ),
+    (
+        AuthorizeModel,
+        "Chest X-ray reader|Radiology|Orders the reading list by urgency|high",
+    ),
+    (
+        AuthorizeModel,
+        "Discharge letters|Medical records|Drafts letters for a doctor to sign|limited",
+    ),
+    (
+        AuthorizeModel,
+        "Triage assistant|Emergency department|Suggests a queue for each arrival|high",
+    ),
+    (
+        AuthorizeAgent,
+        "Bed planner|Operations|Assigns beds overnight|minimal",
+    ),
+];
+
+const EVALUATION: &str =
+    "The adult model has run for two months. This version was retrained for children.
+
+| Example figures | Current score | This model |
+| --- | --- | --- |
+| Cases found | 71% | 84% |
+| False alarms per 100 stays | 11 | 4 |";
+
+#[derive(Serialize)]
+struct BoardReport {
+    url: String,
+}
+
+impl CommandReport for BoardReport {
+    const SCHEMA: &'static str = "althing.demo-board/1";
+
+    fn text(&self) -> String {
+        format!(
+            "You sit on a made-up hospital's AI board, and your vote decides. Open:\n\n  {}\n\nPress Ctrl-C to stop.\n",
+            bold(&self.url)
+        )
+    }
+}
+
+fn failed(error: impl Error) -> CliError {
+    CliError::new(ExitReason::Failure, "demo.off-script", error.to_string())
+}
+
+struct Board<'a> {
+    dir: &'a Path,
+    now: Timestamp,
+}
+
+/// Fills `dir` with a ledger and keys, and serves them on this machine until the process is stopped.
+pub(super) fn serve(
+    dir: &Path,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
+    session.expect_own_clock()?;
+    let board = Board {
+        dir,
+        now: session.now(),
+    };
+    board.decide_history()?;
+    board.record_use()?;
+
+    let session = board.session(0)?;
+    let (name, operator) = (
+        "visitor".parse().map_err(failed)?,
+        TokenBinding::default().with_operator(),
+    );
+    let token = TokenFile::of_ledger(session.dir()?).create_bound(
+        name,
+        vec![TokenScope::Sign],
+        None,
+        operator,
+    )?;
+    let config = ServerConfig {
+        listen: SocketAddr::from(([127, 0, 0, 1], 0)),
+        machine: session.machine_key()?,
+        signer: Some(session.signer("visitor")?),
+        ..ServerConfig::new(session.dir()?.to_owned())
+    };
+    althing_server::serve(config, session.unattended_writer()?, |address| {
+        let url = format!(
+            "http://localhost:{}/login#token={}",
+            address.port(),
+            token.secret
+        );
+        output.report(&BoardReport { url });
+    })?;
+    Ok(ExitReason::Ok)
+}
+
+impl Board<'_> {
+    fn ago(&self, days: u64) -> Timestamp {
+        let micros = self
+            .now
+            .as_micros()
+            .saturating_sub(days * Seconds::DAY.get() * 1_000_000);
+        Timestamp::from_micros(micros).unwrap_or(self.now)
+    }
+
+    fn arguments(&self, days_ago: u64, command: &[&str]) -> Result<CliArgs, CliError> {
+        let mut arguments =
+            CliArgs::try_parse_from([&["althing", "--quiet", "--no-input"], command].concat())
+                .map_err(failed)?;
+        let global = &mut arguments.global;
+        [global.ledger, global.keys, global.state] =
+            ["ledger", "keys", "state"].map(|name| Some(self.dir.join(name)));
+        global.now = Some(self.ago(days_ago));
+        Ok(arguments)
+    }
+
+    fn session(&self, days_ago: u64) -> Result<CliSession, CliError> {
+        CliSession::new(&self.arguments(days_ago, &["status"])?.global)
+    }
+
+    fn run(&self, days_ago: u64, command: &[&str]) -> Result<(), CliError> {
+        let arguments = self.arguments(days_ago, command)?;
+        let output = CliOutput::new(&arguments.global);
+        crate::run(arguments, &output).map(drop)
+    }
+
+    /// Proposes something about a system, and casts votes on it.
+    fn decide(
+        &self,
+        days_ago: u64,
+        (kind, facts): (ProposalKind, &str),
+        more: &[(&str, &str)],
+        votes: &[Vote],
+    ) -> Result<(), CliError> {
+        let session = self.session(days_ago)?;
+        let (now, mut writer) = (session.now(), session.writer()?);
+        let review = date(now.saturating_add(Seconds::days(180)));
+        let facts = ["subject", "owner", "purpose", "risk"]
+            .into_iter()
+            .zip(facts.split('|'));
+        let usual = [
+            ("scope", "environment=prod"),
+            ("duration", "1 year"),
+            ("review_date", &review),
+        ];
+        let fields = facts.chain(usual).chain(more.iter().copied());
+        let form = ProposalForm::from_pairs(
+            kind,
+            fields.map(|(name, value)| (name.to_owned(), value.to_owned())),
+        );
+        let signed = session.signer("medicine")?.propose(
+            form.draft().map_err(failed)?,
+            writer.state(),
+            now,
+        )?;
+        session.submit(&mut writer, &Command::Propose(signed))?;
+        for (member, decision, reason) in votes {
+            let state = writer.state();
+            let latest = state.proposals.iter().next_back();
+            if let Some(proposal) = latest {
+                let vote = (*decision, reason.parse().map_err(failed)?);
+                let signed = session.signer(member)?.vote(vote, proposal, state, now)?;
+                session.submit(&mut writer, &Command::Vote(signed))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn decide_history(&self) -> Result<(), CliError> {
+        let mut init = vec!["init", "--name", "Hospital AI board"];
+        for member in MEMBERS {
+            self.run(60, &["key", "new", member])?;
+            init.extend(["--founder", member]);
+        }
+        self.run(60, &init)?;
+        for (system, days_ago) in APPROVED.into_iter().zip([59, 52, 45, 40, 33]) {
+            self.decide(
+                days_ago,
+                system,
+                &[("title", "Approve for production")],
+                PASSES,
+            )?;
+        }
+        let screening = (
+            AuthorizeModel,
+            "Applicant screening|Human resources|Ranks job applications|high",
+        );
+        self.decide(
+            20,
+            screening,
+            &[("title", "Shorter hiring rounds")],
+            &[("privacy", Reject, "No bias evaluation.")],
+        )?;
+        self.decide(
+            6,
+            (RevokeModel, "Triage assistant"),
+            &[("title", "It sends children to the wrong queue")],
+            PASSES,
+        )?;
+
+        let file = self.dir.join("evaluation.md");
+        fs::write(&file, EVALUATION).map_err(|error| CliError::file(&file, &error))?;
+        let hash = Digest::of(EVALUATION.as_bytes()).to_string();
+        let case = [
+            ("title", "Extend to the children's wards"),
+            ("description", EVALUATION),
+            ("file.1.name", "evaluation.md"),
+            ("file.1.sha256", &hash),
+        ];
+        let votes = [
+            (
+                "medicine",
+                Approve,
+                "It has run in shadow mode on two wards.",
+            ),
+            ("nursing", Reject, "Who answers the alarms at night?"),
+            (
+                "privacy",
+                Reject,
+                "There is no impact assessment for minors yet.",
+            ),
+            ("nursing", Approve, "The night rota now covers it."),
+        ];
+        self.decide(
+            2,
+            (
+                AuthorizeModel,
+                "Child sepsis warning|Paediatrics|Flags early signs of sepsis in children|high",
+            ),
+            &case,
+            &votes,
+        )?;
+        let refills = (
+            AuthorizeAgent,
+            "Refill agent|Pharmacy|Reorders ward stock|limited",
+        );
+        self.decide(
+            1,
+            refills,
+            &[
+                ("title", "Automatic reordering"),
+                ("scope", "max_amount=500"),
+            ],
+            &PASSES[..1],
+        )
+    }
+
+    fn record_use(&self) -> Result<(), CliError> {
+        let file = self.dir.join("predictions.jsonl");
+        for (name, days) in [
+            ("sepsis-warning", 0..58),
+            ("chest-x-ray-reader", 0..50),
+            ("triage-assistant", 7..39),
+            ("meeting-notes", 1..9),
+        ] {
+            let calls = days.flat_map(|day| (0..3 + day * 5 % 7).map(move |call| (day, call)));
+            let lines = calls.map(|(day, call)| {
+                json!({"time": self.ago(day), "score": call}).to_string() + "\n"
+            });
+            fs::write(&file, lines.collect::<String>())
+                .map_err(|error| CliError::file(&file, &error))?;
+            let (path, subject) = (file.to_string_lossy(), format!("urn:model:{name}"));
+            self.run(
+                0,
+                &[
+                    "record",
+                    "prediction",
+                    &path,
+                    "--subject",
+                    &subject,
+                    "--context",
+                    "environment=prod",
+                ],
+            )?;
+        }
+        let session = self.session(0)?;
+        let stopped = self
+            .ago(6)
+            .saturating_add(Seconds::new(1).unwrap_or_default());
+        for event in [
+            RecordEvent::new(EventKind::Stopped, stopped),
+            RecordEvent::new(EventKind::Denied, self.ago(5)).with_count(37),
+        ] {
+            let event = event.with_subject("urn:model:triage-assistant".parse().map_err(failed)?);
+            event
+                .record(session.dir()?, session.wait(), self.now)
+                .map_err(failed)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,156 @@
+//! `althing invite`: lets someone join from a browser, with a passkey.
+
+use clap::Args;
+use serde::Serialize;
+
+use super::preview;
+use super::propose::approval;
+use super::signing::{SigningArgs, sign_both};
+use crate::error::CliError;
+use crate::exit::{ExitReason, help};
+use crate::output::{CliOutput, CommandReport};
+use crate::session::CliSession;
+use crate::style::bold;
+use althing::values::slug::Slug;
+use althing::values::time::Seconds;
+use althing::{Command, Timestamp, Weight};
+use althing_server::PublicUrl;
+use althing_server::invitations::{InvitationError, Invitations};
+use althing_views::forms::ProposalForm;
+use althing_views::{input, text};
+
+#[derive(Debug, Args)]
+#[command(after_long_help = help!(
+    "  althing invite ethics --url https://board.example
+  althing invite ethics --confirm '5f1c 09ab 77d2 e410 3b6e c985' --as clinic
+  althing invite ethics --replace-key --url https://board.example
+
+Run this on the machine that runs `althing serve`. The invitee opens the link, creates a passkey
+and reads you a fingerprint, by phone or in person. --confirm then proposes the admission and
+approves it."
+))]
+pub struct InviteArgs {
+    /// The invitee's name in the group
+    #[arg(value_parser = input::name)]
+    name: Slug,
+    /// The server's address as the invitee will use it; their passkey is tied to its domain
+    #[arg(long, value_name = "URL", default_value = "http://localhost:8460", value_parser = parse_url)]
+    url: String,
+    /// How long the link works
+    #[arg(long, value_name = "DURATION", default_value = "7d")]
+    valid_for: Seconds,
+    /// Invite an existing member who has lost their passkey or key
+    #[arg(long)]
+    replace_key: bool,
+    /// Propose the admission, if this is the fingerprint of the invitee's key
+    #[arg(long, value_name = "FINGERPRINT")]
+    confirm: Option<String>,
+    /// The new member's voting weight [default: 1]
+    #[arg(long, requires = "confirm")]
+    weight: Option<Weight>,
+    /// A role of the new member; can be repeated
+    #[arg(long = "role", value_name = "ROLE", requires = "confirm", value_parser = input::name)]
+    roles: Vec<Slug>,
+    #[command(flatten)]
+    signing: SigningArgs,
+}
+
+/// WebAuthn rejects IP addresses, but accepts `localhost`.
+fn parse_url(text: &str) -> Result<String, &'static str> {
+    text.parse::<PublicUrl>()?;
+    Ok(text
+        .trim_end_matches('/')
+        .replace("://127.0.0.1:", "://localhost:"))
+}
+
+#[derive(Serialize)]
+struct InviteReport {
+    name: Slug,
+    link: String,
+    expires_at: Timestamp,
+}
+
+impl CommandReport for InviteReport {
+    const SCHEMA: &'static str = "althing.invitation/1";
+
+    fn text(&self) -> String {
+        let (name, link, end) = (&self.name, bold(&self.link), text::time(self.expires_at));
+        format!(
+            "Send this link to {name}. It works once, until {end} UTC.\n\n  {link}\n\n\
+             When they read you their fingerprint, enter it on the Members page, or run:\n\n  \
+             althing invite {name} --confirm 'FINGERPRINT'\n"
+        )
+    }
+}
+
+pub fn run(
+    invite: &InviteArgs,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
+    if let Some(fingerprint) = &invite.confirm {
+        return confirm(invite, fingerprint, session, output);
+    }
+    let (state, now) = (session.view()?.state, session.now());
+    let expires_at = now.saturating_add(invite.valid_for);
+    let path = Invitations::new(session.dir()?, &state, now).create(
+        &invite.name,
+        invite.replace_key,
+        expires_at,
+    )?;
+    if !invite.url.starts_with("https://") {
+        session.warn("on other computers, passkeys need https and a domain name: give that address with --url");
+    }
+    output.show(&InviteReport {
+        name: invite.name.clone(),
+        link: format!("{}{path}", invite.url),
+        expires_at,
+    })?;
+    Ok(ExitReason::Ok)
+}
+
+fn confirm(
+    invite: &InviteArgs,
+    fingerprint: &str,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
+    let dir = session.dir()?;
+    sign_both(
+        &invite.signing,
+        session,
+        output,
+        |signer, state, now| {
+            let claim = Invitations::new(dir, state, now).confirm(&invite.name, fingerprint)?;
+            let draft = ProposalForm::admit(state, &claim).draft();
+            let mut draft =
+                draft.map_err(|problem| CliError::usage("key.claim", problem.to_string()))?;
+            if let althing::Action::AddNode(new) = &mut draft.action {
+                new.weight = invite.weight.unwrap_or(new.weight);
+                new.roles.extend(invite.roles.iter().cloned());
+            }
+            let shown = preview::text("You propose and approve this:", &draft.action, state);
+            let command = Command::Propose(signer.propose(draft, state, now)?);
+            invite.signing.judge(&command, state, now)?;
+            session.confirm(&shown)?;
+            Ok(command)
+        },
+        |signer, state, command| match command {
+            Command::Propose(signed) => approval(signer, state, signed),
+            _ => Ok(None),
+        },
+    )
+}
+
+impl From<InvitationError> for CliError {
+    fn from(error: InvitationError) -> Self {
+        let failure = |exit| Self::new(exit, error.code(), error.to_string());
+        match error {
+            InvitationError::Io(_) => failure(ExitReason::Failure),
+            InvitationError::NameTaken(_) => {
+                failure(ExitReason::Refused).hint("for a lost key, add --replace-key")
+            }
+            _ => failure(ExitReason::Refused),
+        }
+    }
+}

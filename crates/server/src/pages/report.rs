@@ -1,0 +1,86 @@
+//! The report for an auditor: a form for the period, and the file.
+
+use axum::http::header;
+use axum::response::{IntoResponse as _, Response};
+use maud::html;
+
+use super::{Content, PageContent, PageSource};
+use crate::error::HttpError;
+use crate::parameters::{Parameters, bad};
+use crate::service::Asker;
+use althing::authorization::Authorizer;
+use althing::records::{UseCounts, day_before};
+use althing_views::board::report::{Period, Report};
+use althing_views::input;
+use althing_views::pages::{NavItem, links};
+use althing_views::uses::date;
+
+fn with_report<T>(
+    asker: &Asker,
+    authorizer: &Authorizer,
+    parameters: &mut Parameters,
+    show: impl FnOnce(&Report<'_>) -> T,
+) -> Result<T, HttpError> {
+    let since = input::time(&parameters.require::<String>("since")?)
+        .map_err(|error| bad("since", error))?;
+    let until = parameters
+        .take::<String>("until")?
+        .map(|text| input::time(&text));
+    let until = until.transpose().map_err(|error| bad("until", error))?;
+    let period =
+        Period::new(since, until, authorizer.now()).map_err(|error| bad("since", error))?;
+    let count = || UseCounts::between(&asker.service.dir, period.first, period.last.next());
+    let uses = asker.client.is_own.then(count).transpose()?;
+    Ok(show(&Report {
+        authorizer,
+        period,
+        uses: uses.as_ref(),
+    }))
+}
+
+pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+    if parameters.has("since") {
+        return with_report(source.asker, source.authorizer, parameters, |report| {
+            let Period { first, last } = report.period;
+            let file = links::query(
+                "/report.html",
+                [("since", date(first)), ("until", date(last))],
+            );
+            let body =
+                html! { p.propose { a href=(file) { "Download as one file" } } (report.body()) };
+            PageContent::titled(report.title(), NavItem::Verify, body)
+        });
+    }
+    let now = source.state.at;
+    let body = html! {
+        form.card.slim method="get" action="/report" {
+            p { "One printable page with the inventory, the decisions and their voters, revocations, and use." }
+            label.field { "First day" input type="date" name="since" required value=(date(day_before(now, 90))); }
+            label.field { "Last day" input type="date" name="until" value=(date(now)); }
+            p { button type="submit" { "Make the report" } }
+        }
+    };
+    Ok(PageContent::titled(
+        "Report for an auditor",
+        NavItem::Verify,
+        body,
+    ))
+}
+
+pub(super) async fn download(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Response, HttpError> {
+    let (authorizer, reader) = (asker.service.authorizer().await?, asker.clone());
+    let file = asker.read_through(move || {
+        let file = with_report(&reader, &authorizer, &mut parameters, |report| {
+            report.file()
+        })?;
+        parameters.end().map(|()| file)
+    });
+    let disposition = [(
+        header::CONTENT_DISPOSITION,
+        "attachment; filename=\"report.html\"",
+    )];
+    Ok((disposition, super::html_of(file.await?)).into_response())
+}

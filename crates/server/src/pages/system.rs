@@ -1,0 +1,173 @@
+//! One model or agent: where it may run, its facts, its use and its history.
+
+use maud::{Markup, html};
+
+use super::{Content, PageContent, PageSource, stop};
+use crate::error::HttpError;
+use crate::group::take_context;
+use crate::parameters::{Parameters, bad};
+use althing::authorization::Question;
+use althing::values::scope::ScopeDimension;
+use althing::{Grant, GrantId, GrantKind, State, Subject, SubjectName};
+use althing_views::answer::AnswerView;
+use althing_views::board::inventory::{Status, System, short_name, system_kind, systems};
+use althing_views::board::{progress, table};
+use althing_views::pages::{self, LinkStyle, NavItem, authorizations, decision, links, parts};
+use althing_views::stops::StopReport;
+use althing_views::why::WhyView;
+
+const LINKS: LinkStyle = LinkStyle::Paths;
+
+fn take_subject(
+    state: &State,
+    parameters: &mut Parameters,
+) -> Result<(GrantKind, Subject), HttpError> {
+    if let Some(id) = parameters.take::<GrantId>("grant")? {
+        let unknown = || HttpError::not_found("grant.unknown", "there is no such grant");
+        let grant = state.grants.get(id).ok_or_else(unknown)?;
+        return Ok((grant.kind, grant.terms.subject.clone()));
+    }
+    let name: SubjectName = parameters.require("subject")?;
+    match parameters.take("kind")? {
+        Some(kind) => Ok((kind, name.subject(kind))),
+        None => name.resolve(state).map_err(|error| bad("subject", error)),
+    }
+}
+
+pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+    let state = &source.state;
+    let (kind, subject) = take_subject(state, parameters)?;
+    let (context, given) = take_context(parameters)?;
+    let uses = source.asker.uses().and_then(Result::ok);
+    let found = systems(
+        source.authorizer,
+        uses.as_deref(),
+        state.at,
+        Some(subject.as_str()),
+    );
+    let system = found
+        .iter()
+        .find(|system| system_kind(system.kind) == system_kind(kind));
+    let status = system.map_or(Status::Unregistered, |system| system.status);
+    // Only its history is used. Every yes or no on this page comes from the authorizer.
+    let why = WhyView::of(state, kind, &subject, &context);
+    let mut actions = authorizations::proposable(&why);
+    actions.retain(|(_, form)| form.kind != althing::ProposalKind::EmergencyFreeze);
+    let chart = uses
+        .as_ref()
+        .map(|uses| pages::uses::subject(state, kind, &subject, uses));
+    let is_unaddressed = given.is_empty()
+        && system.is_some_and(|system| {
+            system
+                .grants
+                .iter()
+                .any(|(id, _)| needs_context(state, *id))
+        });
+
+    let body = html! {
+        p { (table::status(status)) " " (system_kind(kind)) " " code.hash { (subject) } }
+        @if !is_unaddressed { (answer(source, Question::new(kind, &subject, &context))) }
+        @if let Some(report) = uses.as_ref().and_then(|uses| StopReport::of(state, uses, &subject)) { p.notice #stopped { "On this server: " (report) "." } }
+        @if let Some(open) = stop::open_freeze(state, &subject, None).filter(|_| status != Status::Frozen) {
+            p.notice.bad { a href=(LINKS.proposal(open.id)) { (progress::freeze_status(state, open).unwrap_or_default()) } }
+        }
+        (stop::block_notice(source, &subject))
+        (stop::unblock_button(source, &subject))
+        p.propose {
+            @if status.can_be_stopped() { a.stop href=(stop::link("/stop", &subject)) { "Stop" } }
+            @if let Some(vote) = why.open_vote { a href=(LINKS.proposal(vote)) { "Go to the open vote" } }
+            @for (label, form) in actions { a href=(form.link()) { (label) } }
+        }
+        div.columns {
+            div {
+                @if let Some(system) = system { (approvals(state, system)) }
+                @if let Some(chart) = chart.filter(|chart| !chart.0.is_empty()) { div.card { (chart) } }
+                @if !why.grants.is_empty() || !why.freezes.is_empty() {
+                    article.why { h3.label { "History" } (authorizations::history(&why, LINKS)) }
+                }
+            }
+            div {
+                @for (label, facts) in system.into_iter().flat_map(|system| [("Approved facts", &system.approved), ("Proposed, not approved", &system.proposed)]) {
+                    @if facts.stated().next().is_some() { div.card { h3.label { (label) } (decision::facts(facts)) } }
+                }
+                div.card { h3.label { "Check a particular case" } (authorizations::question(Some(&why), &given)) }
+            }
+        }
+    };
+    let asked = [("subject", subject.as_str()), ("kind", kind.name())].into_iter();
+    let twin = links::query(
+        "/v1/why",
+        asked.chain(given.iter().map(|pair| ("context", pair.as_str()))),
+    );
+    Ok(PageContent {
+        title: system
+            .map_or(short_name(subject.as_str()), System::name)
+            .to_owned(),
+        ..PageContent::of(NavItem::Authorizations, twin, body)
+    })
+}
+
+/// Without a context such a grant denies, which would read as if the system could not run at all.
+fn needs_context(state: &State, grant: GrantId) -> bool {
+    state
+        .grants
+        .get(grant)
+        .is_some_and(|grant| !grant.terms.scope.admits(&althing::Context::default()))
+}
+
+fn answer(source: &PageSource<'_>, question: Question<'_>) -> Markup {
+    html! {
+        @match source.authorizer.authorize(question) {
+            Ok(answer) => {
+                p.notice.good[answer.is_allowed()].bad[!answer.is_allowed()] #answer data-reason=(answer.reason()) {
+                    (AnswerView::check(source.authorizer, question, &answer).sentence)
+                }
+            }
+            Err(unavailable) => {
+                p.notice.bad #answer data-reason=(unavailable.code()) { "This server can't tell, so treat it as not allowed: " (unavailable) "." }
+            }
+        }
+    }
+}
+
+fn approvals(state: &State, system: &System<'_>) -> Markup {
+    let grants = system
+        .grants
+        .iter()
+        .filter_map(|(id, status)| Some((state.grants.get(*id)?, *status)));
+    let verb = if system.kind == GrantKind::Model {
+        "run"
+    } else {
+        "act"
+    };
+    html! {
+        @if !system.grants.is_empty() {
+            div.card #where {
+                h3.label { @if system.status == Status::Approved { "Where it may " (verb) } @else { "What the group approved" } }
+                @for (grant, status) in grants {
+                    p.lead {
+                        (table::status(status)) " " strong { (limits(grant)) }
+                        @match grant.expires_at { Some(end) => { ", until " (parts::utc(end)) }, None => ", with no end date" }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn limits(grant: &Grant) -> String {
+    let limits = grant
+        .terms
+        .scope
+        .dimensions()
+        .map(|(key, dimension)| match dimension {
+            ScopeDimension::Limit(limit) => format!("{key} {limit}"),
+            ScopeDimension::Values(values) => format!(
+                "{key} {}",
+                Vec::from_iter(values.iter().cloned()).join(" or ")
+            ),
+        });
+    limits
+        .reduce(|all, limit| format!("{all}, {limit}"))
+        .unwrap_or_else(|| "everywhere".to_owned())
+}

@@ -1,0 +1,299 @@
+//! One row for each model or agent that was ever proposed or seen in the records.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::facts::SystemFacts;
+use crate::text::csv_line;
+use crate::uses::date;
+use althing::authorization::{Authorizer, LocalDenial, Question};
+use althing::records::UseCounts;
+use althing::rules::grants::CheckReason;
+use althing::rules::state::ProposalState;
+use althing::values::scope::ScopeDimension;
+use althing::{Context, Decision, Grant, GrantId, GrantKind, ProposalStatus, State, Timestamp};
+
+/// Where a system stands. Of several grants, the one with the first status counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Status {
+    Approved,
+    Unknown,
+    Blocked,
+    Frozen,
+    Scheduled,
+    Suspended,
+    Expired,
+    Revoked,
+    Pending,
+    Rejected,
+    Withdrawn,
+    Unregistered,
+}
+
+impl Status {
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Approved => "approved",
+            Self::Unknown => "unconfirmed",
+            Self::Blocked => "blocked here",
+            Self::Frozen => "frozen",
+            Self::Scheduled => "starts later",
+            Self::Suspended => "suspended",
+            Self::Expired => "expired",
+            Self::Revoked => "revoked",
+            Self::Pending => "pending",
+            Self::Rejected => "rejected",
+            Self::Withdrawn => "withdrawn",
+            Self::Unregistered => "never proposed",
+        }
+    }
+
+    /// Whether a freeze would change anything.
+    pub fn can_be_stopped(self) -> bool {
+        self <= Self::Suspended && self != Self::Frozen
+    }
+
+    /// Asks the authorizer in a context that the grant covers.
+    fn of(authorizer: &Authorizer, grant: &Grant, at: Timestamp) -> Self {
+        let context = context_within(grant);
+        let question = Question::new(grant.kind, &grant.terms.subject, &context);
+        let Ok(answer) = authorizer.authorize_at(question, at) else {
+            return Self::Unknown;
+        };
+        match (answer.local_denial(), answer.verdict().reason) {
+            (Some(LocalDenial::Blocked), _) => Self::Blocked,
+            (_, CheckReason::Granted) => Self::Approved,
+            (_, CheckReason::Frozen) => Self::Frozen,
+            (_, CheckReason::NotYetValid) => Self::Scheduled,
+            (_, CheckReason::ParentNotLive) => Self::Suspended,
+            (_, CheckReason::Expired) => Self::Expired,
+            (_, CheckReason::Revoked) => Self::Revoked,
+            (_, CheckReason::NoGrant | CheckReason::OutOfScope) => Self::Unknown,
+        }
+    }
+}
+
+fn context_within(grant: &Grant) -> Context {
+    let mut context = Context::default();
+    for (key, dimension) in grant.terms.scope.dimensions() {
+        if let ScopeDimension::Values(values) = dimension
+            && let Some(value) = values.first()
+        {
+            // Scopes and contexts have the same limits, so this can't fail.
+            let _ = context.set(key.as_str(), value);
+        }
+    }
+    context
+}
+
+/// A model or an agent.
+#[derive(Debug, Clone)]
+pub struct System<'a> {
+    /// Its subject, or the name in the records if it has none.
+    pub id: &'a str,
+    /// The kind of its latest grant or proposal.
+    pub kind: GrantKind,
+    pub status: Status,
+    /// The facts of proposals that passed.
+    pub approved: SystemFacts,
+    /// The facts of open proposals, or of failed ones if none ever passed.
+    pub proposed: SystemFacts,
+    /// The grants that have not ended, and what the authorizer says about each.
+    pub grants: Vec<(GrantId, Status)>,
+    /// The latest proposal that passed.
+    pub decision: Option<&'a ProposalState>,
+    /// The day of its last recorded use.
+    pub last_use: Option<Timestamp>,
+}
+
+/// The name without the prefix that bare names get.
+pub fn short_name(id: &str) -> &str {
+    let bare = id.strip_prefix("urn:model:");
+    bare.or_else(|| id.strip_prefix("urn:agent:")).unwrap_or(id)
+}
+
+/// An agent is one system, whether its grants are its own or delegated.
+pub const fn system_kind(kind: GrantKind) -> GrantKind {
+    match kind {
+        GrantKind::Model => GrantKind::Model,
+        GrantKind::Agent | GrantKind::Delegation => GrantKind::Agent,
+    }
+}
+
+impl<'a> System<'a> {
+    fn new(id: &'a str, kind: GrantKind) -> Self {
+        Self {
+            id,
+            kind,
+            status: Status::Unregistered,
+            approved: SystemFacts::default(),
+            proposed: SystemFacts::default(),
+            grants: Vec::new(),
+            decision: None,
+            last_use: None,
+        }
+    }
+
+    /// A mere proposal can't rename a system that the group has approved.
+    pub fn name(&self) -> &str {
+        let facts = if self.decision.is_some() {
+            &self.approved
+        } else {
+            &self.proposed
+        };
+        if facts.name.is_empty() {
+            short_name(self.id)
+        } else {
+            &facts.name
+        }
+    }
+
+    /// The approved fact, or else the proposed one.
+    pub fn fact(&self, field: fn(&SystemFacts) -> &String) -> &str {
+        let approved = field(&self.approved);
+        if approved.is_empty() {
+            field(&self.proposed)
+        } else {
+            approved
+        }
+    }
+
+    /// The members who approved its latest grant.
+    pub fn approvers(&self, state: &State) -> Vec<String> {
+        let voters = self
+            .decision
+            .map(|decision| voters(state, decision, Decision::Approve));
+        voters.unwrap_or_default()
+    }
+
+    fn add_grant(
+        &mut self,
+        authorizer: &Authorizer,
+        proposal: &'a ProposalState,
+        grant: &Grant,
+        at: Timestamp,
+    ) {
+        self.approved
+            .update(SystemFacts::of(&proposal.content.parameters));
+        (self.decision, self.kind) = (Some(proposal), grant.kind);
+        match grant.state(at) {
+            CheckReason::Revoked => self.status = Status::Revoked,
+            CheckReason::Expired => self.status = Status::Expired,
+            CheckReason::NotYetValid => self.grants.push((proposal.id, Status::Scheduled)),
+            _ => self
+                .grants
+                .push((proposal.id, Status::of(authorizer, grant, at))),
+        }
+        let live = self.grants.iter().map(|(_, status)| *status);
+        self.status = live.min().unwrap_or(self.status);
+    }
+
+    fn add_proposal(&mut self, proposal: &ProposalState, at: Timestamp) {
+        let status = match proposal.status {
+            _ if proposal.ended.as_ref().is_none_or(|end| end.at > at) => Status::Pending,
+            ProposalStatus::Withdrawn => Status::Withdrawn,
+            _ => Status::Rejected,
+        };
+        if status == Status::Pending || status <= self.status {
+            self.proposed = SystemFacts::of(&proposal.content.parameters);
+        }
+        self.status = self.status.min(status);
+    }
+}
+
+/// The members who voted this way before the decision. Two conflicting ballots count as a rejection.
+pub fn voters(state: &State, proposal: &ProposalState, decision: Decision) -> Vec<String> {
+    let names = proposal.electorate.iter().filter_map(|(node, elector)| {
+        let vote = elector.vote.as_ref()?;
+        let counted = if vote.is_contradicted {
+            Decision::Reject
+        } else {
+            vote.ballot.content().decision
+        };
+        (counted == decision).then(|| state.members.name_of(*node))
+    });
+    names.collect()
+}
+
+/// All systems as of `at`, or `only` those with one id.
+pub fn systems<'a>(
+    authorizer: &'a Authorizer,
+    uses: Option<&'a UseCounts>,
+    at: Timestamp,
+    only: Option<&str>,
+) -> Vec<System<'a>> {
+    let state = authorizer.state();
+    let mut systems = BTreeMap::new();
+    let mut edit = |id: &'a str, kind, edit: &dyn Fn(&mut System<'a>)| {
+        if only.is_none_or(|only| only == id) {
+            edit(
+                systems
+                    .entry((id, system_kind(kind)))
+                    .or_insert_with(|| System::new(id, kind)),
+            );
+        }
+    };
+    let mut granted = BTreeSet::new();
+    for (id, grant) in state
+        .grants
+        .iter()
+        .filter(|(_, grant)| grant.granted_at <= at)
+    {
+        if let Some(proposal) = state.proposals.get(id) {
+            granted.insert(id);
+            edit(grant.terms.subject.as_str(), grant.kind, &|system| {
+                system.add_grant(authorizer, proposal, grant, at)
+            });
+        }
+    }
+    for proposal in state
+        .proposals
+        .iter()
+        .take_while(|proposal| proposal.opened_at <= at)
+    {
+        if let Some((kind, terms)) = proposal.content.action.grants()
+            && !granted.contains(&proposal.id)
+        {
+            edit(terms.subject.as_str(), kind, &|system| {
+                system.add_proposal(proposal, at)
+            });
+        }
+    }
+    for (name, used) in uses.into_iter().flat_map(|uses| &uses.names) {
+        if let Some((day, _)) = used.days.range(..=at).next_back() {
+            edit(&name.name, name.kind, &|system| {
+                system.last_use = Some(*day)
+            });
+        }
+    }
+    systems.into_values().collect()
+}
+
+/// The inventory as CSV. Proposed facts have their own columns.
+pub fn csv(state: &State, systems: &[System<'_>]) -> String {
+    const COLUMNS: &str = "name owner purpose risk review_date kind subject status approvers last_use \
+        proposed_owner proposed_purpose proposed_risk proposed_review_date";
+    // Excel assumes a legacy encoding unless the file starts with a byte order mark.
+    let mut text = format!("\u{feff}{}", csv_line(COLUMNS.split(' ')));
+    for system in systems {
+        let System {
+            approved, proposed, ..
+        } = system;
+        text += &csv_line([
+            system.name(),
+            &approved.owner,
+            &approved.purpose,
+            &approved.risk,
+            &approved.review_date,
+            system_kind(system.kind).name(),
+            system.id,
+            system.status.name(),
+            &system.approvers(state).join(", "),
+            &system.last_use.map(date).unwrap_or_default(),
+            &proposed.owner,
+            &proposed.purpose,
+            &proposed.risk,
+            &proposed.review_date,
+        ]);
+    }
+    text
+}

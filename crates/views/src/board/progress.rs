@@ -1,0 +1,191 @@
+//! What a vote still needs, and what voters should know before they sign.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use crate::text::plural;
+use crate::uses::date;
+use althing::rules::preview::percent;
+use althing::rules::state::ProposalState;
+use althing::values::share::Share;
+use althing::{Action, Decision, Member, NodeId, ProposalKind, State, Timestamp};
+
+/// The least weight out of `total` that meets a share.
+fn least_weight(share: Share, total: u64) -> u64 {
+    let (mut low, mut high) = (1, total);
+    while low < high {
+        let middle = low.midpoint(high);
+        if share.is_met(middle, total) {
+            high = middle
+        } else {
+            low = middle + 1
+        }
+    }
+    low
+}
+
+/// The approving weight that a proposal needs at its deadline, and the weight that decides it at once, if any does.
+pub fn thresholds(state: &State, proposal: &ProposalState, total: u64) -> (u64, Option<u64>) {
+    let mut rules = proposal.rules.clone();
+    if proposal.ended.is_none() {
+        rules.extend(
+            state
+                .constitution
+                .rules(&state.policy, &proposal.content.action),
+        );
+    }
+    let least = |share: Option<Share>| share.map_or(1, |share| least_weight(share, total));
+    let needed = rules
+        .iter()
+        .map(|rule| least(rule.weight))
+        .fold(1, u64::max);
+    let early = rules
+        .iter()
+        .map(|rule| least(rule.assent))
+        .fold(needed, u64::max);
+    (
+        needed,
+        rules.iter().all(|rule| !rule.runs_in_full).then_some(early),
+    )
+}
+
+/// Until when the member's approval of a freeze counts only as part of a majority.
+fn rests_until(member: &Member, at: Timestamp) -> Option<Timestamp> {
+    let end = member
+        .last_minority_freeze()?
+        .saturating_add(State::BRAKE_REST);
+    (at < end).then_some(end)
+}
+
+/// The fewest approvals that add up to `missing`, and everyone who can be one of so few.
+fn fewest(missing: u64, mut members: Vec<(NodeId, u64)>) -> Option<(usize, Vec<NodeId>)> {
+    members.sort_by_key(|(_, weight)| Reverse(*weight));
+    let mut heaviest = 0;
+    for (index, (_, weight)) in members.iter().enumerate() {
+        if heaviest + weight >= missing {
+            let enough = members
+                .iter()
+                .filter(|(_, weight)| heaviest + weight >= missing);
+            return Some((index + 1, enough.map(|(node, _)| *node).collect()));
+        }
+        heaviest += weight;
+    }
+    None
+}
+
+/// For an open freeze: "Not frozen yet: 1 more approval needed, from …".
+pub fn freeze_status(state: &State, proposal: &ProposalState) -> Option<String> {
+    if proposal.ended.is_some() || proposal.content.action.kind() != ProposalKind::EmergencyFreeze {
+        return None;
+    }
+    let tally = state.tally(proposal);
+    let (mut approving, mut everyone, mut rested) = (0, Vec::new(), Vec::new());
+    for (node, elector) in &proposal.electorate {
+        let Some(member) = state.members.present(*node) else {
+            continue;
+        };
+        let weight = elector.weight.min(member.weight).get();
+        let vote = elector
+            .vote
+            .as_ref()
+            .filter(|vote| !vote.is_contradicted && vote.replacements == member.replacements);
+        if vote.is_some_and(|vote| vote.ballot.content().decision == Decision::Approve) {
+            approving += weight;
+            continue;
+        }
+        everyone.push((*node, weight));
+        if rests_until(member, proposal.opened_at).is_none() {
+            rested.push((*node, weight));
+        }
+    }
+    // Either a minority of members who have their freeze left, or any majority (CON-23).
+    let (minority, _) = thresholds(state, proposal, tally.total);
+    let ways = [
+        fewest(minority.saturating_sub(tally.approve), rested),
+        fewest((tally.total / 2 + 1).saturating_sub(approving), everyone),
+    ];
+    let Some(count) = ways.iter().flatten().map(|(count, _)| *count).min() else {
+        return Some(
+            "Not frozen: too few of this vote's members are left. Propose it again.".to_owned(),
+        );
+    };
+    let shortest = ways.iter().flatten().filter(|(needed, _)| *needed == count);
+    let names = shortest
+        .flat_map(|(_, nodes)| nodes)
+        .map(|node| state.members.name_of(*node));
+    let mut names = Vec::from_iter(names.collect::<BTreeSet<_>>());
+    let joint = if names.len() == count { "and" } else { "or" };
+    let last = names.pop()?;
+    let from = if names.is_empty() {
+        last
+    } else {
+        format!("{} {joint} {last}", names.join(", "))
+    };
+    Some(format!(
+        "Not frozen yet: {} needed, from {from}.",
+        plural(count, "more approval")
+    ))
+}
+
+/// What to know before signing, beyond the preview of the action itself.
+pub fn warning(state: &State, action: &Action, at: Timestamp) -> Option<String> {
+    match action {
+        Action::EmergencyFreeze { .. } => Some(freeze_rule(state, at)),
+        _ => replica_warning(state, action),
+    }
+}
+
+fn freeze_rule(state: &State, at: Timestamp) -> String {
+    let rule = "A freeze needs more than a third of the votes. If it passes without a majority, everyone who approved \
+        has used their one such freeze in 30 days. A majority can always freeze.";
+    let resting = state.members.iter().filter_map(|(_, member)| {
+        Some(format!(
+            "{} (until {})",
+            member.name,
+            date(rests_until(member, at)?)
+        ))
+    });
+    match resting.collect::<Vec<_>>().join(", ").as_str() {
+        "" => rule.to_owned(),
+        names => format!("{rule} Already used by {names}."),
+    }
+}
+
+/// Passkey members have no machine key, so no replica signs for them.
+fn replica_warning(state: &State, action: &Action) -> Option<String> {
+    let present = |node| state.members.present(node);
+    let (node, weight, machine_key) = match action {
+        Action::AddNode(new) => (new.keys.node, new.weight.get(), &new.keys.machine_key),
+        Action::ReplaceKey { keys } => (
+            keys.node,
+            present(keys.node)?.weight.get(),
+            &keys.machine_key,
+        ),
+        Action::ChangeNode(change) => (
+            change.node,
+            change.weight?.get(),
+            &present(change.node)?.machine_key,
+        ),
+        Action::RemoveNode { node } => (*node, 0, &None),
+        _ => return None,
+    };
+    let others = state.members.iter().filter(|(other, _)| *other != node);
+    let after = others.map(|(_, member)| (member.weight.get(), &member.machine_key));
+    let (mut without, mut total) = (0, 0);
+    for (weight, machine_key) in after.chain([(weight, machine_key)]) {
+        total += weight;
+        without += if machine_key.is_none() { weight } else { 0 };
+    }
+    let consequence = match without {
+        _ if without * 3 <= total => return None,
+        _ if without * 2 < total => {
+            "more than a third. If a few other members' servers fail, the rest can't"
+        }
+        _ => "half or more. The other members' servers alone can't",
+    };
+    Some(format!(
+        "Members without a server of their own would hold {} of the votes, which is {consequence} \
+         confirm the history, sign receipts or replace a failed host.",
+        percent(without, total)
+    ))
+}

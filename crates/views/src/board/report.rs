@@ -1,0 +1,294 @@
+//! The report for an auditor: one period, in one printable file.
+
+use std::collections::BTreeMap;
+
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+
+use super::inventory::{systems, voters};
+use super::table::{COLUMNS, table};
+use crate::pages::parts::{self, said};
+use crate::pages::{self, STYLE};
+use crate::text::{escaped, plural, time};
+use crate::uses::{ChartDay, date, denied_of, in_words, sum};
+use althing::authorization::Authorizer;
+use althing::records::{UseCounts, day_before};
+use althing::rules::action::FreezeTarget;
+use althing::rules::state::ProposalState;
+use althing::values::time::Seconds;
+use althing::{Action, Decision, ProposalStatus, State, Subject, Timestamp};
+
+/// Whole days in UTC, because uses are counted by day.
+#[derive(Debug, Clone, Copy)]
+pub struct Period {
+    pub first: Timestamp,
+    /// The last instant that belongs to it.
+    pub last: Timestamp,
+}
+
+impl Period {
+    /// From the day of `since` through the day of `until`, but not beyond `now`.
+    ///
+    /// # Errors
+    /// A message if the period is empty.
+    pub fn new(since: Timestamp, until: Option<Timestamp>, now: Timestamp) -> Result<Self, String> {
+        let end_of = |day| {
+            Timestamp::from_micros(day_before(day, 0).saturating_add(Seconds::DAY).as_micros() - 1)
+        };
+        let (first, last) = (
+            day_before(since, 0),
+            until.and_then(end_of).map_or(now, |end| end.min(now)),
+        );
+        if first > last {
+            return Err(format!(
+                "the period starts on {}, which is after its end on {}",
+                date(first),
+                date(last)
+            ));
+        }
+        Ok(Self { first, last })
+    }
+}
+
+/// A report. `uses` covers its period, and is `None` if the reader may not see this installation's records.
+pub struct Report<'a> {
+    pub authorizer: &'a Authorizer,
+    pub period: Period,
+    pub uses: Option<&'a UseCounts>,
+}
+
+type Decided<'a> = (Timestamp, &'a ProposalState);
+
+impl Report<'_> {
+    pub fn title(&self) -> String {
+        format!(
+            "AI governance report, {} to {}",
+            date(self.period.first),
+            date(self.period.last)
+        )
+    }
+
+    /// A file that loads nothing and runs no script.
+    pub fn file(&self) -> String {
+        let group = escaped(self.authorizer.state().name.as_str());
+        let page = html! {
+            (DOCTYPE)
+            html lang="en" {
+                head {
+                    meta charset="utf-8";
+                    meta http-equiv="Content-Security-Policy" content=(pages::csp());
+                    meta name="viewport" content="width=device-width, initial-scale=1";
+                    title { (self.title()) " – " (group) }
+                    style { (PreEscaped(STYLE)) }
+                }
+                body {
+                    header { h1 { (group) } }
+                    main { h2 { (self.title()) } (self.body()) }
+                }
+            }
+        };
+        page.into_string()
+    }
+
+    pub fn body(&self) -> Markup {
+        let (state, Period { first, last }) = (self.authorizer.state(), self.period);
+        let ended = state
+            .proposals
+            .iter()
+            .filter_map(|proposal| Some((proposal.ended.as_ref()?.at, proposal)));
+        let mut decided: Vec<Decided<'_>> = ended
+            .filter(|(at, _)| (first..=last).contains(at))
+            .collect();
+        decided.sort_by_key(|(at, _)| *at);
+        let systems = systems(self.authorizer, self.uses, last, None);
+        let headings = html! { @for (_, heading) in COLUMNS { th scope="col" { (heading) } } };
+        html! {
+            div.report {
+                p { (plural(systems.len(), "system")) " and " (plural(decided.len(), "decision")) ". Made on " (time(self.authorizer.now())) ". All times are UTC." }
+                @if let Some(warning) = self.authorizer.health().warning() { p.notice.bad { (escaped(&warning)) } }
+                h3 { "Inventory on " (date(last)) }
+                (table(state, &systems, &headings, false))
+                h3 { "Decisions" }
+                (listed("Decisions", &["Decided", "Decision", "Result", "For", "Against", "Abstained"], &decisions(state, &decided)))
+                h3 { "Revocations and freezes" }
+                (listed("Revocations and freezes", &["System", "Proposed", "Decided", "Time to decide", "Time to stop", "Calls denied"], &self.stops(&decided)))
+                p.quiet { "Time to stop runs from the decision to the last stop that this installation recorded in the period, before the system was allowed again." }
+                h3 { "Use" }
+                @match self.uses {
+                    Some(uses) => (usage(uses, self.period)),
+                    None => p.notice.open { "Use and stops are not included: your login can't read this server's records." },
+                }
+                h3 { "Verifying this report" }
+                (self.head())
+            }
+        }
+    }
+
+    fn stops(&self, decided: &[Decided<'_>]) -> Markup {
+        let mut rows = Vec::new();
+        for (index, &(at, proposal)) in decided
+            .iter()
+            .enumerate()
+            .filter(|(_, (_, proposal))| proposal.status == ProposalStatus::Passed)
+        {
+            let action = &proposal.content.action;
+            let (target, cause, end) = match (action, action.revokes()) {
+                (_, Some((_, terms))) => (
+                    FreezeTarget::Subject(terms.subject.clone()),
+                    "revoked",
+                    Timestamp::MAX,
+                ),
+                (
+                    Action::EmergencyFreeze {
+                        target,
+                        duration_seconds,
+                    },
+                    _,
+                ) => (
+                    target.clone(),
+                    "frozen",
+                    at.saturating_add(*duration_seconds),
+                ),
+                _ => continue,
+            };
+            let undoes = |later: &Action| match (later, later.grants()) {
+                (Action::LiftFreeze { target: lifted }, _) => {
+                    action.revokes().is_none() && *lifted == target
+                }
+                (_, Some((_, terms))) => {
+                    action.revokes().is_some() && target.covers(&terms.subject)
+                }
+                _ => false,
+            };
+            let undone = decided[index..].iter().find(|(_, later)| {
+                later.status == ProposalStatus::Passed && undoes(&later.content.action)
+            });
+            let end = undone.map_or(end, |(undone, _)| end.min(*undone));
+            let (stopped, denied) = self.enforced(|subject| target.covers(subject), at, end);
+            rows.push(html! {
+                tr {
+                    th scope="row" { @if target == FreezeTarget::Everything { "Everything" } @else { (target) } br; small { (cause) } }
+                    td { (time(proposal.opened_at)) }
+                    td { (time(at)) }
+                    td { (elapsed(proposal.opened_at, at)) }
+                    @if self.uses.is_some() {
+                        td { @match stopped { Some(stopped) => (elapsed(at, stopped)), None => "no stop recorded" } }
+                        td { (denied) }
+                    } @else { td colspan="2" { "not included" } }
+                }
+            });
+        }
+        html! { @for row in rows { (row) } }
+    }
+
+    /// The last stop and the number of denied calls between two times.
+    fn enforced(
+        &self,
+        covers: impl Fn(&Subject) -> bool,
+        from: Timestamp,
+        end: Timestamp,
+    ) -> (Option<Timestamp>, u64) {
+        let (mut stopped, mut denied) = (None, 0_u64);
+        let all = self.uses.into_iter().flat_map(|uses| uses.enforcements());
+        for (_, events) in all.filter(|(subject, _)| covers(subject)) {
+            let stops = std::iter::successors(events.first_stop_since(from), |stop| {
+                events.first_stop_since(stop.next())
+            });
+            stopped = stopped.max(stops.take_while(|stop| *stop < end).last());
+            denied = denied.saturating_add(events.denied_since(from) - events.denied_since(end));
+        }
+        (stopped, denied)
+    }
+
+    fn head(&self) -> Markup {
+        let view = self.authorizer.view();
+        html! {
+            dl.facts {
+                dt { "Ledger" } dd { code.hash { (view.state.ledger) } }
+                dt { "Entries" } dd { (view.head.seq) }
+                dt { "Head" } dd { (parts::hash(&view.head.hash)) }
+                dt { "Merkle root" } dd { (parts::hash(&view.merkle.root())) }
+            }
+            p {
+                "This report is a summary and is not signed. On any member's copy of the ledger, " code { "althing verify" }
+                " checks every signature and decision, and " code { "althing replay --at " (view.head.seq) } " must show this head. "
+                "On this installation, " code { "althing records verify" } " checks the records of use."
+            }
+        }
+    }
+}
+
+fn listed(label: &str, headings: &[&str], rows: &Markup) -> Markup {
+    html! { @if rows.0.is_empty() { p { "None in this period." } } @else { (parts::table(label, headings, rows)) } }
+}
+
+fn decisions(state: &State, decided: &[Decided<'_>]) -> Markup {
+    html! {
+        @for (at, proposal) in decided {
+            tr {
+                td { time { (date(*at)) } }
+                th scope="row" {
+                    (state.preview_of(proposal).sentence) br;
+                    small { "“" (said(proposal.content.title.as_str())) "”, proposal " (proposal.id.short()) }
+                }
+                td { (parts::status(proposal.status)) }
+                @for decision in [Decision::Approve, Decision::Reject, Decision::Abstain] {
+                    td { (voters(state, proposal, decision).join(", ")) }
+                }
+            }
+        }
+    }
+}
+
+fn usage(uses: &UseCounts, period: Period) -> Markup {
+    let mut by_day = BTreeMap::<Timestamp, (u64, u64)>::new();
+    for (day, reasons) in uses.names.values().flat_map(|used| &used.days) {
+        let (all, denied) = by_day.entry(*day).or_default();
+        *all += reasons.values().sum::<u64>();
+        *denied += denied_of(reasons).values().sum::<u64>();
+    }
+    let days = std::iter::successors(by_day.keys().next().copied(), |day| {
+        Some(day.saturating_add(Seconds::DAY))
+    });
+    let days = days.take_while(|day| *day < period.last).map(|day| {
+        let (all, denied) = by_day.get(&day).copied().unwrap_or_default();
+        ChartDay {
+            day,
+            allowed: all - denied,
+            denied,
+            standing: None,
+        }
+    });
+    let days: Vec<_> = days.collect();
+    let (all, denied) = by_day
+        .values()
+        .fold((0, 0), |sum, day| (sum.0 + day.0, sum.1 + day.1));
+    let summary = format!("Recorded uses: {all}. Not allowed: {denied}.");
+    let rows = html! {
+        @for (name, used) in &uses.names {
+            @let reasons = sum(used.days.values());
+            tr { th scope="row" { (said(&name.name)) } td { (reasons.values().sum::<u64>()) } td { (in_words(&denied_of(&reasons))) } }
+        }
+    };
+    html! {
+        p { strong { (summary) } " These come from this installation's records; other members keep their own." }
+        @if all > 0 {
+            figure.uses {
+                (pages::uses::chart(&days, &summary))
+                figcaption { "Uses per day." @if all > denied { " Those below the line were not allowed." } }
+            }
+            (parts::table("Use", &["System", "Uses", "Not allowed"], &rows))
+        }
+    }
+}
+
+fn elapsed(from: Timestamp, to: Timestamp) -> String {
+    let tenths = to
+        .as_micros()
+        .saturating_sub(from.as_micros())
+        .div_ceil(100_000);
+    match tenths / 10 {
+        seconds @ ..60 => format!("{seconds}.{} s", tenths % 10),
+        seconds @ 60..3_600 => format!("{} min {} s", seconds / 60, seconds % 60),
+        seconds => format!("{} h {} min", seconds / 3_600, seconds % 3_600 / 60),
+    }
+}

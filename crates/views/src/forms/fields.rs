@@ -1,0 +1,193 @@
+//! The fields of each kind of proposal.
+
+use althing::ProposalKind;
+
+/// A field of a form.
+#[derive(Debug, Clone, Copy)]
+pub struct FormField {
+    /// Its name.
+    pub name: &'static str,
+    /// The words before it.
+    pub label: &'static str,
+    /// An example, or what an empty one means.
+    pub hint: &'static str,
+    /// The way it is filled in.
+    pub input: FieldInput,
+    /// True if there is no proposal without it.
+    pub is_needed: bool,
+    /// True if few proposals have it.
+    pub is_rare: bool,
+}
+
+/// The way a field is filled in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FieldInput {
+    /// A line of text.
+    Line,
+    /// Several lines.
+    Lines,
+    /// One of the members.
+    Member,
+    /// One of the freezes that are on.
+    Freeze,
+}
+
+impl FormField {
+    const fn needed(name: &'static str, label: &'static str, hint: &'static str) -> Self {
+        Self {
+            is_needed: true,
+            ..Self::optional(name, label, hint)
+        }
+    }
+
+    const fn optional(name: &'static str, label: &'static str, hint: &'static str) -> Self {
+        Self {
+            name,
+            label,
+            hint,
+            input: FieldInput::Line,
+            is_needed: false,
+            is_rare: false,
+        }
+    }
+
+    const fn rare(name: &'static str, label: &'static str, hint: &'static str) -> Self {
+        Self {
+            is_rare: true,
+            ..Self::optional(name, label, hint)
+        }
+    }
+
+    const fn by(self, input: FieldInput) -> Self {
+        Self { input, ..self }
+    }
+}
+
+const SUBJECT: FormField = FormField::needed(
+    "subject",
+    "Model or agent",
+    "Its name, such as gpt-4o, or its DID or URN",
+);
+const SCOPE: FormField = FormField::optional(
+    "scope",
+    "Limits",
+    "Such as environment=prod, version=1.2, max_amount=100. Without limits it may run everywhere",
+)
+.by(FieldInput::Lines);
+const DURATION: FormField = FormField::optional(
+    "duration",
+    "For how long",
+    "Counted from the decision, such as 90 days or 1 year. Leave it empty for no end",
+);
+const EXPIRES: FormField = FormField::rare(
+    "expires_at",
+    "Until",
+    "Such as 2027-03-31 or 31.03.2027. It ends as that day begins (UTC)",
+);
+const NOT_BEFORE: FormField = FormField::rare("not_before", "Not before", "A date or a time");
+const FRESH: FormField = FormField::rare(
+    "fresh_within",
+    "Maximum age of a check",
+    "Such as 5 minutes: programs must check again after that",
+);
+const REPLACES: FormField = FormField::rare(
+    "replaces",
+    "Grants that it replaces",
+    "Their ids, one per line",
+)
+.by(FieldInput::Lines);
+const NAME: FormField = FormField::optional("name", "Name", "Such as st-mary");
+const WEIGHT: FormField = FormField::optional("weight", "Weight", "A whole number");
+const ROLES: FormField = FormField::optional("roles", "Roles", "Such as doctor, privacy-officer");
+const DOMAIN: FormField = FormField::optional(
+    "domain",
+    "Domain",
+    "Where its server publishes checkpoints, such as st-mary.example",
+);
+const MEMBER: FormField = FormField::needed("node", "Member", "").by(FieldInput::Member);
+const CLAIM: FormField = FormField::needed(
+    "key",
+    "New key",
+    "Filled in from an invitation (see Members), or the output of `althing key claim`",
+)
+.by(FieldInput::Lines);
+const TITLE: FormField = FormField::needed("title", "Title", "One line");
+const CASE: FormField = FormField::optional(
+    "description",
+    "The case for it",
+    "Why should others approve? This stays on the record. Markdown works, including tables",
+)
+.by(FieldInput::Lines);
+
+const PARENT: FormField = FormField::needed("parent", "Grant to delegate from", "Its id");
+const GRANT: FormField = FormField::optional(
+    "grant",
+    "Only this grant",
+    "Its id. Leave it empty for all of them",
+);
+const TARGET: FormField = FormField::needed("target", "Model or agent", "");
+const LENGTH: FormField = FormField::optional(
+    "duration",
+    "For how long",
+    "Up to 3 days, which is the default",
+);
+const FREEZE: FormField = FormField::needed("target", "Freeze", "").by(FieldInput::Freeze);
+const POLICY: FormField =
+    FormField::needed("policy", "Policy", "The complete new policy").by(FieldInput::Lines);
+
+const FACTS: [FormField; 4] = [
+    FormField::optional("owner", "Owner", "The person or team responsible for it"),
+    FormField::optional("purpose", "Purpose", "What it is used for"),
+    FormField::optional("risk", "Risk class", "Such as high, limited or minimal"),
+    FormField::optional(
+        "review_date",
+        "Review date",
+        "When to look at it again. This does not end the approval",
+    ),
+];
+
+/// The fields of a kind's form.
+#[must_use]
+pub fn fields(kind: ProposalKind) -> Vec<FormField> {
+    use ProposalKind as Kind;
+    let terms = [
+        SUBJECT, SCOPE, DURATION, EXPIRES, NOT_BEFORE, FRESH, REPLACES,
+    ];
+    let mut fields = match kind {
+        Kind::AuthorizeModel | Kind::AuthorizeAgent => terms.to_vec(),
+        Kind::Delegation => [&[PARENT], terms.as_slice()].concat(),
+        Kind::RevokeModel | Kind::RevokeAgent | Kind::RevokeDelegation => vec![SUBJECT, GRANT],
+        Kind::EmergencyFreeze => vec![TARGET, LENGTH],
+        Kind::LiftFreeze => vec![FREEZE],
+        Kind::AddNode => vec![CLAIM, NAME, WEIGHT, ROLES, DOMAIN],
+        Kind::ChangeNode => vec![MEMBER, WEIGHT, NAME, ROLES, DOMAIN],
+        Kind::RemoveNode => vec![MEMBER],
+        Kind::ReplaceKey => vec![CLAIM],
+        Kind::UpdatePolicy => vec![POLICY],
+    };
+    if kind.grants().is_some() {
+        fields.extend(FACTS);
+    }
+    fields.extend([TITLE, CASE]);
+    fields
+}
+
+/// The words in which people choose a kind.
+#[must_use]
+pub const fn invitation(kind: ProposalKind) -> &'static str {
+    match kind {
+        ProposalKind::AuthorizeModel => "Let a model run",
+        ProposalKind::RevokeModel => "Revoke a model",
+        ProposalKind::AuthorizeAgent => "Let an agent act",
+        ProposalKind::RevokeAgent => "Revoke an agent",
+        ProposalKind::Delegation => "Delegate part of an agent's grant",
+        ProposalKind::RevokeDelegation => "Revoke a delegation",
+        ProposalKind::EmergencyFreeze => "Freeze something at once",
+        ProposalKind::LiftFreeze => "End a freeze early",
+        ProposalKind::AddNode => "Admit a member",
+        ProposalKind::ChangeNode => "Change a member's weight, name, roles or domain",
+        ProposalKind::RemoveNode => "Remove a member",
+        ProposalKind::ReplaceKey => "Replace a member's key",
+        ProposalKind::UpdatePolicy => "Change the approval policy",
+    }
+}

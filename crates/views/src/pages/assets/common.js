@@ -1,0 +1,75 @@
+// Helpers for the scripts of served pages.
+/* global home */
+/* exported utf8, toHex, toBase64, fromBase64, canonical, notice, postJson, whileBusy, inputIn */
+
+/** @param {string} text */
+const utf8 = (text) => new TextEncoder().encode(text);
+/** @param {Uint8Array} bytes */
+const toHex = (bytes) => Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+/** @param {Uint8Array} bytes */
+const toBase64 = (bytes) => btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
+/** @param {string} text Base64 in either alphabet. */
+const fromBase64 = (text) =>
+  Uint8Array.from(atob(text.replace(/-/g, "+").replace(/_/g, "/")), (char) => char.charCodeAt(0));
+
+/**
+ * Canonical JSON (RFC 8785).
+ * @param {unknown} value
+ * @returns {string}
+ */
+function canonical(value) {
+  if (Array.isArray(value)) return `[${value.map(canonical)}]`;
+  if (value === null || typeof value !== "object") return JSON.stringify(value);
+  const fields = Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1));
+  return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${canonical(field)}`)}}`;
+}
+
+/**
+ * @param {ParentNode} parent
+ * @param {string} selector
+ */
+const inputIn = (parent, selector) => /** @type {HTMLInputElement | null} */ (parent.querySelector(selector));
+
+/**
+ * @param {"good" | "bad" | "plain"} tone
+ * @param {string} text
+ */
+const notice = (tone, text) =>
+  Object.assign(document.createElement("p"), { className: `notice ${tone}`, textContent: text });
+
+/**
+ * Posts JSON to this server. A refusal becomes an error with a message for the user.
+ * @param {string} path
+ * @param {string} body
+ */
+async function postJson(path, body) {
+  const headers = { "content-type": "application/json" };
+  const response = await fetch(home + path, { method: "POST", headers, body }).catch(() => {
+    throw new Error("The server did not answer. Check your connection, then try again.");
+  });
+  const answer = await response.json().catch(() => null);
+  if (response.ok && answer) return answer;
+  const hint = answer?.code?.startsWith("access.") ? "Log in again in another tab, then retry here" : answer?.hint;
+  throw new Error(`The server refused: ${answer?.detail ?? `status ${response.status}`}.${hint ? ` ${hint}.` : ""}`);
+}
+
+/**
+ * Runs one task at a time for a part of the page, and shows a failure in that part's alert.
+ * @param {Element} part
+ * @param {() => Promise<unknown>} task
+ */
+async function whileBusy(part, task) {
+  // Disabling the button instead would lose the keyboard focus.
+  if (part.ariaBusy) return;
+  part.ariaBusy = "true";
+  const alert = part.querySelector(":scope > [role=alert]");
+  alert?.replaceChildren();
+  try {
+    await task();
+  } catch (error) {
+    alert?.append(notice("bad", error instanceof Error ? error.message : String(error)));
+    alert?.scrollIntoView({ block: "nearest" });
+  } finally {
+    part.ariaBusy = null;
+  }
+}

@@ -1,0 +1,107 @@
+// Signs proposals and votes: docs/specification, SIGN-1, SIGN-2 and SIGN-5.
+/* global home, noble, votingKeys, utf8, toHex, canonical, notice, postJson, whileBusy, inputIn */
+
+(() => {
+  const form = document.getElementById("signing");
+  const panel = form?.closest(".signing");
+  if (!(form instanceof HTMLFormElement) || !panel) return;
+
+  /** @type {{ledger: string, now: number, members: Record<string, string>, proposals: object[], block: string | null}} */
+  const { ledger, now, members, proposals, block } = JSON.parse(form.dataset.signing ?? "");
+  // Keeps each request well below the 1 MiB that the server and nginx accept.
+  const PER_REQUEST = 20;
+  const loaded = Date.now();
+
+  // The server's clock in microseconds. A statement from a device whose clock is ahead would be refused.
+  const clock = () => now + Math.max(0, Date.now() - loaded) * 1000;
+  /** @param {number} micros */
+  const timestamp = (micros) =>
+    `${new Date(Math.floor(micros / 1000)).toISOString().slice(0, 23)}${String(micros % 1000).padStart(3, "0")}Z`;
+
+  /**
+   * Two different ballots with one time are evidence against the voter, so each is later than all that the
+   * ledger or this browser knows, and its time is stored before signing.
+   * @param {string} slot
+   * @param {number} recorded
+   */
+  function castAt(slot, recorded) {
+    const at = Math.max(clock(), recorded + 1, Number(localStorage.getItem(slot)) + 1);
+    localStorage.setItem(slot, String(at));
+    return timestamp(at);
+  }
+
+  const chosenBallots = () => [...form.querySelectorAll("[data-ballot]")].flatMap((part) => {
+    const decision = inputIn(part, "[name^=decision]:is(:checked, [type=hidden])")?.value;
+    /** @type {{proposal: string, voters: Record<string, number>}} */
+    const { proposal, voters } = JSON.parse(part.getAttribute("data-ballot") ?? "");
+    return decision ? [{ proposal, voters, decision, rationale: inputIn(part, "[name^=rationale]")?.value ?? "" }] : [];
+  });
+
+  // Fixed at the first attempt, so that a retry sends the same proposals and opens none twice.
+  let createdAt = "";
+
+  /** @param {VotingKey} key */
+  const signAll = async (key) => {
+    const member = members[key.fingerprint];
+    if (!member) throw new Error("This key belongs to no current member. Its admission may still be open, or the group has replaced it.");
+    /** @type {(domain: string, statement: object) => Promise<object>} */
+    const signed = async (domain, statement) => ({ signature: await key.sign(domain, canonical(statement)), statement });
+    /** @type {(proposal: string, decision: string, rationale: string, last: number) => Promise<object>} */
+    const vote = async (proposal, decision, rationale, last) => ({
+      vote: await signed("ballot", { cast_at: castAt(`${proposal} ${member}`, last), decision, ledger, proposal, rationale, voter: member }),
+    });
+
+    const commands = [];
+    const fields = new FormData(form);
+    createdAt ||= timestamp(clock());
+    for (const draft of proposals) {
+      const proposal = { ...draft, created_at: createdAt, proposer: member };
+      commands.push({ propose: await signed("proposal", proposal) });
+      const hash = toHex(noble.sha256(utf8(canonical(proposal))));
+      if (fields.has("approve")) commands.push(await vote(hash, "approve", String(fields.get("rationale") ?? ""), 0));
+    }
+    for (const { proposal, voters, decision, rationale } of chosenBallots()) {
+      if (!(member in voters)) throw new Error("This vote opened before you joined, so you can't take part in it. Your key is fine.");
+      commands.push(await vote(proposal, decision, rationale, voters[member]));
+    }
+    return commands;
+  };
+
+  /** @param {string[]} bodies */
+  async function submit(bodies) {
+    const answers = [];
+    for (const body of bodies) answers.push(await postJson("/v1/statements", body));
+    const ids = [...new Set(answers.flatMap((answer) => answer.proposals).map((proposal) => proposal.proposal_id))];
+    const sentence = answers[0].recorded[0]?.sentence ?? "it was already in the ledger.";
+    sessionStorage.setItem("recorded", ids.length > 1 ? `your signature on ${ids.length} proposals.` : sentence);
+    location.assign(home + (ids.length === 1 ? `/proposals/${ids[0]}` : "/proposals"));
+  }
+
+  /** @param {string} subject */
+  const blockHere = async (subject) => {
+    await postJson(`/stop/block?${new URLSearchParams({ subject })}`, "{}");
+    document.getElementById("signing-result")?.append(notice("plain", "It is now blocked on this server."));
+  };
+
+  form.addEventListener("submit", (event) => {
+    event.preventDefault();
+    whileBusy(panel, async () => {
+      if (!proposals.length && !chosenBallots().length) throw new Error("Choose a vote for at least one proposal.");
+      // Neither the block nor the freeze waits for the other, or fails with it.
+      const blocking = block && blockHere(block).catch((error) => {
+        sessionStorage.setItem("failed", `It was not blocked on this server. ${error.message}`);
+      });
+      const file = inputIn(form, "#signing-key")?.files?.[0];
+      const commands = await votingKeys.use(file ? votingKeys.fromFile(file) : votingKeys.fromPasskey(ledger), signAll);
+      const bodies = [];
+      while (commands.length) bodies.push(canonical(commands.splice(0, PER_REQUEST)));
+      await blocking;
+      await submit(bodies);
+    });
+  });
+
+  document.getElementById("signed")?.addEventListener("submit", (event) => {
+    event.preventDefault();
+    whileBusy(panel, async () => submit([await inputIn(document, "#signed-file")?.files?.[0].text() ?? ""]));
+  });
+})();

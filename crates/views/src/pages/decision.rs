@@ -1,0 +1,207 @@
+//! One proposal: what it does, the evidence for it, the votes and the tally.
+
+use maud::{Markup, html};
+use serde_json::{Map, Value};
+
+use super::links::{LinkStyle, NavItem, proposal_anchor, query};
+use super::markdown::{address, markdown};
+use super::parts;
+use crate::board::facts::{Citation, SystemFacts};
+use crate::proposals::{MemberVote, ProposalEnd, ProposalView};
+use crate::text::escaped_lines;
+use althing::Ballot;
+
+/// What a server knows about a proposal beyond its view.
+#[derive(Default)]
+pub struct Extras {
+    /// Shown above everything else.
+    pub notices: Markup,
+    /// The form to vote.
+    pub ballot: Markup,
+    /// See [`thresholds`](crate::board::progress::thresholds).
+    pub thresholds: Option<(u64, Option<u64>)>,
+    /// Every ballot on the proposal, including replaced ones, the oldest first.
+    pub ballots: Vec<Ballot>,
+}
+
+/// The page of one proposal, below the sentence that says what it does.
+pub fn page(view: &ProposalView, extras: &Extras, links: LinkStyle) -> Markup {
+    let id = view.summary.proposal_id;
+    let entries = query(
+        &links.place(NavItem::Timeline),
+        [("proposal", id.to_string())],
+    );
+    html! {
+        article.decision id=(proposal_anchor(id)) { (detail(view, extras, links)) }
+        p { a href=(entries) { "Every entry about it" } " · " a href=(links.place(NavItem::Proposals)) { "All decisions" } }
+    }
+}
+
+pub(super) fn detail(view: &ProposalView, extras: &Extras, links: LinkStyle) -> Markup {
+    let summary = &view.summary;
+    let terms = serde_json::json!({"action": view.action, "parameters": view.parameters});
+    let case = html! { (parts::changes(&summary.preview)) (case(&view.description, &view.parameters, links)) };
+    html! {
+        p {
+            "Proposed by " (parts::node(&summary.proposer, links)) " as “" (parts::said(&summary.title)) "” "
+            (parts::status(summary.status))
+        }
+        (extras.notices)
+        div.columns {
+            div {
+                @if !case.0.is_empty() { div.card { h3.label { "The proposal" } (case) } }
+                div.card { (votes(view, &extras.ballots, links)) }
+            }
+            div {
+                (extras.ballot)
+                div.card {
+                    h3.label { "Where it stands" }
+                    (tally(view, extras.thresholds.map(|(needed, _)| needed)))
+                    @match &view.ended {
+                        Some(end) => (ended(end, links)),
+                        None => (open(view, extras.thresholds.and_then(|(_, early)| early))),
+                    }
+                }
+            }
+        }
+        details.more {
+            summary { "The signed terms" }
+            dl.facts {
+                dt { "Opened" } dd { (parts::utc(summary.opened_at)) ", " (parts::entry(view.seq, links)) }
+                dt { "Deadline" } dd { (parts::utc(summary.deadline)) }
+                dt { "Proposal" } dd { code.hash { (summary.proposal_id) } }
+                dt { "Hash" } dd { (parts::hash(&view.proposal_hash)) }
+            }
+            pre tabindex="0" { (escaped_lines(&format!("{terms:#}")).join("\n")) }
+        }
+    }
+}
+
+/// The proposer's facts, arguments and cited files.
+pub fn case(description: &str, parameters: &Map<String, Value>, links: LinkStyle) -> Markup {
+    html! {
+        (facts(&SystemFacts::of(parameters)))
+        @if !description.is_empty() { div.case { (markdown(description)) } }
+        @for citation in Citation::all(parameters) {
+            div.notice data-sha256=(citation.sha256) {
+                p {
+                    "Cited file: " strong { (parts::said(citation.name.as_str())) }
+                    @if !citation.link.is_empty() { br; span.hash { (address(&citation.link)) } }
+                    br; small { "SHA-256 " (parts::hash(&citation.sha256)) }
+                }
+                @if links == LinkStyle::Paths {
+                    label.field.needs-script hidden { "Check your copy (it stays on your device)" input type="file"; }
+                    div role="alert" {}
+                }
+            }
+        }
+    }
+}
+
+/// A system's facts as a list.
+pub fn facts(facts: &SystemFacts) -> Markup {
+    html! {
+        @if facts.stated().next().is_some() {
+            dl.facts { @for (label, value) in facts.stated() { dt { (label) } dd { (parts::prose(value)) } } }
+        }
+    }
+}
+
+fn tally(view: &ProposalView, needed: Option<u64>) -> Markup {
+    let summary = &view.summary;
+    let (approve, reject, total) = (
+        summary.approve_weight,
+        summary.reject_weight,
+        summary.total_weight,
+    );
+    let x = |weight: u64| weight * 300 / total.max(1);
+    html! {
+        svg.tally viewBox="0 0 300 16" preserveAspectRatio="none" aria-hidden="true" {
+            rect.all y="4" width="300" height="8" {}
+            rect.approve y="4" width=(x(approve)) height="8" {}
+            // From the right, so that rejections never seem to help towards the threshold.
+            rect.reject x=(x(total.saturating_sub(reject))) y="4" width=(x(reject)) height="8" {}
+            @if let Some(needed) = needed { rect.needed x=(x(needed).saturating_sub(2)) width="2" height="16" {} }
+        }
+        p.spread {
+            span { "For " (approve) " · against " (reject) } " "
+            strong { @match needed { Some(needed) => { (needed) " of " (total) " needed" }, None => { "of " (total) } } }
+        }
+    }
+}
+
+fn open(view: &ProposalView, early: Option<u64>) -> Markup {
+    let summary = &view.summary;
+    html! {
+        p {
+            "If nobody else votes, it " @if view.shortfalls.is_empty() { "passes" } @else { "is rejected" }
+            " on " (parts::utc(summary.deadline)) "."
+            @if let Some(early) = early.filter(|early| *early > summary.approve_weight) {
+                " It can pass sooner with " (early) " of " (summary.total_weight) " votes."
+            }
+        }
+        @if !view.shortfalls.is_empty() { ul.plain.quiet { @for missing in &view.shortfalls { li { (missing) } } } }
+        details.more {
+            summary { "The rules of this vote" }
+            ul.plain { @for need in &view.needs { li { (need) } } }
+            @if view.votes.iter().all(|vote| vote.decision.is_none() || vote.voter == summary.proposer) {
+                p {
+                    "Until someone else votes, " (parts::said(&summary.proposer.name)) " can withdraw it: "
+                    code { "althing withdraw " (summary.proposal_id.short()) }
+                }
+            }
+        }
+    }
+}
+
+fn ended(end: &ProposalEnd, links: LinkStyle) -> Markup {
+    html! {
+        p { "Ended " (parts::utc(end.at)) @if let Some(seq) = end.seq { ", " (parts::entry(seq, links)) } "." }
+        ul.plain.quiet {
+            @for reason in &end.reasons { li { (reason) } }
+            @if let Some(later) = end.superseded_by { li { a href=(links.proposal(later)) { "The later decision" } } }
+        }
+    }
+}
+
+fn votes(view: &ProposalView, ballots: &[Ballot], links: LinkStyle) -> Markup {
+    html! {
+        h3.label { "What members said" }
+        div.scroll tabindex="0" role="group" aria-label={ "Votes on proposal " (view.summary.proposal_id.short()) } {
+            table.votes {
+                thead { tr { th scope="col" { "Member" } th.number scope="col" { "Weight" } th scope="col" { "Vote" } th scope="col" { "Reason" } } }
+                tbody { @for vote in &view.votes { (row(vote, ballots, links)) } }
+            }
+        }
+    }
+}
+
+fn row(vote: &MemberVote, ballots: &[Ballot], links: LinkStyle) -> Markup {
+    let others = ballots
+        .iter()
+        .rev()
+        .filter(|ballot| ballot.voter == vote.voter.id && Some(ballot.cast_at) != vote.cast_at);
+    html! {
+        tr {
+            th scope="row" { (parts::node(&vote.voter, links)) }
+            td.number { (vote.weight) @if vote.weight_now != vote.weight { " (now " (vote.weight_now) ")" } }
+            td {
+                @match vote.decision.zip(vote.seq) {
+                    Some((decision, _)) if vote.is_awaited => s { (decision) },
+                    Some((decision, seq)) => a href=(links.entry(seq)) { (parts::decision(decision)) },
+                    None => span.quiet { "not voted" },
+                }
+                @if let Some(remark) = vote.remark { br; small { (remark) } }
+            }
+            td {
+                (parts::prose(vote.rationale.as_deref().unwrap_or_default()))
+                @for ballot in others {
+                    p.earlier {
+                        @if Some(ballot.cast_at) < vote.cast_at { "Earlier" } @else { "After the decision" }
+                        " (" (parts::utc(ballot.cast_at)) "): " strong { (ballot.decision) } ". " (parts::prose(ballot.rationale.as_str()))
+                    }
+                }
+            }
+        }
+    }
+}

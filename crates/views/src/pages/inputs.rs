@@ -1,0 +1,146 @@
+//! The inputs of a proposal form.
+
+use std::collections::BTreeSet;
+
+use maud::{Markup, html};
+
+use crate::SettledState;
+use crate::authorizations::FreezeView;
+use crate::forms::rows::{FILE, HAS_RULES, RULE, RULE_KINDS, Row};
+use crate::forms::{FieldInput, FormField, ProposalForm, fields, invitation};
+use crate::text::escaped;
+
+/// The whole form, filled in. It is posted, because a draft can be longer than a proxy's limit for URLs.
+pub(super) fn form(state: &SettledState<'_>, form: &ProposalForm) -> Markup {
+    let form = &form.with_policy_rows(&state.policy);
+    let (rare, usual): (Vec<_>, Vec<_>) = fields(form.kind)
+        .into_iter()
+        .partition(|field| field.is_rare);
+    let has_rare = rare.iter().any(|field| !form.value(field.name).is_empty());
+    html! {
+        form.draft method="post" action="/propose/preview" autocapitalize="none" autocorrect="off" autocomplete="off"
+            aria-label=(invitation(form.kind)) {
+            input type="hidden" name="kind" value=(form.kind);
+            @for field in &usual {
+                @if field.name == "policy" { (policy(form)) } @else { (input(state, form, field)) }
+            }
+            details open[!form.rows(FILE, 0).is_empty()] {
+                summary { "Cite files" }
+                p { "For example, a model card or an evaluation. The file stays on your device: only its name, link and fingerprint are signed. Each preview adds room for more." }
+                @for row in form.rows(FILE, 2) { (citation(&row)) }
+            }
+            @if !rare.is_empty() {
+                details open[has_rare] {
+                    summary { "More terms" }
+                    @for field in &rare { (input(state, form, field)) }
+                }
+            }
+            p { button type="submit" { "Preview" } }
+        }
+    }
+}
+
+/// The values and labels of a field that is chosen from a list.
+fn choices(state: &SettledState<'_>, field: &FormField) -> Option<Vec<(String, String)>> {
+    Some(match field.input {
+        FieldInput::Member => state
+            .members
+            .iter()
+            .map(|(id, member)| (id.to_string(), member.name.to_string()))
+            .collect(),
+        FieldInput::Freeze => FreezeView::all(state, None)
+            .into_iter()
+            .map(|freeze| (freeze.target.to_string(), freeze.sentence))
+            .collect(),
+        _ if field.name == "target" => {
+            let subjects: BTreeSet<_> = state
+                .grants
+                .iter()
+                .map(|(_, grant)| &grant.terms.subject)
+                .collect();
+            let subjects = subjects
+                .into_iter()
+                .map(|subject| (subject.to_string(), subject.to_string()));
+            subjects
+                .chain([("*".to_owned(), "Everything".to_owned())])
+                .collect()
+        }
+        FieldInput::Line | FieldInput::Lines => return None,
+    })
+}
+
+fn input(state: &SettledState<'_>, form: &ProposalForm, field: &FormField) -> Markup {
+    let FormField {
+        name,
+        label,
+        hint,
+        is_needed,
+        ..
+    } = *field;
+    let value = form.value(name);
+    let capitals = ["title", "description", "purpose", "owner"]
+        .contains(&name)
+        .then_some("sentences");
+    html! {
+        label.field {
+            (label) @if !is_needed { span.quiet { " (optional)" } }
+            @if let Some(choices) = choices(state, field) {
+                select name=(name) required[is_needed] {
+                    option value="" { "Choose…" }
+                    @for (id, text) in choices { option value=(id) selected[id == value] { (escaped(&text)) } }
+                }
+            } @else if field.input == FieldInput::Lines {
+                textarea name=(name) rows="4" required[is_needed] autocapitalize=[capitals] { "\n" (value) }
+            } @else {
+                input type="text" name=(name) value=(value) required[is_needed] autocapitalize=[capitals];
+            }
+            small { (hint) }
+        }
+    }
+}
+
+fn line(row: &Row<'_>, field: &str, label: &str, hint: &str) -> Markup {
+    html! { label.field { (label) input type="text" name=(row.name(field)) value=(row.value(field)); small { (hint) } } }
+}
+
+fn checkbox(row: &Row<'_>, field: &str, label: &str) -> Markup {
+    html! { label { input type="checkbox" name=(row.name(field)) checked[!row.value(field).is_empty()]; " " (label) " " } }
+}
+
+fn citation(row: &Row<'_>) -> Markup {
+    html! {
+        fieldset.row.cite {
+            legend { "File " (row.number) }
+            label.field.needs-script hidden { "Choose the file" input type="file"; }
+            div role="alert" {}
+            (line(row, "name", "Name", ""))
+            (line(row, "link", "Link", "Where reviewers can get it"))
+            (line(row, "sha256", "Fingerprint (SHA-256)", "Filled in when you choose the file"))
+        }
+    }
+}
+
+fn policy(form: &ProposalForm) -> Markup {
+    html! {
+        input type="hidden" name=(HAS_RULES) value="on";
+        p { "An approval must meet every requirement that applies to it, on top of the usual majority. Each preview adds room for another one." }
+        @for row in form.rows(RULE, 1) {
+            fieldset.row {
+                legend { "Requirement " (row.number) }
+                (line(&row, "name", "Name", "Such as production"))
+                p { "Applies to: " @for (kind, label) in RULE_KINDS { (checkbox(&row, kind.name(), label)) } }
+                label.field {
+                    "Only where"
+                    textarea name=(row.name("scope")) rows="2" { "\n" (row.value("scope")) }
+                    small { "Such as environment=prod. Leave it empty for everywhere" }
+                }
+                (line(&row, "roles", "Roles that must approve", "Such as doctor=2, privacy=1"))
+                (line(&row, "approvers", "Members who must approve", "A number"))
+                (line(&row, "share", "Share of all votes", "Such as 2/3 or 75%"))
+                (line(&row, "time", "Time for voting", "Such as 2 weeks"))
+                p { (checkbox(&row, "full", "Always wait for the deadline")) }
+                @if !row.value("name").is_empty() { p { (checkbox(&row, "remove", "Remove this requirement")) } }
+            }
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! Freeze progress, warnings, and the parts of forms that a board fills in.
+
+use althing::testing::{TestGroup, actions};
+use althing::{Action, Policy, ProposalKind};
+use serde_json::json;
+
+use super::approve;
+use crate::board::progress::{freeze_status, thresholds, warning};
+use crate::forms::ProposalForm;
+
+fn form(kind: ProposalKind, fields: &[(&str, &str)]) -> ProposalForm {
+    let fields = fields.iter().chain(&[("title", "A title")]);
+    ProposalForm::from_pairs(
+        kind,
+        fields.map(|(name, value)| (name.to_string(), value.to_string())),
+    )
+}
+
+#[test]
+fn a_freeze_names_only_those_whose_approval_would_decide_it() {
+    let mut group = TestGroup::of(&[1, 1, 1, 1, 1]);
+    group.pass(&[0, 1], actions::freeze("first", 1));
+    let freeze = group.propose(2, actions::freeze("second", 1));
+    let status = |group: &TestGroup| freeze_status(&group.state, group.proposal(freeze));
+    approve(&mut group, &[2], freeze);
+    assert_eq!(
+        status(&group).unwrap(),
+        "Not frozen yet: 1 more approval needed, from member-3 or member-4."
+    );
+    // With one more, member-1 would complete a majority.
+    approve(&mut group, &[0], freeze);
+    assert!(
+        status(&group)
+            .unwrap()
+            .ends_with("from member-1, member-3 or member-4.")
+    );
+    approve(&mut group, &[1], freeze);
+    assert_eq!(status(&group), None);
+    let rule = warning(&group.state, &actions::freeze("third", 1), group.now).unwrap();
+    assert!(
+        rule.contains("used by member-0 (until") && !rule.contains("member-2"),
+        "{rule}"
+    );
+}
+
+#[test]
+fn thresholds_agree_with_the_rules() {
+    for members in 2..10 {
+        let mut group = TestGroup::of(&vec![1; members]);
+        let id = group.propose(0, actions::authorize("triage"));
+        let (needed, early) = thresholds(&group.state, group.proposal(id), members as u64);
+        for (member, votes) in (0..members).zip(1..) {
+            approve(&mut group, &[member], id);
+            let view = super::proposal(&group, id);
+            assert_eq!(
+                (view.shortfalls.is_empty(), view.ended.is_some()),
+                (votes >= needed, Some(votes) >= early)
+            );
+        }
+    }
+}
+
+#[test]
+fn typed_limits_never_hide_a_value_from_the_policy() {
+    let scope = |text| {
+        let draft = form(
+            ProposalKind::AuthorizeModel,
+            &[("subject", "gpt-4o"), ("scope", text)],
+        )
+        .draft();
+        draft.ok().map(|draft| json!(draft.action)["scope"].clone())
+    };
+    assert_eq!(
+        scope("Environment=prod, version=1.2,"),
+        Some(json!({"environment": ["prod"], "version": ["1.2"]}))
+    );
+    assert_eq!(scope("ward=\"a, b=c\""), Some(json!({"ward": ["a, b=c"]})));
+    assert_eq!(scope("environment=prod, test"), None);
+    assert_eq!(scope("environment=\"prod\", version=\"1\""), None);
+}
+
+#[test]
+fn a_mistyped_name_is_neither_frozen_nor_revoked() {
+    let mut group = TestGroup::of(&[1, 1]);
+    group.pass(&[0, 1], actions::authorize("triage"));
+    for (kind, field, typo) in [
+        (ProposalKind::EmergencyFreeze, "target", "urn:model:traige"),
+        (ProposalKind::RevokeModel, "subject", "traige"),
+    ] {
+        let problem = form(kind, &[(field, typo)])
+            .draft_in(&group.state)
+            .unwrap_err();
+        assert!(
+            problem.problem.ends_with("Did you mean urn:model:triage?"),
+            "{problem}"
+        );
+        assert!(
+            form(kind, &[(field, &typo.replace("ai", "ia"))])
+                .draft_in(&group.state)
+                .is_ok()
+        );
+    }
+}
+
+#[test]
+fn the_policy_form_keeps_every_part_of_a_policy() {
+    let policy: Policy = serde_json::from_value(json!([
+        {"name": "b", "kinds": ["authorize-model", "delegation"], "approvers": 3, "early": false, "weight": ">2/3",
+         "roles": {"doctor": 2, "privacy": 1}, "scope": {"ward": [" a", "a, b=c", "east wing"]}, "voting_seconds": 90},
+        {"name": "a", "kinds": ["authorize-agent"]},
+    ])).unwrap();
+    let rows = form(ProposalKind::UpdatePolicy, &[]).with_policy_rows(&policy);
+    assert_eq!(
+        rows.draft().unwrap().action,
+        Action::UpdatePolicy { policy }
+    );
+}
