@@ -52,8 +52,8 @@ def finds_every_change(browser, file, lines, pictures):
     computed, stated = hashlib.sha256(wrong[:-82]).hexdigest(), json.loads(lines[seq - 1])["entry_hash"]
     changed = file.with_name("changed.html")
     for name, change, says, place in [
-        ("a vote", in_entry(seq, '"approve"', '"abstain"'), [f"Entry {seq} does not hold", "chain.hash", computed, stated], seq),
-        ("a line is missing", without(9), ["Entry 9 does not hold", "chain.sequence"], None),
+        ("a vote", in_entry(seq, '"approve"', '"abstain"'), [f"Entry {seq} is invalid", "chain.hash", computed, stated], seq),
+        ("a line is missing", without(9), ["Entry 9 is invalid", "chain.sequence"], None),
         ("the end is missing", without(last), [f"{last - 1}", "the end was cut off"], None),
         ("the page says something else", lambda text: text.replace('data-operation="vote_cast"', 'data-operation="node_added"', 1), ["page.shown"], seq),
         ("another root", lambda text: re.sub(r'data-root="\w+"', f'data-root="{"0" * 64}"', text), ["The Merkle root over all lines.", "differs"], None),
@@ -82,8 +82,8 @@ def verifies_files_and_checkpoints(browser, file, ledger):
     for lines, checkpoint, says in [
         (whole, note, "Your checkpoint: the Merkle root"),
         (whole, "\n".join([head, "7", root, *rest]), "differs"),
-        (whole, note.replace("althing/v1/", "althing/v1/0", 1), "Your checkpoint can't be read as one"),
-        (whole.replace(b"university", b"University", 1), "", "Entry 1 does not hold"),
+        (whole, note.replace("althing/v1/", "althing/v1/0", 1), "Your checkpoint is not a valid checkpoint"),
+        (whole.replace(b"university", b"University", 1), "", "Entry 1 is invalid"),
         (whole[:-1], "", "tail.torn"),
     ]:
         copy.write_bytes(lines)

@@ -2,6 +2,8 @@
 
 import json
 import os
+import shlex
+import shutil
 import subprocess
 import sys
 from datetime import datetime, timedelta, timezone
@@ -13,6 +15,9 @@ from playwright.sync_api import sync_playwright
 
 AXE = (Path(axe_playwright_python.__file__).parent / "axe.min.js").read_text()
 VIOLATIONS = "addEventListener('securitypolicyviolation', (e) => console.error('CSP: ' + e.violatedDirective))"
+WITHOUT_ML_DSA = """if (globalThis.SubtleCrypto) for (const method of ["importKey", "sign", "verify"]) {
+    SubtleCrypto.prototype[method] = () => Promise.reject(new DOMException("Unrecognized name", "NotSupportedError"));
+}"""
 # Turns the direction of writing, joins, and would end an element.
 HOSTILE = "right to left \u202e and \u200d </script></pre><img src=x onerror=alert(1)> & end"
 
@@ -23,7 +28,7 @@ def check(holds, what):
 
 
 class Ledger:
-    """The ledger of `althing demo`, which takes a day, and an open vote."""
+    """A grant, a copied and replaced key, a revocation, and an open vote."""
 
     def __init__(self, althing, directory):
         self.althing, self.dir = althing, Path(directory)
@@ -31,7 +36,7 @@ class Ledger:
         self.environment = {**os.environ, "ALTHING_LEDGER": str(self.place), "ALTHING_KEYS": str(self.dir / "demo/keys"),
                             "ALTHING_STATE": str(self.dir / "state")}
         end = datetime.now(timezone.utc) - timedelta(days=1)
-        self.run("--now", end.strftime("%Y-%m-%dT%H:%M:%SZ"), "demo", "--keep", str(self.dir / "demo"))
+        self.write_history(end)
         self.run("propose", "authorize-agent", "did:example:night-porter", "--title", "Night porter <b>",
                  "--description", HOSTILE, "--as", "birch")
         *_, self.open = json.loads(self.run("proposal", "list", "--status", "open", "--json"))["proposals"]
@@ -46,9 +51,33 @@ class Ledger:
         self.checkpoint = self.dir / "checkpoint.txt"
         self.run("checkpoint", "create", "--as", "aurora", "--as", "university", "--out", str(self.checkpoint))
 
-    def run(self, *arguments, given=None):
+    def write_history(self, end):
+        def run(line, at=end, **options):
+            return self.run(*shlex.split(line), "--now", at.strftime("%Y-%m-%dT%H:%M:%SZ"), "--json", **options)
+
+        def decide(proposal, voters, at=end):
+            opened = json.loads(run(f"propose {proposal} --as aurora", at))["proposal_id"]
+            for voter in voters.split():
+                run(f"vote {opened} approve --as {voter}", at)
+            return opened
+
+        start = end - timedelta(days=1)
+        (self.dir / "demo").mkdir()
+        for name in "aurora", "birch", "coast", "coast-2", "university", "mallory":
+            run(f"key new {name}")
+        run("init --name 'Hospital consortium' --founder aurora --founder birch --founder coast --founder university:2", start)
+        decide("authorize-model did:example:sepsis-warning --scope environment=prod --duration 90d --title 'Early warning 2.1'", "university aurora birch", start)
+        beds = decide("authorize-agent did:example:bed-scheduler --title 'Bed scheduler'", "")
+        copied = shutil.copytree(self.dir / "demo/keys", self.dir / "copied")
+        run(f"vote {beds} reject --as coast --keys {copied} --out {self.dir}/second.json")
+        run(f"vote {beds} approve --as coast")
+        run(f"submit {self.dir}/second.json", code=3)
+        decide("replace-key coast --key coast-2 --title 'The old key was copied'", "aurora birch university")
+        decide("revoke-model did:example:sepsis-warning --title 'Too many false alarms'", "university birch")
+
+    def run(self, *arguments, given=None, code=0):
         done = subprocess.run([self.althing, *arguments], env=self.environment, input=given, capture_output=True, text=True)
-        if done.returncode:
+        if done.returncode != code:
             sys.exit(f"{arguments}: {done.stderr}")
         return done.stdout
 
@@ -63,12 +92,13 @@ class Browser:
     def __init__(self, chromium):
         self.playwright = sync_playwright().start()
         # A container's root has no sandbox of its own to give.
-        self.browser = self.playwright.chromium.launch(executable_path=chromium, args=["--no-sandbox"])
+        self.browser = self.playwright.chromium.launch(executable_path=chromium, args=["--no-sandbox", "--disable-gpu"])
 
     def open(self, url, within, width=1100, height=900, **options):
         """A page that keeps its errors, and every request for something that is not `within`."""
         viewport = {"width": width, "height": height}
         page = self.browser.new_context(reduced_motion="reduce", viewport=viewport, **options).new_page()
+        page.set_default_timeout(90_000)
         page.errors = []
         page.on("console", lambda message: page.errors.append(message.text) if message.type == "error" else None)
         page.on("pageerror", lambda error: page.errors.append(str(error)))
@@ -86,10 +116,9 @@ def close(page, what):
 
 def looks_right(page, what):
     """Nothing is wider than the screen, and axe finds nothing, everything unfolded."""
-    wide, screen = page.evaluate("[document.documentElement.scrollWidth, innerWidth]")
+    wide, screen = page.evaluate("[document.documentElement.scrollWidth, document.documentElement.clientWidth]")
     check(wide <= screen, f"{what}: the page is {wide} wide, the screen {screen}")
-    for details in page.query_selector_all("details:not(.bytes)"):
-        details.evaluate("element => { element.open = true }")
+    page.evaluate("for (const details of document.querySelectorAll('details:not(.bytes)')) details.open = true")
     page.evaluate(AXE)
     found = page.evaluate("axe.run(document, {resultTypes: ['violations']})")["violations"]
     check(not found, f"{what}: {[(it['id'], it['nodes'][0]['html'][:120]) for it in found]}")
@@ -102,6 +131,6 @@ def verified(page):
     return page.inner_text("#verify-result")
 
 
-def save(page, file):
-    page.screenshot(path=file)
-    Image.open(file).convert("RGB").quantize(64).save(file, optimize=True)
+def save(page, file, **options):
+    page.screenshot(path=file, **options)
+    Image.open(file).convert("RGB").quantize(256, method=Image.Quantize.MAXCOVERAGE).save(file, optimize=True)

@@ -15,7 +15,7 @@ from pathlib import Path
 from urllib.request import Request, urlopen
 from xml.etree import ElementTree
 
-from common import Browser, Ledger, check, close, looks_right, save, verified
+from common import WITHOUT_ML_DSA, Browser, Ledger, check, close, looks_right, save, verified
 
 PREVIOUS = rb'("prev_hash":")[0-9a-f]{64}'
 
@@ -58,7 +58,7 @@ def every_page_is_for_everybody(server, ledger):
 def leads_from_question_to_answer(server, ledger):
     page = server.open("/")
     page.click("main a:has-text('night-porter')")
-    check("Night porter <b>" in page.inner_text("article") and "\\u{202e}" in page.inner_text("blockquote"), "hostile words are text")
+    check("Night porter <b>" in page.inner_text("article") and "\\u{202e}" in page.inner_text(".case"), "hostile words are text")
     page.click("text=Every entry about it")
     check(page.locator("#timeline-rows > li").count() == 2, "a proposal: its entries")
     page.fill("[name=q]", "sepsis")
@@ -66,13 +66,13 @@ def leads_from_question_to_answer(server, ledger):
     page.click("main a:text-is('did:example:sepsis-warning')")
     check("revoked" in page.inner_text("article.why"), "a search: its answer")
     page.click("nav.sections >> text=Models & agents")
-    page.fill("[name=subject]", "did:example:sepsis-warning")
-    page.fill("[name=context]", "environment=prod")
-    page.keyboard.press("Enter")
+    page.click("th a:has-text('sepsis-warning')")
+    page.select_option("select[name=context]", "environment=prod")
+    page.click("text=May it run?")
     page.wait_for_url("**context=environment*")
-    check("revoked" in page.inner_text("article.why"), "a question: its answer")
+    check(page.get_attribute("#answer", "data-reason") == "revoked", "a question: its answer")
     page.locator(".tree a:has-text('decision')").last.click()
-    check(page.locator("article.proposal").count() == 1, "an answer: the decision that it comes from")
+    check(page.locator("article.decision").count() == 1, "an answer: the decision that it comes from")
     page.goto(server.url + "/verify")
     page.keyboard.press("Tab")
     check(page.evaluate("document.activeElement.className") == "skip", "keyboard: the way past the navigation comes first")
@@ -123,6 +123,9 @@ def decides(page, downs, reason):
 
 
 def signs(page, key, direction="Tab"):
+    if not page.is_visible("#signing-key"):
+        reach(page, "#signing summary", direction)
+        page.keyboard.press("Enter")
     reach(page, "#signing-key", direction)
     with page.expect_file_chooser() as chooser:
         page.keyboard.press("Space")
@@ -131,7 +134,7 @@ def signs(page, key, direction="Tab"):
     page.keyboard.press("Enter")
 
 
-def members_vote_in_their_browsers(server, ledger, pictures):
+def members_vote_in_their_browsers(server, ledger):
     """From the address to a vote with a reason, and to another one: by keyboard alone, with the member's own key."""
     keys, place = ledger.dir / "demo/keys", f"/proposals/{ledger.open['proposal_id']}"
     for voter, options in ("aurora", {}), ("birch", {"width": 390, "color_scheme": "dark"}):
@@ -141,14 +144,11 @@ def members_vote_in_their_browsers(server, ledger, pictures):
         reach(page, f"main a[href='{place}']")
         page.keyboard.press("Enter")
         page.wait_for_url("**" + place)
-        check("may act" in page.inner_text("article h3"), "it says what is voted on")
+        check("may act" in page.inner_text("h2"), "it says what is voted on")
         decides(page, 1, f"{voter} has doubts.")
-        if pictures:
-            page.evaluate("document.querySelector('article').scrollIntoView()")
-            save(page, pictures / f"served-vote{'-phone' if options else ''}.png")
         signs(page, keys / "mallory.pem")
         page.wait_for_selector("#signing-result .notice")
-        check("signs for no member" in page.inner_text("#signing-result"), "a key of nobody's")
+        check("no current member" in page.inner_text("#signing-result"), "a key of nobody's")
         signs(page, keys / f"{voter}.pem", "Shift+Tab")
         page.wait_for_selector(f"td:has-text('{voter} has doubts.')")
         check(f"Recorded: {voter} rejects" in page.inner_text(".notice.good"), "it says that the vote was recorded")
@@ -162,7 +162,7 @@ def members_vote_in_their_browsers(server, ledger, pictures):
         check(given[voter] == ("abstain", "Let the others decide.\nI \"know\" too little: ä 東"), f"{given}")
 
 
-def members_propose_in_their_browsers(server, ledger, pictures):
+def members_propose_in_their_browsers(server, ledger):
     """From a wish to a vote on it: what it would do is shown, and what is wrong with it."""
     keys = ledger.dir / "demo/keys"
     for proposer, options in ("aurora", {}), ("birch", {"width": 390, "color_scheme": "dark"}):
@@ -185,8 +185,6 @@ def members_propose_in_their_browsers(server, ledger, pictures):
         page.wait_for_selector("#preview")
         check("may run, environment test, max_beds 7, for 30 days" in page.inner_text("#preview"), "it says what is proposed")
         looks_right(page, "a proposal")
-        if pictures and not options:
-            save(page, pictures / "served-propose.png")
         page.fill("[name=duration]", "90 days")
         check("The form has changed." in page.inner_text(".ballot") and not page.is_visible("#signing"), "nobody signs something else")
         page.keyboard.press("Enter")
@@ -216,11 +214,11 @@ def what_was_signed_elsewhere_is_handed_in(server, ledger):
 def a_members_own_server_signs(ledger, browser):
     with Server(ledger, browser, "--sign-as", "coast-2") as server:
         page = server.open("/")
-        page.click("h3:has-text('Waits for your vote') + ul a")
-        page.click("text=Log in")
+        page.click("h3:has-text('for your vote') + ul a")
+        page.click("main >> text=Log in")
         page.fill("#token", ledger.token("sign"))
         page.keyboard.press("Enter")
-        page.wait_for_selector("button:has-text('Vote for coast')")
+        page.wait_for_selector("text=This server signs for coast")
         looks_right(page, "a vote")
         decides(page, 1, "Not at night.")
         page.keyboard.press("Tab")
@@ -229,7 +227,7 @@ def a_members_own_server_signs(ledger, browser):
         page.goto(server.url + "/authorizations?subject=did:example:sepsis-warning&kind=model")
         page.click("text=Propose to renew it")
         check("for 90 days" in page.inner_text("#preview"), "a renewal says what it does")
-        page.click("text=Propose it for coast")
+        page.click("text=Sign and propose")
         page.wait_for_url("**/proposals/*")
         check("Proposed by coast" in page.inner_text("article"), "the server has signed the proposal")
         check("approve" in page.inner_text("table.votes tr:has-text('coast')"), "the server has signed a vote for it")
@@ -257,13 +255,16 @@ def no_lie_passes(server, ledger, pictures):
 
     for name, path, lie, says in [
         ("the truth", "**/v1/segments/*", lambda body: body, f"verified all {len(lines)} lines"),
-        ("a changed vote", "**/v1/segments/*", lambda body: body.replace(line, line.replace(b'"approve"', b'"abstain"', 1)), f"Entry {seq} does not hold"),
+        ("a changed vote", "**/v1/segments/*", lambda body: body.replace(line, line.replace(b'"approve"', b'"abstain"', 1)), f"Entry {seq} is invalid"),
         ("a forged vote", "**/v1/segments/*", lambda _: signed_by_nobody(lines, seq), "The member has not signed this"),
-        ("a missing line", "**/v1/segments/*", lambda body: body.replace(lines[8], b""), "Entry 9 does not hold"),
-        ("half an answer", "**/v1/segments/*", lambda body: body[:-last], "The server did not give"),
+        ("a forged vote, without ML-DSA", "**/v1/segments/*", lambda _: signed_by_nobody(lines, seq), "The member has not signed this"),
+        ("a missing line", "**/v1/segments/*", lambda body: body.replace(lines[8], b""), "Entry 9 is invalid"),
+        ("half an answer", "**/v1/segments/*", lambda body: body[:-last], "The server did not send"),
         ("a missing end", "**/v1/segments", lambda body: json.dumps(shorter(json.loads(body))), "the end was cut off"),
     ]:
         page = server.open("/verify")
+        if "without ML-DSA" in name:
+            page.evaluate(f"() => {{ {WITHOUT_ML_DSA} }}")
         page.route(path, lambda route, _, lie=lie: route.fulfill(body=lie(route.fetch().body())))
         page.fill("#verify-note", ledger.checkpoint.read_text())
         found = verified(page)
@@ -287,7 +288,7 @@ def a_token_opens_the_pages(ledger, browser):
         page.wait_for_url(server.url + "/evidence")
         check(page.locator("article.evidence").count() == 1, "login: where one wanted to go")
         [cookie] = page.context.cookies()
-        check(cookie["httpOnly"] and cookie["sameSite"] == "Strict" and token not in cookie["value"], f"login: {cookie}")
+        check(cookie["httpOnly"] and cookie["sameSite"] == "Lax" and token not in cookie["value"], f"login: {cookie}")
         page.goto(server.url + "/verify")
         check("verified all" in verified(page), "login: it verifies")
         page.click("text=Log out")
@@ -298,26 +299,17 @@ def a_token_opens_the_pages(ledger, browser):
         close(page, "login")
 
 
-def take_pictures(server, pictures):
-    for name, path in ("today", "/"), ("why", "/authorizations?subject=did:example:sepsis-warning&kind=model"):
-        page = server.open(path, height=960)
-        save(page, pictures / f"served-{name}.png")
-        close(page, name)
-
-
 def main():
     althing, chromium = str(Path(sys.argv[1]).resolve()), sys.argv[2]
     pictures = Path(sys.argv[3]) if len(sys.argv) > 3 else None
     with tempfile.TemporaryDirectory() as directory:
         ledger, browser = Ledger(althing, directory), Browser(chromium)
         with Server(ledger, browser) as server:
-            if pictures:
-                take_pictures(server, pictures)
             every_page_is_for_everybody(server, ledger)
             leads_from_question_to_answer(server, ledger)
             every_front_says_the_same(server, ledger)
-            members_vote_in_their_browsers(server, ledger, pictures)
-            members_propose_in_their_browsers(server, ledger, pictures)
+            members_vote_in_their_browsers(server, ledger)
+            members_propose_in_their_browsers(server, ledger)
             what_was_signed_elsewhere_is_handed_in(server, ledger)
             no_lie_passes(server, ledger, pictures)
         a_members_own_server_signs(ledger, browser)

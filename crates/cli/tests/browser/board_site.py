@@ -1,0 +1,203 @@
+"""The demo's board behind nginx, and people with browsers, for board_jobs.py."""
+
+import json
+import os
+import re
+import secrets
+import socket
+import subprocess
+import time
+from contextlib import ExitStack
+from pathlib import Path
+
+from common import WITHOUT_ML_DSA, check, looks_right, save
+
+GUIDE = Path(__file__).parents[4] / "docs/server.md"
+
+
+def free_port():
+    with socket.socket() as listener:
+        listener.bind(("127.0.0.1", 0))
+        return listener.getsockname()[1]
+
+
+def wait_until(condition, what):
+    deadline = time.monotonic() + 120
+    while not condition():
+        check(time.monotonic() < deadline, what)
+        time.sleep(0.1)
+
+
+def is_listening(port):
+    with socket.socket() as client:
+        return client.connect_ex(("127.0.0.1", port)) == 0
+
+
+class Site(ExitStack):
+    def __init__(self, althing, browser, directory, is_phone, pictures):
+        super().__init__()
+        self.althing, self.browser, self.dir = althing, browser, Path(directory)
+        self.is_phone, self.pictures, self.pages = is_phone, pictures, []
+        places = {f"ALTHING_{name.upper()}": str(self.dir / name) for name in ("ledger", "keys", "state")}
+        self.environment = {**os.environ, **places}
+        # nginx workers drop their privileges, and buffer large bodies here.
+        self.dir.chmod(0o755)
+
+    def start(self, *command, port=None, **options):
+        process = subprocess.Popen([str(part) for part in command], env=self.environment, text=True, **options)
+        self.callback(process.wait)
+        self.callback(process.terminate)
+        if port:
+            wait_until(lambda: process.poll() is not None or is_listening(port), f"{command[0]} listens")
+            check(process.poll() is None, f"{command} runs")
+        return process
+
+    def run(self, *arguments):
+        done = subprocess.run(
+            [self.althing, *map(str, arguments), "--json"],
+            env=self.environment,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        check(done.returncode == 0 or arguments[0] == "check", f"{arguments}: {done.stdout} {done.stderr}")
+        return json.loads(done.stdout or "null")
+
+    def approve(self, page, *members):
+        for member in members:
+            self.run("vote", page.url.rsplit("/", 1)[1], "approve", "--as", member)
+
+    def nginx(self, port, locations):
+        temporary = "".join(
+            f"{kind}_temp_path {self.dir}/{kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
+        )
+        config = self.dir / f"nginx-{port}.conf"
+        config.write_text(f"""daemon off; pid {config}.pid; events {{}}
+            http {{ access_log off; {temporary} server {{ listen 127.0.0.1:{port}; {locations} }} }}""")
+        self.start("nginx", "-e", "stderr", "-c", config, port=port)
+
+    def serve(self, url, *options):
+        port, self.url = free_port(), url
+        self.server = self.start(
+            self.althing,
+            "serve",
+            "--listen",
+            f"127.0.0.1:{port}",
+            "--url",
+            url,
+            "--quiet",
+            "--log",
+            "error",
+            *options,
+            port=port,
+        )
+        return port
+
+    def serve_behind_nginx(self):
+        """With nginx's default limits. The phone's site is below a path."""
+        port = free_port()
+        inner = self.serve(f"http://localhost:{port}{'/board' if self.is_phone else ''}", "--access", "tokens")
+        self.nginx(port, f"location / {{ proxy_pass http://127.0.0.1:{inner}; }}")
+
+    def serve_behind_company_login(self, tools):
+        """With the nginx configuration from the manual. Returns the address that bypasses the proxy."""
+        self.server.terminate()
+        self.server.wait()
+        port, provider, proxy, secret = free_port(), free_port(), free_port(), secrets.token_hex(32)
+        (self.dir / "proxy-secret").write_text(secret + "\n")
+        inner = self.serve(
+            f"http://localhost:{port}",
+            "--sign-as",
+            "visitor",
+            "--proxy-secret-file",
+            self.dir / "proxy-secret",
+            "--proxy-allow",
+            "group:ai-board=sign,operator",
+            "--proxy-allow",
+            "user:Audit@clinic.example=read",
+        )
+        callback, quiet = f"{self.url}/oauth2/callback", {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
+        self.start("node", tools / "identity_provider.mjs", provider, callback, port=provider, **quiet)
+        self.start(
+            "oauth2-proxy",
+            "--provider=oidc",
+            f"--oidc-issuer-url=http://127.0.0.1:{provider}",
+            "--client-id=althing",
+            "--client-secret=test-secret",
+            f"--redirect-url={callback}",
+            f"--http-address=127.0.0.1:{proxy}",
+            "--email-domain=*",
+            f"--cookie-secret={secrets.token_hex(16)}",
+            "--cookie-secure=false",
+            "--code-challenge-method=S256",
+            "--set-xauthrequest",
+            "--skip-provider-button",
+            "--upstream=static://202",
+            port=proxy,
+            **quiet,
+        )
+        [locations] = re.findall(r"```nginx\n(.*?)```", GUIDE.read_text(), re.DOTALL)
+        self.nginx(
+            port, locations.replace(":4180", f":{proxy}").replace(":8460", f":{inner}").replace("SECRET", secret)
+        )
+        return f"http://localhost:{inner}"
+
+    def person(self, url, has_prf=True):
+        """A new browser with its own passkey store."""
+        device = (
+            {"width": 390, "height": 844, "is_mobile": True, "has_touch": True, "color_scheme": "dark"}
+            if self.is_phone
+            else {"width": 1280, "height": 860}
+        )
+        page = self.browser.open("about:blank", ("http://localhost:", "http://127.0.0.1:", "blob:", "file:"), **device)
+        if self.is_phone:
+            page.add_init_script(WITHOUT_ML_DSA)
+            page.add_init_script("{ const now = Date.now; Date.now = () => now() + 600_000; }")
+        session = page.context.new_cdp_session(page)
+        session.send("WebAuthn.enable")
+        session.send(
+            "WebAuthn.addVirtualAuthenticator",
+            {
+                "options": {
+                    "protocol": "ctap2",
+                    "ctap2Version": "ctap2_1",
+                    "transport": "internal",
+                    "hasResidentKey": True,
+                    "hasUserVerification": True,
+                    "isUserVerified": True,
+                    "hasPrf": has_prf,
+                }
+            },
+        )
+        self.pages.append(page)
+        page.goto(url)
+        return page
+
+    def with_token(self, name, path, *options):
+        page = self.person(self.url + path)
+        page.fill("#token", self.run("token", "create", name, "--scope", "read", *options)["secret"])
+        page.click("form.login button")
+        page.wait_for_selector(f".reader:has-text('{name}')")
+        return page
+
+    def sign_with_file(self, page, member):
+        page.set_input_files("#signing-key", self.dir / f"keys/{member}.pem")
+        sign(page)
+
+    def inspect(self, page, name):
+        page.wait_for_load_state()
+        if self.pictures:
+            save(page, self.pictures / f"{name}{'-phone' if self.is_phone else ''}.png", full_page=True)
+        looks_right(page, name)
+
+    def close_pages(self):
+        for page in self.pages:
+            # Browsers log the refusals that the jobs provoke.
+            errors = [error for error in page.errors if not re.search(r"status of 40[134]", error)]
+            check(not errors, f"{page.url}: {errors}")
+            page.context.close()
+
+
+def sign(page):
+    with page.expect_navigation():
+        page.click("button:has-text('Sign and')")
