@@ -195,3 +195,27 @@ fn the_way_out_of_a_thousand_expired_grants_works() {
     group.pass(&[0], actions::revoke("triage"));
     assert!(group.try_propose(0, grant).is_ok());
 }
+
+#[test]
+fn a_check_names_an_expired_grant_before_a_newer_revoked_one() {
+    let mut group = TestGroup::of(&[1]);
+    let brief = Proposal::authorize_model("triage")
+        .duration(Seconds::MINUTE)
+        .build()
+        .unwrap()
+        .action;
+    let [_, expired, newest] = [(); 3].map(|()| group.pass(&[0], brief.clone()));
+    let successor = Proposal::authorize_model("triage-2").replaces(newest);
+    group.pass(&[0], successor.build().unwrap().action);
+    group.wait(60);
+    let verdict = group.state.grants.check(
+        GrantKind::Model,
+        &actions::model("triage"),
+        &Context::default(),
+        group.now,
+    );
+    assert_eq!(
+        (verdict.reason, verdict.grant),
+        (CheckReason::Expired, Some(expired))
+    );
+}

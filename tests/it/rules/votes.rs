@@ -240,3 +240,15 @@ fn a_decision_cut_off_by_a_failover_follows_the_next_effect() {
     group.pass(&[0, 1], authorize("billing"));
     assert!(group.state.grants.stands(proposal));
 }
+
+#[test]
+fn a_member_change_recounts_open_votes_at_once() {
+    let mut group = TestGroup::of(&[2, 2, 2]);
+    let proposal = group.pass(&[0], authorize("triage"));
+    let [lower, restore] = [1, 2].map(|weight| Action::ChangeNode(group.change(0, weight)));
+    group.pass(&[1, 2], lower);
+    group.vote(1, proposal, Approve).unwrap();
+    assert_eq!(group.status(proposal), Open);
+    group.pass(&[1, 2], restore);
+    assert_eq!(group.status(proposal), Passed);
+}
