@@ -16,6 +16,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::slice;
 
+use crate::heads::LeafCache;
 use crate::outbox::{self, SentStatement};
 use crate::{CopyError, HostConnection};
 use althing::authorization::Installation;
@@ -56,6 +57,7 @@ pub struct LedgerCopy {
     writer: Option<Writer>,
     /// The last stored checkpoint, whose signatures need no second check.
     verified: Option<Checkpoint>,
+    leaves: LeafCache,
 }
 
 /// A copy that holds everything that the host has signed.
@@ -107,6 +109,7 @@ impl LedgerCopy {
             view: None,
             writer: None,
             verified: None,
+            leaves: LeafCache::default(),
         }
     }
 
@@ -137,6 +140,10 @@ impl LedgerCopy {
         host: &dyn HostConnection,
         now: Timestamp,
     ) -> Result<Synced, CopyError> {
+        if let Ok(Some(view)) = self.existing() {
+            // Nothing about the outbox may stop the fetch. Resending reports the same failure.
+            let _ = outbox::migrate(&self.dir, view.state.term);
+        }
         let mut synced = self.pull_and_cosign(host, now)?;
         let resent = self.resend(host, &synced.status, now);
         if matches!(resent, Ok(true)) {

@@ -1,5 +1,8 @@
 //! The host's side of checkpoints: it signs how far the ledger has grown, and collects who has seen the same.
 
+mod leaves;
+
+use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 
@@ -13,6 +16,8 @@ use althing::rules::tree_head::{Cosignature, TreeHead};
 use althing::storage::LedgerFiles;
 use althing::{Checkpoint, State, Timestamp};
 
+pub(crate) use leaves::LeafCache;
+
 /// The signed heads of the ledger in a directory.
 #[derive(Debug)]
 pub struct SignedHeads {
@@ -22,6 +27,7 @@ pub struct SignedHeads {
     last: Option<Checkpoint>,
     /// The head, number of signatures and minute of the last write. Fresher signatures alone aren't worth a sync.
     stored: Option<(TreeHead, usize, u64)>,
+    leaves: LeafCache,
 }
 
 impl SignedHeads {
@@ -33,6 +39,7 @@ impl SignedHeads {
             key,
             last: None,
             stored: None,
+            leaves: LeafCache::default(),
         }
     }
 
@@ -55,7 +62,14 @@ impl SignedHeads {
             {
                 return Ok(last.clone());
             }
-            others.push(sign_head(key, &head, state, &self.dir, now)?);
+            others.push(sign_head(
+                key,
+                &head,
+                state,
+                &self.dir,
+                &mut self.leaves,
+                now,
+            )?);
         }
         let all = merge(&head, last, &others, state, now)?;
         Ok(self.keep(all, now))
@@ -96,9 +110,18 @@ pub(crate) fn sign_head(
     head: &TreeHead,
     state: &State,
     dir: &Path,
+    leaves: &mut LeafCache,
     now: Timestamp,
 ) -> Result<Checkpoint, SignError> {
-    let mut cosignature = key.sign_head(head, state, &LedgerFiles::of_dir(dir), now)?;
+    let (member, leaves) = (key.head_signer(state)?, RefCell::new(leaves));
+    let proof = |from| {
+        leaves
+            .borrow_mut()
+            .prove(&LedgerFiles::of_dir(dir), from, head.tree.size)
+    };
+    let mut cosignature =
+        key.journal
+            .sign_tree_head(&key.key, member, head, seconds(now), proof)?;
     if cosignature.posix_seconds != seconds(now) {
         // The journal has approved this head and returned an earlier signature of it. Only the date changes.
         cosignature.posix_seconds = seconds(now);

@@ -197,6 +197,7 @@ impl Node {
                 .begin_anew(self.dir())
                 .map_err(CopyError::from)?;
         }
+        replica.copy.prepare_writer();
         self.resume_if_host(&mut replica, &synced.status.view)?;
         Ok(synced.warning)
     }
@@ -207,6 +208,11 @@ impl Node {
             .copy
             .local()
             .clear(althing::authorization::Fault::Unreachable);
+        let view = self.ledger.view()?;
+        if view.state.members.present(view.state.host.node).is_none() {
+            // It goes on recording, so that the others can still decide until they have failed over.
+            let _ = replica.copy.check_membership(&view);
+        }
         let open = self.check_open(&[]);
         if open.is_ok() {
             for command in

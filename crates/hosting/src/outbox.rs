@@ -47,8 +47,17 @@ pub(crate) fn remove(dir: &Path, command: &Command) -> io::Result<()> {
     keep(dir, &all)
 }
 
+/// Notes the term of an outbox that an earlier version filled.
+pub(crate) fn migrate(dir: &Path, term: u64) -> io::Result<()> {
+    if dir.join(TERM).exists() || !dir.join(OUTBOX).exists() {
+        return Ok(());
+    }
+    let _lock = Lock::side_files(dir)?;
+    set_term(dir, term)
+}
+
 pub(crate) fn set_term(dir: &Path, term: u64) -> io::Result<()> {
-    if place::load(dir, TERM)?.unwrap_or(0) == term {
+    if place::load(dir, TERM)? == Some(term) {
         return Ok(());
     }
     place::store(dir, TERM, &term)
@@ -58,7 +67,7 @@ pub(crate) fn set_term(dir: &Path, term: u64) -> io::Result<()> {
 /// caller holds the lock.
 pub(crate) fn in_term(dir: &Path, term: u64, now: Timestamp) -> io::Result<Vec<SentStatement>> {
     let all = sent(dir)?;
-    if all.is_empty() || place::load(dir, TERM)?.unwrap_or(0) == term {
+    if all.is_empty() || place::load(dir, TERM)?.unwrap_or(term) == term {
         return Ok(all);
     }
     let (kept, lost): (Vec<_>, Vec<_>) = all

@@ -77,7 +77,7 @@ impl LedgerCopy {
         if is_recent && at_host.cosignature_of(node, key.key.public_key()) == own {
             return Ok(());
         }
-        let own = sign_head(key, shown.head(), state, &self.dir, now);
+        let own = sign_head(key, shown.head(), state, &self.dir, &mut self.leaves, now);
         if own.is_err() && self.keys.is_some() {
             // Its journal may have been replaced: open it again next time.
             self.key = None;

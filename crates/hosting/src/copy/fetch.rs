@@ -72,6 +72,14 @@ impl LedgerCopy {
         Ok(result)
     }
 
+    /// Opens the writer ahead of time. That replays the ledger, which must not delay the next revocation.
+    pub(crate) fn prepare_writer(&mut self) {
+        if self.writer.is_none() {
+            // A failure matters only once there is something to store.
+            let _ = self.write(|_| Ok(()));
+        }
+    }
+
     /// Verifies and stores the lines that follow `after`, unless another process was faster.
     pub(crate) fn store(&mut self, after: Head, lines: &[u8]) -> Result<(), LedgerError> {
         if after == Head::GENESIS {

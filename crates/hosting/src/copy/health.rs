@@ -4,29 +4,21 @@ use super::{LedgerCopy, Synced, check_offset};
 use crate::{CopyError, keyring};
 use althing::State;
 use althing::authorization::Fault;
+use althing::ledger::LedgerView;
 
 pub(super) const REMOVED: &str = "replica.removed";
 
 impl LedgerCopy {
     pub(crate) fn report_health(
         &self,
-        mut outcome: Result<Synced, CopyError>,
+        outcome: Result<Synced, CopyError>,
         clock_offset: Option<i64>,
     ) -> Result<Synced, CopyError> {
         let Some(view) = &self.view else {
             return outcome;
         };
         let (local, head) = (self.local(), view.tree_head());
-        match self.is_removed(&view.state) {
-            Some(true) => {
-                let detail = "this member was removed from the group";
-                let hint = "to keep reading, run `althing join URL --token-file FILE` with an empty --keys directory";
-                local.report(Fault::Removed, &head, detail);
-                outcome = Err(CopyError::coded(REMOVED, detail, hint));
-            }
-            Some(false) => local.clear(Fault::Removed),
-            None => {}
-        }
+        let outcome = self.check_membership(view).and(outcome);
         let is_skewed = check_offset(clock_offset).is_err();
         let found = match outcome.as_ref().map(|synced| synced.warning.as_ref()) {
             Err(error @ CopyError::Host(cause)) if cause.is_login_refused() => {
@@ -48,6 +40,21 @@ impl LedgerCopy {
             }
         }
         outcome
+    }
+
+    pub(crate) fn check_membership(&self, view: &LedgerView) -> Result<(), CopyError> {
+        match self.is_removed(&view.state) {
+            Some(true) => {
+                let detail = "this member was removed from the group";
+                let hint = "to keep reading, run `althing join URL --token-file FILE` with an empty --keys directory";
+                self.local()
+                    .report(Fault::Removed, &view.tree_head(), detail);
+                return Err(CopyError::coded(REMOVED, detail, hint));
+            }
+            Some(false) => self.local().clear(Fault::Removed),
+            None => {}
+        }
+        Ok(())
     }
 
     /// Returns whether the keys here belong only to removed members. `None` if they don't tell.

@@ -7,7 +7,7 @@ use std::thread;
 use althing::authorization::{Fault, Installation};
 use althing::testing::actions::{authorize, freeze, model, revoke};
 use althing::values::time::Seconds;
-use althing::{Action, Decision, GrantTerms};
+use althing::{Action, Command, Decision, GrantTerms};
 use althing_hosting::internal::{confirm_time, dismiss_lost};
 use althing_hosting::{dropped_statements, followed_host, known_checkpoint, sent};
 
@@ -407,4 +407,83 @@ fn a_fleet_gets_checkpoints_while_the_ledger_grows() {
         is_done.store(true, SeqCst);
         passed.unwrap();
     });
+}
+
+#[test]
+fn a_long_tail_is_restored_in_several_verified_requests() {
+    let world = World::new(3);
+    world.back_up(0);
+    for member in [1, 2] {
+        for _ in 0..55 {
+            world
+                .submit(0, &world.proposal(member, 0, revoke("y")).unwrap())
+                .unwrap();
+        }
+    }
+    world.pass_at(0, &[0, 1], revoke("x"));
+    world.step(1).unwrap();
+    world.restore(0, true);
+    let before = world.view(0).head.seq;
+    // After the entries, the checkpoint and the host's size, the reply to the first part is lost.
+    world.lost_reply.store(4, SeqCst);
+    world.step(1).unwrap_err();
+    assert!(world.view(0).head.seq > before);
+    assert_eq!(world.answer(0, "x"), "host.behind");
+    world.step(1).unwrap();
+    assert_eq!(world.answer(0, "x"), "revoked");
+}
+
+#[test]
+fn a_removed_member_allows_nothing_even_if_it_is_the_host() {
+    for removed in [0, 2] {
+        let world = World::new(3);
+        world.pass_at(
+            0,
+            &[0, 1],
+            Action::RemoveNode {
+                node: world.ids[removed],
+            },
+        );
+        world.settle();
+        world.start(removed);
+        assert_eq!(
+            (world.answer(removed, "x"), world.answer(1, "x")),
+            ("replica.removed", "granted")
+        );
+    }
+}
+
+#[test]
+fn a_damaged_side_file_is_reported_and_hides_no_revocation() {
+    for name in [
+        "outbox.json",
+        "dropped-statements.json",
+        "election.json",
+        "candidacy.json",
+    ] {
+        let world = World::new(3);
+        fs::write(world.dir(1).join(name), "{").unwrap();
+        world.pass_at(0, &[0, 2], revoke("x"));
+        assert!(!matches!(world.step(1), Ok(None)), "{name}");
+        assert_eq!(world.answer(1, "x"), "revoked", "{name}");
+        assert_eq!(fs::read(world.dir(1).join(name)).unwrap(), b"{");
+    }
+}
+
+#[test]
+fn a_takeover_that_a_crash_interrupted_is_completed() {
+    let world = World::new(3);
+    world.stop(0);
+    world.stand(1).unwrap();
+    world.back_up(1);
+    world.support(2, 1).unwrap();
+    // Only the entry was written.
+    copy_dir(
+        &world.dir(1).join("ledger"),
+        &world.dir(1).with_extension("backup").join("ledger"),
+    );
+    world.restore(1, false);
+    assert!(!world.node(1).unwrap().is_host());
+    world.settle();
+    assert_eq!(world.submit(1, &Command::RecordState).unwrap().len(), 1);
 }

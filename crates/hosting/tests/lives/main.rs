@@ -1,7 +1,7 @@
 //! Hosts and replicas on a simulated network with injected clocks: scripted incidents, and random lives.
 //!
 //! ```sh
-//! ALTHING_LIVES=5000 cargo test --release -p althing-hosting --test lives
+//! ALTHING_LIVES=5000 cargo test --release -p althing-hosting --test lives -- random
 //! ALTHING_SEED=17 cargo test --test lives -- random
 //! ```
 

@@ -4,7 +4,6 @@
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -263,7 +262,7 @@ fn a_login_with_the_hosts_time_reads_but_confirms_nothing() {
 fn a_server_logs_in_with_its_rotated_key_and_learns_of_its_removal() {
     let group = group();
     let token = read_token(&group, "b");
-    group.serve("b");
+    group.serve_with("b", "--sign-as b");
     let get = |path: &str| {
         let request = format!(
             "GET {path} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\r\n"
@@ -277,6 +276,15 @@ fn a_server_logs_in_with_its_rotated_key_and_learns_of_its_removal() {
     group.serve("a");
     group.decide("authorize-model urn:m:y", &["a", "c"]);
     eventually(|| get("/v1/check?kind=model&subject=urn:m:y").contains("\"allowed\":true"));
+    let signer = group.json("b", "token create signer --scope sign")["secret"].clone();
+    let draft = r#"{"title":"T","action":{"kind":"revoke-model","subject":"urn:m:y"}}"#;
+    let request = format!(
+        "POST /v1/proposals HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {}\r\ncontent-length: {}\r\n\r\n{draft}",
+        signer.as_str().unwrap(),
+        draft.len()
+    );
+    let proposed = String::from_utf8(forward(group.one("b").port, &request)).unwrap();
+    assert!(proposed.starts_with("HTTP/1.1 200"), "{proposed}");
     group.stop("b");
     group.decide("remove-node b", &["a", "c"]);
     let removal = group.json("a", "verify")["entries"].clone();
@@ -328,7 +336,7 @@ fn a_renewed_certificate_is_served_and_a_private_ca_is_trusted() {
     group.stop("a");
     group.serve_with("a", "--tls-cert certificate --tls-key key");
     let line = format!("join https://localhost:{}", group.one("a").port);
-    let mut join: Command = group.command("b", &line);
+    let mut join = group.command("b", &line);
     join.env("SSL_CERT_FILE", vectors.join("tls-renewed-ca.pem"));
     assert!(
         ran(&line, join.output().unwrap())
