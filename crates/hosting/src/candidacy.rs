@@ -44,6 +44,11 @@ impl Candidacy {
     ) -> Result<HostElection, CopyError> {
         let (state, tree) = (&view.state, view.merkle.tree_root());
         let node = key.head_signer(state)?;
+        // Standing again moves on to the next term. Otherwise a split vote on an unchanged ledger would never end.
+        let last = Self::of(dir)
+            .ok()
+            .flatten()
+            .map_or(0, |own| own.statement.content().term);
         let mut change = HostChange {
             host: Host {
                 node,
@@ -52,7 +57,7 @@ impl Candidacy {
             ledger: state.ledger,
             root: tree.root,
             size: tree.size,
-            term: state.term + 1,
+            term: state.term.max(last) + 1,
         };
         // Whoever has signed for another one stands for the next term.
         let signature = loop {

@@ -26,7 +26,7 @@ pub enum CopyError {
         found: LedgerId,
     },
     /// Whoever answers was the host once.
-    #[error("that server is no longer the host: the host is {name}{}", url.as_ref().map_or_else(String::new, |url| format!(", at {url}")))]
+    #[error("that server missed a failover: the host is {name}{}. Run `althing join` with the host's address; if that is the same server, run `althing join MEMBER-URL` there", url.as_ref().map_or_else(String::new, |url| format!(", at {url}")))]
     FormerHost {
         /// The name of the host.
         name: String,

@@ -50,7 +50,11 @@ impl RestoredEntries {
             reached == signed || proof.is_ok_and(|proof| proof.proves(&reached, &signed));
         // The lines may include a change of the host's key.
         host_signature(&checkpoint, &replayed.state)?;
-        (is_covered && checkpoint.head().origin == view.tree_head().origin).then_some(lines)
+        // They may also include its re-election, but another host's entries belong in a replica.
+        let (origin, state) = (checkpoint.head().origin, &replayed.state);
+        let is_own = (origin.ledger, origin.term, &state.host)
+            == (state.ledger, state.term, &view.state.host);
+        (is_covered && is_own).then_some(lines)
     }
 }
 

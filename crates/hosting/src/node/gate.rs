@@ -10,10 +10,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{Node, NodeError};
 use crate::time::{agree, from_seconds, seconds};
-use crate::{Candidacy, known_checkpoint, lock, place, restore};
+use crate::{Candidacy, CopyError, known_checkpoint, lock, place, restore};
 use althing::authorization::{Fault, Installation, host_signature};
-use althing::keys::MlDsaVerifier;
+use althing::keys::{JournalError, MlDsaVerifier};
 use althing::ledger::LedgerView;
+use althing::ledger::signing::SignError;
 use althing::values::time::Seconds;
 use althing::{Command, NodeId, State, Timestamp};
 
@@ -102,7 +103,17 @@ impl Node {
         drop(gate);
         if trusted_at.is_some() {
             // Signing shows whether the journal knows a longer history.
-            let _ = self.sign_head(None);
+            if let Err(NodeError::Copy(CopyError::Sign(SignError::Journal(
+                JournalError::Promised { term },
+            )))) = self.sign_head(None)
+                && matches!(Candidacy::of(self.dir()), Ok(None))
+            {
+                // The directory knows nothing of an election that its key took part in.
+                let mut later = view.tree_head();
+                (later.origin.term, later.tree.size) = (view.state.term + 1, 1);
+                let detail = format!("its key has signed for the host of term {term}");
+                Installation::at(self.dir()).report(Fault::HostBehind, &later, &detail);
+            }
             // The writer records deadlines. If it can't start, the next submission says why.
             let _ = self.ledger.submit_then(Vec::new(), drop);
         }

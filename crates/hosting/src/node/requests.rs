@@ -173,7 +173,9 @@ impl Node {
         let _changing = lock(&self.changing);
         let view = self.ledger.view()?;
         let is_longer = |shown: &Checkpoint| {
-            shown.head().origin == view.tree_head().origin && shown.head().tree.size > view.head.seq
+            shown.head().origin.ledger == view.state.ledger
+                && shown.head().origin.term >= view.state.term
+                && shown.head().tree.size > view.head.seq
         };
         let Some(shown) = offered
             .checkpoint()

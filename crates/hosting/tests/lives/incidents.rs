@@ -487,3 +487,26 @@ fn a_takeover_that_a_crash_interrupted_is_completed() {
     world.settle();
     assert_eq!(world.submit(1, &Command::RecordState).unwrap().len(), 1);
 }
+
+#[test]
+fn standing_again_ends_a_split_vote() {
+    let world = World::new(3);
+    world.stop(0);
+    world.stand(1).unwrap();
+    world.stand(2).unwrap();
+    assert_eq!(world.support(2, 1).unwrap_err().code(), "host.promised");
+    world.elect(1, &[2]);
+}
+
+#[test]
+fn a_host_restored_to_before_its_re_election_catches_up() {
+    let world = World::new(3);
+    world.back_up(0);
+    world.elect(0, &[1]);
+    world.pass_at(0, &[0, 1], revoke("x"));
+    world.step(1).unwrap();
+    world.restore(0, false);
+    assert_eq!(world.answer(0, "x"), "host.behind");
+    world.settle();
+    assert_everyone(&world, "x", "revoked");
+}
