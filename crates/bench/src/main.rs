@@ -15,6 +15,7 @@ mod inventory;
 mod pages;
 mod program;
 mod records;
+mod replicas;
 
 use std::env;
 use std::error::Error;
@@ -41,7 +42,7 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --profile dist -p althing-bench [-- PART]
 
-PART is ledgers, growth, cedar, summaries, votes, enforcement, clients, inventory, pages, formats or records;
+PART is ledgers, growth, cedar, summaries, votes, enforcement, clients, replicas, inventory, pages, formats or records;
 all of them by default, which takes eight minutes and 2 GB of disk.
 Needs openssl and Python 3, and cedarpy for the comparison with Cedar.";
 
@@ -85,6 +86,7 @@ fn run() -> Outcome {
         ("votes", write),
         ("enforcement", enforcement::measure),
         ("clients", clients::record),
+        ("replicas", replicas::revoke),
         ("pages", pages::show),
         ("inventory", inventory::show),
         ("formats", records::formats),

@@ -34,7 +34,8 @@ pub struct Network {
     pub lost_reply: AtomicI64,
     /// True once a host has served signatures on two conflicting histories of one term.
     pub has_forked: AtomicBool,
-    pub signed: Mutex<(Vec<TreeHead>, BTreeMap<u64, Vec<LeafHash>>)>,
+    pub served_heads: Mutex<Vec<TreeHead>>,
+    pub longest_by_term: Mutex<BTreeMap<u64, Vec<LeafHash>>>,
 }
 
 impl Network {
@@ -58,7 +59,8 @@ impl Network {
     }
 
     fn witness(&self, host: usize, head: &TreeHead) {
-        let (seen, longest) = &mut *self.signed.lock().unwrap();
+        let mut seen = self.served_heads.lock().unwrap();
+        let mut longest = self.longest_by_term.lock().unwrap();
         if seen.contains(head) {
             return;
         }
