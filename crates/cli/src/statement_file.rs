@@ -26,7 +26,7 @@ pub fn write(path: &Path, command: &Command, output: &CliOutput) -> Result<(), C
     })?;
     write_text(path, &(line + "\n"), output)?;
     if path != Path::new("-") {
-        output.note("whoever has the ledger records it with `althing submit FILE`");
+        output.note("record it with `althing submit FILE` on a machine that has the ledger");
     }
     Ok(())
 }

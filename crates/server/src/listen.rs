@@ -97,7 +97,7 @@ pub(crate) async fn run(
         _ = interrupted.recv() => {}
     }
     drop(listener);
-    tracing::info!("ending: no more connections are taken");
+    tracing::info!("shutting down: no longer accepting connections");
     service.ending.send_replace(true);
     if timeout(grace, front.served.shutdown()).await.is_err() {
         tracing::warn!("some connections did not end in time");
@@ -124,7 +124,7 @@ fn allowed(wanted: usize) -> usize {
         tracing::warn!(
             files,
             connections = possible,
-            "the limit of open files allows fewer"
+            "the open-file limit allows fewer connections"
         );
     }
     wanted.min(possible).max(1)
@@ -189,7 +189,7 @@ impl Front {
             match timeout(patience, tls.accept(stream)).await {
                 Ok(Ok(stream)) => client.speak(stream).await,
                 Ok(Err(error)) => tracing::debug!(peer = %address, %error, "no TLS"),
-                Err(_) => tracing::debug!(peer = %address, "TLS took too long"),
+                Err(_) => tracing::debug!(peer = %address, "the TLS handshake timed out"),
             }
         }
     }

@@ -251,12 +251,7 @@ fn advice(
     found: &Verdict,
 ) -> Option<String> {
     let grant = || state.grants.get(found.grant?);
-    let renew = |end| {
-        format!(
-            "That was {} UTC. A vote can give it another one.",
-            time(end)
-        )
-    };
+    let renew = |end| format!("That was at {} UTC. A new grant needs a vote.", time(end));
     Some(match found.reason {
         CheckReason::ParentNotLive => return None,
         CheckReason::Granted => return unnamed(state, found.grant?, context),
@@ -293,7 +288,10 @@ fn ungranted(state: &SettledState<'_>, subject: &Subject) -> String {
     use GrantKind::{Agent, Delegation, Model};
     let mut kinds = [Model, Agent, Delegation].into_iter();
     if let Some(kind) = kinds.find(|kind| state.grants.standing(*kind, subject).next().is_some()) {
-        return format!("It has a grant of the kind {}: ask for that.", kind.name());
+        return format!(
+            "It has a grant of the kind {}: check that kind instead.",
+            kind.name()
+        );
     }
     match open_vote(state, subject) {
         Some(vote) => format!("The vote on it, {}, is open.", vote.short()),
@@ -343,7 +341,7 @@ fn mismatch(
     };
     Some(match context.about(key) {
         Some(found) => format!("Expected {key} {expected}, found {found}."),
-        None => format!("Expected {key} {expected}; the question names none."),
+        None => format!("Expected {key} {expected}, but the request has none."),
     })
 }
 

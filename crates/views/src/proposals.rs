@@ -264,7 +264,8 @@ const CHANGED: &str = "changed their vote after the decision";
 const LEFT: &str = "does not count: the member has left";
 const OTHER_KEYS: &str =
     "does not count until it is given again: the group has replaced the member's key";
-const RESTING: &str = "does not count: the member has carried another freeze in the last 30 days";
+const RESTING: &str =
+    "does not count: the member supported another minority freeze in the last 30 days";
 
 impl ProposalEnd {
     fn of(state: &SettledState<'_>, proposal: &ProposalState, ended: &VoteEnd) -> Self {
@@ -321,13 +322,14 @@ fn counted(
     decision: &Consensus,
 ) -> Vec<String> {
     let (total, approve, reject) = (decision.total, decision.approve, decision.reject);
-    let count = format!("Of a weight of {total}, {approve} approved and {reject} rejected.");
+    let count =
+        format!("Out of a total weight of {total}, {approve} approved and {reject} rejected.");
     let missing = decision.shortfalls.iter();
     let missing = missing.map(|it| format!("Too little: {it}."));
     let mut said: Vec<String> = std::iter::once(count).chain(missing).collect();
     if decision.has_passed() {
         let held = needs(state, proposal).into_iter();
-        said.extend(held.map(|it| format!("It had what it needed: {it}.")));
+        said.extend(held.map(|it| format!("It met the requirement: {it}.")));
         if ended.at < proposal.deadline {
             said.push(EARLY.to_owned());
         }

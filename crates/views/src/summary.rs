@@ -86,7 +86,7 @@ impl Draft<'_> {
                     false => says.text(format!(" Why: \"{}\"", why.join(" "))),
                 }
             }
-            Event::ProposalWithdrawn(_) => says.text(" takes its proposal back: ").proposal(event),
+            Event::ProposalWithdrawn(_) => says.text(" withdraws its proposal: ").proposal(event),
             Event::ByzantineDetected(found) => {
                 let what = contradiction(&found.place());
                 let end = if event.proposal().is_some() {

@@ -120,14 +120,16 @@ pub fn verdict(kind: GrantKind, subject: &Subject, verdict: &Verdict) -> String 
         }
         CheckReason::NoGrant => "the group never allowed it".to_owned(),
         CheckReason::Revoked => "the group ended its grant".to_owned(),
-        CheckReason::Expired => "the time of its grant is over".to_owned(),
-        CheckReason::NotYetValid => "the time of its grant is yet to come".to_owned(),
-        CheckReason::ParentNotLive => "the grant that it got this from does not hold".to_owned(),
+        CheckReason::Expired => "its grant has expired".to_owned(),
+        CheckReason::NotYetValid => "its grant has not started yet".to_owned(),
+        CheckReason::ParentNotLive => {
+            "the grant that it was delegated from is not valid".to_owned()
+        }
         CheckReason::OutOfScope => {
             let keys: Vec<&str> = verdict.outside.iter().map(|key| key.as_str()).collect();
             format!("its grant is for another {}", keys.join(" and "))
         }
-        CheckReason::Frozen => "it is frozen, whatever it was granted".to_owned(),
+        CheckReason::Frozen => "it is frozen".to_owned(),
     };
     format!("{subject} may not {act}: {reason}.")
 }
@@ -151,9 +153,9 @@ pub fn contradiction(place: &EvidencePlace) -> String {
 #[must_use]
 pub fn failure(code: &str) -> &str {
     match code {
-        "freeze.none" => "the freeze was over already",
-        "grant.limit" => "the subject had as many grants as one can have",
-        "grant.parent" => "the grant to be passed on was over",
+        "freeze.none" => "the freeze had already ended",
+        "grant.limit" => "the subject had reached its limit of grants",
+        "grant.parent" => "the parent grant had ended",
         "key.used" => "the key had been registered meanwhile",
         "member.last" => "the last member can't be removed",
         "member.limit" => "the group would have become too large",

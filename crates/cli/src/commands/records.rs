@@ -69,7 +69,7 @@ pub enum RecordsCommand {
 /// Arguments that say which anchor in the ledger the records are held to.
 #[derive(Debug, Args)]
 pub struct RecordsOwnerArgs {
-    /// The member whose records these are. [default: whoever has a key here]
+    /// The member that owns these records. [default: the one whose key is here]
     #[arg(long, value_name = "NAME")]
     member: Option<String>,
     /// The name that the log was anchored under. [default: its saved name, or records]

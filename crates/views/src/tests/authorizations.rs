@@ -61,19 +61,18 @@ fn an_answer_says_why_and_what_to_do() {
         (
             "expired",
             "expired",
-            "urn:model:x may not run: the time of its grant is over. That was 2026-01-31 00:00:00 UTC. A vote can give \
-             it another one."
+            "urn:model:x may not run: its grant has expired. That was at 2026-01-31 00:00:00 UTC. A new grant needs a vote."
                 .to_owned(),
         ),
         (
             "revoked",
             "revoked",
-            format!("urn:model:x may not run: the group ended its grant. That was {granted}. A vote can give it another one."),
+            format!("urn:model:x may not run: the group ended its grant. That was at {granted}. A new grant needs a vote."),
         ),
         (
             "frozen",
             "frozen",
-            "urn:model:x may not run: it is frozen, whatever it was granted. urn:model:x is frozen until 2026-01-02 \
+            "urn:model:x may not run: it is frozen. urn:model:x is frozen until 2026-01-02 \
              00:00:00 UTC."
                 .to_owned(),
         ),

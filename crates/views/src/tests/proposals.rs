@@ -58,13 +58,13 @@ fn a_vote_says_what_it_lacks_and_why_it_ended() {
         ),
         (
             "passed",
-            "Of a weight of 3, 2 approved and 0 rejected.; It had what it needed: approval by more than 1/2 of the weight, by at least 2/3 of \
+            "Out of a total weight of 3, 2 approved and 0 rejected.; It met the requirement: approval by more than 1/2 of the weight, by at least 2/3 of \
              those who approve or reject, by 2 members, 7 days for voting.; It was decided at once: it would pass even if everyone else rejected it.",
             "member-1",
         ),
         (
             "rejected",
-            "Of a weight of 3, 1 approved and 1 rejected.; Too little: 1 of 3 approve, more than 1/2 needed.; Too little: 1 \
+            "Out of a total weight of 3, 1 approved and 1 rejected.; Too little: 1 of 3 approve, more than 1/2 needed.; Too little: 1 \
              approve and 1 reject, of whom at least 2/3 must approve.; Too little: 1 member approves, 2 needed.",
             "member-2",
         ),
@@ -76,7 +76,7 @@ fn a_vote_says_what_it_lacks_and_why_it_ended() {
         ),
         (
             "failed",
-            "Of a weight of 4, 3 approved and 0 rejected.; It had what it needed: approval by more than 1/2 of the weight, by at least \
+            "Out of a total weight of 4, 3 approved and 0 rejected.; It met the requirement: approval by more than 1/2 of the weight, by at least \
              2/3 of those who approve or reject, by 2 members, 30 days for voting.; It was decided at once: it would have passed \
              although all others had rejected.; It could not be carried out: another member had taken the name.",
             "",
@@ -133,7 +133,11 @@ fn a_vote_that_does_not_count_as_given_says_why() {
             true,
         ),
         ("approves after the decision", Some("for the record"), false),
-        ("approves a second freeze", Some("another freeze"), false),
+        (
+            "approves a second freeze",
+            Some("another minority freeze"),
+            false,
+        ),
     ] {
         let mut group = TestGroup::of(&[1; 5]);
         if what.contains("second") {
