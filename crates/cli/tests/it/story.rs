@@ -353,24 +353,26 @@ fn the_demo_ends_as_told() {
 
 /// What newcomers copy first.
 #[test]
-fn the_minute_in_the_readme_works() {
+fn the_quick_start_ends_with_a_vote_stopping_a_process() {
     let place = Place::empty();
     let readme = concat!(env!("CARGO_MANIFEST_DIR"), "/../../README.md");
     let readme = fs::read_to_string(readme).unwrap();
-    let (_, story) = readme
-        .split_once("cargo install --path crates/cli --profile dist\n")
-        .unwrap();
-    let (story, _) = story.split_once("```").unwrap();
-    let mut id = String::new();
-    for line in story.replace("\\\n", " ").lines() {
-        let line = line.split(" #").next().unwrap().replace("3f2a", &id);
-        place.ok(line.strip_prefix("althing ").unwrap());
-        if line.contains("propose") {
-            let listed = place.json("proposal list");
-            id = listed["proposals"][0]["proposal_id"].as_str().unwrap()[..4].to_owned();
-        }
-    }
-    assert!(!id.is_empty());
+    let (_, section) = readme.split_once("## Quick start").unwrap();
+    let (_, script) = section.split_once("```sh").unwrap();
+    let (script, _) = script.split_once("```").unwrap();
+    let (programs, _) = env!("CARGO_BIN_EXE_althing").rsplit_once('/').unwrap();
+    let output = std::process::Command::new("sh")
+        .args(["-c", script])
+        .env_clear()
+        .env(
+            "PATH",
+            format!("{programs}:{}", std::env::var("PATH").unwrap()),
+        )
+        .env("TMPDIR", place.dir.path())
+        .output();
+    let ran = crate::harness::ran("the quick start", output.unwrap()).exits(0);
+    assert!(ran.stderr.contains("[run.stopped]"), "{ran:#?}");
+    assert!(ran.stdout.ends_with("exit code 3\n"), "{ran:#?}");
 }
 
 fn each(list: &Value, part: impl Fn(&Value) -> Value) -> Value {
