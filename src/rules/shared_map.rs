@@ -42,7 +42,7 @@ fn search<K: Borrow<Q>, V, Q: Ord + ?Sized>(entries: &[(K, V)], key: &Q) -> Resu
 /// Splits off the upper half of an overfull node.
 fn split<K: Clone, V, T>(
     items: &mut Vec<(K, T)>,
-    node: fn(Vec<(K, T)>) -> Node<K, V>,
+    node: impl FnOnce(Vec<(K, T)>) -> Node<K, V>,
 ) -> Option<Child<K, V>> {
     let upper = (items.len() > WIDTH).then(|| items.split_off(WIDTH / 2))?;
     items.shrink_to_fit();
