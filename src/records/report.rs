@@ -19,6 +19,8 @@ pub(super) enum Problem {
     UnusedOption,
     Time,
     Conflict,
+    /// A row without any known field. It matters only among rows that have times.
+    Stray,
     NoPerson,
     Readable,
     Forgotten,
@@ -31,6 +33,7 @@ impl Problem {
             Self::Malformed => "record.malformed",
             Self::TooDeep => "record.too-deep",
             Self::MissingField | Self::UnusedOption => "record.missing-field",
+            Self::Stray => "record.stray-row",
             Self::Time => "record.time",
             Self::Conflict => "record.conflict",
             Self::NoPerson => "record.not-erasable",
@@ -90,8 +93,12 @@ impl LogReport {
     /// Returns the problems that were found.
     pub fn warnings(&self) -> impl Iterator<Item = &LogWarning> {
         self.problems.iter().filter_map(|((problem, _), warning)| {
-            (*problem != Problem::UnusedOption || warning.rows >= self.counts.recorded)
-                .then_some(warning)
+            let applies = match problem {
+                Problem::UnusedOption => warning.rows >= self.counts.recorded,
+                Problem::Stray => self.counts.undated < self.counts.recorded,
+                _ => true,
+            };
+            applies.then_some(warning)
         })
     }
 
@@ -104,6 +111,7 @@ impl LogReport {
             .iter()
             .find(|((problem, _), warning)| match problem {
                 Problem::Malformed | Problem::TooDeep | Problem::Time | Problem::Conflict => true,
+                Problem::Stray => self.counts.undated < self.counts.recorded,
                 Problem::MissingField | Problem::UnusedOption | Problem::NoPerson => {
                     is_complete && warning.rows >= self.counts.recorded
                 }

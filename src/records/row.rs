@@ -69,6 +69,8 @@ pub(super) struct Row<'a> {
     now: Timestamp,
     pub(super) time: Option<Timestamp>,
     doubt: Option<String>,
+    /// The value that was tried last is certainly a time, but has several readings.
+    is_ambiguous: bool,
     /// A top-level field that looks like an input and that no option mentions.
     readable: Option<usize>,
     pub(super) marks: Marks,
@@ -105,6 +107,7 @@ impl<'a> Row<'a> {
             now,
             time: None,
             doubt: None,
+            is_ambiguous: false,
             readable: None,
             marks: Marks::default(),
         };
@@ -114,6 +117,9 @@ impl<'a> Row<'a> {
             None => row.apply_defaults(),
         }
         row.settle_time(report);
+        if row.time.is_none() && row.values.iter().all(Option::is_none) {
+            report.note(Problem::Stray, "", || "unlike the other rows, this one has no time or other known field; remove it if it is a comment or a row of units".into());
+        }
         report.counts.without_person += u64::from(row.get(Person).is_none());
         report.counts.without_request += u64::from(row.get(Request).or(row.get(About)).is_none());
         row
@@ -245,6 +251,9 @@ impl<'a> Row<'a> {
             // A number under `time` may be a duration.
             if is_open && self.accept(role, Cow::Borrowed(*value), rank != 2) {
                 (ranks[role as usize], self.taken[role as usize]) = (rank, index);
+            } else if is_open && role == Time && self.is_ambiguous {
+                // A lesser field, such as `created_at`, must not silently stand in for it.
+                (ranks[role as usize], self.taken[role as usize]) = (rank, usize::MAX);
             }
         }
     }
@@ -284,13 +293,19 @@ impl<'a> Row<'a> {
             value = format!("{} {}", unquoted(&date), unquoted(&value)).into();
             read = times.read(&value, false, self.now);
         }
+        self.is_ambiguous = matches!(
+            read,
+            Err(Doubt::Order | Doubt::Zone | Doubt::ClockChange(_))
+        );
         match read {
             Ok(at) => (self.time, self.doubt) = (Some(at), None),
-            Err(_) if self.time.is_some() => {}
+            Err(_) if self.time.is_some() && !self.is_ambiguous => {}
             Err(doubt) => {
-                if let Doubt::ClockChange(at) = doubt {
-                    self.time = Some(at);
-                }
+                self.time = if let Doubt::ClockChange(at) = doubt {
+                    Some(at)
+                } else {
+                    None
+                };
                 self.doubt = Some(format!("the time {} {doubt}", excerpt(&unquoted(&value))));
             }
         }
@@ -366,6 +381,16 @@ impl<'a> Row<'a> {
             });
         } else if wants_erasable {
             report.note(Problem::NoPerson, "", || "no person was found, so this row cannot be erased; name the field with --person".into());
+        }
+        let looks_structured = |text: &str| {
+            !text.starts_with(['{', '[']) && text.contains("{\"")
+                || text.starts_with("20") && text.contains(':')
+        };
+        if self.fields.is_empty()
+            && report.counts.recorded <= SEARCHED_ROWS
+            && looks_structured(self.text)
+        {
+            report.note(Problem::Readable, "", || "this is neither a JSON object nor a row under a header, so its time is not read and names in it stay readable".into());
         }
         let is_input = |name: &str, value: &str| {
             matches!(default_role(name), Some((Input, _))) && value.starts_with(['"', '[', '{'])

@@ -139,7 +139,13 @@ fn resaved_and_wrapped_logs_are_read_alike() {
 fn a_file_that_would_be_misread_is_refused_before_anything_is_written() {
     let place = Place::founded();
     place.file("good", ONE.replace("\"risk\"", "\"body\""));
-    let cases: [(Vec<u8>, &str, &str); 13] = [
+    let cases: [(Vec<u8>, &str, &str); 15] = [
+        (format!("// exported\n{ONE}").into(), "", "row 1: unlike"),
+        (
+            br#"{"ts":"03/04/2026","created_at":"2020-01-01"}"#.into(),
+            "",
+            "ambiguous",
+        ),
         (sample("duckdb.parquet"), "", "duckdb -c"),
         (sample("pandas.csv.gz")[..90].into(), "", "gzip"),
         (
