@@ -32,7 +32,7 @@ pub(crate) struct Endpoint {
 }
 
 /// Parameters by their names, which mean the same everywhere: an example, and what each is for.
-const PARAMETERS: [(&str, &str, &str); 31] = [
+const PARAMETERS: [(&str, &str, &str); 40] = [
     (
         "about",
         "about",
@@ -69,6 +69,47 @@ const PARAMETERS: [(&str, &str, &str); 31] = [
         "input",
         "The field with the input, of which the hash is kept",
     ),
+    ("drop", "client_ip", "A field to leave out"),
+    (
+        "keep",
+        "risk",
+        "A field to keep in the output; all others are left out",
+    ),
+    (
+        "context_field",
+        "amount=order.total",
+        "A context key and the field that holds its value",
+    ),
+    (
+        "format",
+        "auto",
+        "`auto`, `jsonl`, `json`, `csv`, `tsv` or `lines`",
+    ),
+    (
+        "preset",
+        "auto",
+        "The platform that wrote the log, `auto` or `none`",
+    ),
+    (
+        "timezone",
+        "Europe/Berlin",
+        "The zone of times without an offset",
+    ),
+    (
+        "time_format",
+        "day-first",
+        "`day-first`, `month-first` or a strftime pattern",
+    ),
+    (
+        "erasable",
+        "true",
+        "Encrypt each person's content so that it can be erased",
+    ),
+    (
+        "lenient",
+        "true",
+        "Mark doubtful rows of CSV or JSON instead of refusing the body",
+    ),
     ("model", "model", "The field with the name in the log"),
     (
         "model_version",
@@ -86,7 +127,7 @@ const PARAMETERS: [(&str, &str, &str); 31] = [
     (
         "what",
         "prediction",
-        "`prediction`, `action` or `follow-up`",
+        "`prediction`, `action`, `follow-up` or `event`",
     ),
     ("entry", "1", "The entry's number, from 1"),
     ("from", "1", "The number of entries of the older tree"),

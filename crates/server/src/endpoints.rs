@@ -42,13 +42,14 @@ fn questions() -> Vec<Endpoint> {
             .takes("subject! kind! context* at as_known_at")
             .shows::<CheckView>(check),
         post("recordUse", records::ROUTE, records::record, Record)
-            .says("Records what a model or agent did: lines of its log, each as it stands. The parameters from \
-                   `about` to `tool` name fields that have unusual names")
-            .takes("what subject context* about input model model_version person request time tool")
+            .says("Records a log of what a model or agent did: JSON Lines, JSON, CSV or text, optionally gzipped")
+            .takes("what subject context* about input* model model_version person request time tool drop* keep* \
+                    context_field* format preset timezone time_format erasable lenient")
             .gives(
                 "althing.recorded/1",
                 "recorded:integer denied:integer reasons:object late:integer undated:integer \
-                 without_person:integer without_request:integer cut:integer latin1:integer",
+                 without_person:integer without_request:integer cut:integer latin1:integer \
+                 already_recorded:integer ignored:integer warnings:array",
             ),
         get("explainAuthorization", "/v1/why", group::why, Read)
             .says("A check, and everything that its answer comes from")

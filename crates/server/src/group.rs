@@ -1,6 +1,6 @@
 //! Views of the group: what holds now, or held then.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::Json;
 use axum::extract::Path;
@@ -67,6 +67,16 @@ impl Moment {
             at: now.max(view.state.now),
             authorizer: Some(Ok((authorizer, now))),
         }
+    }
+
+    /// Returns the hash of the recorded state. Computing it serializes the whole history, so the last one is kept.
+    fn state_hash(&self) -> Digest {
+        // A head determines its state, even among several ledgers in one process.
+        static LAST: Mutex<Option<(Digest, Digest)>> = Mutex::new(None);
+        let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+        last.take_if(|(head, _)| *head != self.head);
+        last.get_or_insert_with(|| (self.head, self.recorded.hash()))
+            .1
     }
 
     /// Answers an authorization question.
@@ -279,7 +289,12 @@ fn member(state: &State, wanted: &str) -> Result<NodeId, HttpError> {
 pub(crate) async fn ledger(asker: Asker, mut parameters: Parameters) -> Answer {
     let moment = Moment::take(&asker, &mut parameters).await?;
     parameters.end()?;
-    let view = move || Ok(StateView::of(&moment.settled(), moment.head, true).to_json());
+    let view = move || {
+        Ok(
+            StateView::with_hash(&moment.settled(), moment.head, true, moment.state_hash())
+                .to_json(),
+        )
+    };
     Ok(Json(asker.read(view).await?))
 }
 

@@ -128,7 +128,7 @@ const MAX_BODY: usize = 1 << 20;
 /// A body as text, and the room that it takes.
 pub(crate) struct RequestBody {
     text: String,
-    room: ShareGuard,
+    _room: ShareGuard,
 }
 
 impl FromRequest<Arc<Service>> for RequestBody {
@@ -138,7 +138,7 @@ impl FromRequest<Arc<Service>> for RequestBody {
         let RawBody { bytes, room } = RawBody::from_request(request, service).await?;
         let text = String::from_utf8(bytes)
             .map_err(|error| HttpError::bad_request("body.malformed", error))?;
-        Ok(Self { text, room })
+        Ok(Self { text, _room: room })
     }
 }
 
@@ -190,10 +190,6 @@ impl RequestBody {
 
     pub(crate) fn as_bytes(&self) -> &[u8] {
         self.text.as_bytes()
-    }
-
-    pub(crate) fn into_parts(self) -> (String, ShareGuard) {
-        (self.text, self.room)
     }
 
     /// Reads the body as JSON.

@@ -8,30 +8,37 @@ use axum::Json;
 use axum::extract::Path;
 use axum::http::StatusCode;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
-use tokio::sync::oneshot;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use crate::error::HttpError;
 use crate::group::take_context;
-use crate::parameters::{Parameters, RequestBody};
+use crate::parameters::{Parameters, RawBody, bad};
 use crate::service::{Asker, Service};
 use crate::shares::ShareGuard;
-use althing::Command;
 use althing::records::{
-    EventKind, LOG, LogForm, LogMember, RecordEvent, RecordKind, RecordResult, RecordedLog,
-    Records, RecordsError, verify, wrong_form,
+    EventKind, LogForm, LogMember, LogOptions, LogReport, RecordEvent, RecordKind, RecordLog,
+    Records, RecordsError, VerifyLogError,
 };
-use althing::values::slug::Slug;
 use althing::values::time::Seconds;
+use althing::{Command, GrantKind, SubjectName};
+use althing_logs::{Format, ImportReport, LogError, Rows, Zone};
 
 /// The route of records.
 pub(crate) const ROUTE: &str = "/v1/records/{what}";
+
+/// JSON Lines up to this size are decoded without leaving the async runtime.
+const INLINE_BYTES: usize = 16 << 10;
+
+type RecordResult = Result<LogReport, Arc<RecordsError>>;
 
 /// The member's records, for requests that wait without a thread.
 pub(crate) struct RecordDesk {
     pub(crate) records: Records,
     answers: UnboundedSender<(oneshot::Sender<RecordResult>, RecordResult, ShareGuard)>,
+    /// Bounds the memory of bodies that may expand beyond the room that they were given.
+    expanding: Arc<Semaphore>,
     /// The start of the present second, and the clients that the log has named in it.
     logged: Mutex<(Instant, BTreeSet<Arc<str>>)>,
 }
@@ -43,6 +50,7 @@ impl RecordDesk {
         let desk = Self {
             records,
             answers,
+            expanding: Arc::new(Semaphore::new(4)),
             logged: Mutex::new((Instant::now(), BTreeSet::new())),
         };
         tokio::spawn(async move {
@@ -65,11 +73,17 @@ impl RecordDesk {
         }
     }
 
-    async fn record(&self, form: LogForm, body: RequestBody) -> RecordResult {
-        let ((lines, room), answers) = (body.into_parts(), self.answers.clone());
+    async fn record(
+        &self,
+        options: Arc<LogOptions>,
+        lines: Vec<u8>,
+        room: ShareGuard,
+        permit: Option<OwnedSemaphorePermit>,
+    ) -> RecordResult {
+        let answers = self.answers.clone();
         let (client, answered) = oneshot::channel();
-        let answer = move |result| drop(answers.send((client, result, room)));
-        self.records.append_then(form, lines, answer);
+        let answer = move |result| drop((answers.send((client, result, room)), permit));
+        self.records.append_with_then(options, lines, None, answer);
         answered.await.map_err(|_| RecordsError::Closed)?
     }
 }
@@ -91,26 +105,40 @@ async fn anchor_if_due(service: &Arc<Service>) -> Result<(), HttpError> {
     let Some(machine) = &service.machine else {
         return Ok(());
     };
-    let (log, view): (Slug, _) = (LOG.parse().map_err(internal)?, service.view().await?);
+    let (records, view) = (RecordLog::at(&service.dir), service.view().await?);
+    let log = records
+        .name(&view.state)
+        .map_err(|error| HttpError::from(&error))?;
+    // The key may have been rotated since the server started.
+    let current = althing_hosting::MachineKey::of_member(machine.key_store(), &view.state)
+        .ok()
+        .flatten();
+    let machine = current.as_ref().unwrap_or(machine);
     let key = machine.open().map_err(|error| HttpError::from(&error))?;
     let node = key.head_signer(&view.state)?;
     let last = view.state.records.get(&node).and_then(|it| it.get(&log));
     if last.is_some_and(|last| view.time() < last.anchored_at.saturating_add(MONTH)) {
         return Ok(());
     }
-    let (dir, state) = (service.dir.clone(), Arc::clone(&view.state));
-    let verified = match spawn_blocking(move || verify(&dir, &state)).await {
-        Ok(Err(RecordsError::None(_))) => return Ok(()),
-        Ok(verified) => verified.map_err(|error| HttpError::from(&error))?,
-        Err(error) => return Err(internal(error)),
+    let state = Arc::clone(&view.state);
+    let verified = match spawn_blocking(move || records.verify(&state, &[node], None))
+        .await
+        .map_err(internal)?
+    {
+        Ok(verified) => verified,
+        Err(VerifyLogError::Records(RecordsError::None(_))) => return Ok(()),
+        Err(VerifyLogError::Records(error)) => return Err(HttpError::from(&error)),
+        Err(error) => {
+            let message = format!(
+                "{error}; if another server of this member anchors that name, pass --record-log NAME"
+            );
+            return Err(HttpError::conflict("records.other", message));
+        }
     };
-    if last.is_some_and(|last| !verified.continues(last)) {
-        let message = "these are not the records whose head was signed last";
-        return Err(HttpError::conflict("records.other", message));
-    }
     if last.is_some_and(|last| verified.tree.size <= last.size) {
         return Ok(());
     }
+    service.on_node(|node| node.signing_time()).await?;
     let now = view.time();
     let signed = key.anchor(log, verified.tree, &view.state, now)?;
     for outcome in service.submit(vec![Command::AnchorRecords(signed)]).await? {
@@ -127,31 +155,103 @@ fn internal(error: impl std::fmt::Display) -> HttpError {
     HttpError::internal("records.anchor", error)
 }
 
-/// Records lines of a log, each as it stands, and answers once they are durable.
+/// Records a log, all or nothing, and answers once it is durable.
 pub(crate) async fn record(
     asker: Asker,
     Path(what): Path<String>,
     mut parameters: Parameters,
-    body: RequestBody,
-) -> Result<Json<RecordedLog>, HttpError> {
+    body: RawBody,
+) -> Result<Json<ImportReport>, HttpError> {
     if what == "event" {
         parameters.end()?;
         return record_events(&asker, body).await.map(Json);
     }
-    let form = form(&what, &mut parameters)?;
+    let format = parameters.take::<Format>("format")?.unwrap_or_default();
+    let is_lenient = parameters.take("lenient")?.unwrap_or(false);
+    let options = Arc::new(options(
+        form(&what, &mut parameters)?,
+        format,
+        &mut parameters,
+    )?);
     parameters.end()?;
-    if let Some(problem) = wrong_form(body.as_bytes()) {
-        return Err(HttpError::bad_request("body.malformed", problem));
+    let (RawBody { bytes, room }, desk) = (body, &asker.service.records);
+    let is_small =
+        bytes.len() <= INLINE_BYTES && bytes.starts_with(b"{\"") && format != Format::Csv;
+    let inline = is_small
+        .then(|| Rows::decode(&bytes, format, &options))
+        .transpose()?;
+    let (mut rows, permit) = match inline.filter(Rows::is_live) {
+        Some(rows) => (rows, None),
+        None => {
+            let (options, view) = (Arc::clone(&options), asker.service.view().await?);
+            let permit = Arc::clone(&desk.expanding).acquire_owned().await.ok();
+            let decode = move || {
+                let rows = Rows::decode(&bytes, format, &options)?;
+                if !rows.is_live() && !is_lenient {
+                    rows.check(&options, &view.state, view.time())?;
+                }
+                Ok((rows, permit.zip(Some(bytes.len()))))
+            };
+            asker.read(decode).await?
+        }
+    };
+    desk.log(&asker.client.id);
+    let lines = rows.take_lines();
+    let permit = permit
+        .filter(|(_, received)| lines.len() > received + INLINE_BYTES)
+        .map(|(permit, _)| permit);
+    let recorded = desk.record(options, lines, room, permit).await;
+    Ok(Json(rows.report(
+        &recorded.map_err(|error| HttpError::from(&*error))?,
+    )))
+}
+
+fn options(
+    form: LogForm,
+    format: Format,
+    parameters: &mut Parameters,
+) -> Result<LogOptions, HttpError> {
+    let mut options = LogOptions::new(form)
+        .preset(
+            parameters
+                .take("preset")?
+                .unwrap_or(format.default_preset()),
+        )
+        .erasable(parameters.take("erasable")?.unwrap_or(false));
+    options = paths("input", parameters)?.fold(options, LogOptions::hash_input);
+    options = paths("drop", parameters)?.fold(options, LogOptions::drop_field);
+    options = paths("keep", parameters)?.fold(options, LogOptions::keep_field);
+    for pair in paths("context_field", parameters)? {
+        let (key, path) = pair
+            .split_once('=')
+            .ok_or_else(|| bad("context_field", "expected KEY=FIELD"))?;
+        options = options.context_field(
+            key.parse().map_err(|error| bad("context_field", error))?,
+            path,
+        );
     }
-    asker.service.records.log(&asker.client.id);
-    let result = asker.service.records.record(form, body).await;
-    result.map(Json).map_err(|error| HttpError::from(&*error))
+    if let Some(format) = parameters.take::<String>("time_format")? {
+        options = options.time_format(format);
+    }
+    if let Some(zone) = parameters.take::<Zone>("timezone")? {
+        options = zone.apply_to(options);
+    }
+    Ok(options)
+}
+
+/// Takes a repeated parameter. Each path costs the shared writer time for every row.
+fn paths(name: &str, parameters: &mut Parameters) -> Result<std::vec::IntoIter<String>, HttpError> {
+    let paths = parameters.all(name);
+    if paths.len() > 64 {
+        return Err(bad(name, "expected at most 64 fields"));
+    }
+    Ok(paths.into_iter())
 }
 
 /// Records what a gate reports. Only the installation itself records its operators' actions.
-async fn record_events(asker: &Asker, body: RequestBody) -> Result<RecordedLog, HttpError> {
-    let (text, room) = body.into_parts();
-    let events: Result<Vec<RecordEvent>, _> = serde_json::Deserializer::from_str(&text)
+async fn record_events(asker: &Asker, body: RawBody) -> Result<ImportReport, HttpError> {
+    let RawBody { bytes, room } = body;
+    let events: Result<Vec<RecordEvent>, _> = serde_json::Deserializer::from_slice(&bytes)
         .into_iter()
         .collect();
     let events = events.map_err(|error| HttpError::bad_request("body.malformed", error))?;
@@ -170,7 +270,9 @@ async fn record_events(asker: &Asker, body: RequestBody) -> Result<RecordedLog, 
     let (result, _room) = answered
         .await
         .map_err(|_| HttpError::from(&RecordsError::Closed))?;
-    result.map_err(|error| HttpError::from(&*error))
+    let mut report = ImportReport::default();
+    report.counts = result.map_err(|error| HttpError::from(&*error))?;
+    Ok(report)
 }
 
 fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
@@ -183,14 +285,18 @@ fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
             return Err(HttpError::not_found("record.kind", message));
         }
     };
-    let subject = match kind {
+    let grant = if kind == RecordKind::Action {
+        GrantKind::Agent
+    } else {
+        GrantKind::Model
+    };
+    let subject: Option<SubjectName> = match kind {
         RecordKind::FollowUp => parameters.take("subject")?,
         _ => Some(parameters.require("subject")?),
     };
     let mut members = BTreeMap::new();
     for (member, name) in [
         (LogMember::About, "about"),
-        (LogMember::Input, "input"),
         (LogMember::Model, "model"),
         (LogMember::Person, "person"),
         (LogMember::Request, "request"),
@@ -204,7 +310,7 @@ fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
     Ok(LogForm {
         context,
         members,
-        ..LogForm::new(kind, subject)
+        ..LogForm::new(kind, subject.map(|name| name.subject(grant)))
     })
 }
 
@@ -215,6 +321,17 @@ impl From<&RecordsError> for HttpError {
                 Self::new(StatusCode::PAYLOAD_TOO_LARGE, error.code(), error)
             }
             _ => Self::busy(error.code(), error),
+        }
+    }
+}
+
+impl From<LogError> for HttpError {
+    fn from(error: LogError) -> Self {
+        match error.code() {
+            "record.too-large" => Self::new(StatusCode::PAYLOAD_TOO_LARGE, "body.too-long", error),
+            _ => Self::bad_request("body.malformed", error).hint(
+                "pass options as query parameters, such as time_format=day-first or lenient=true",
+            ),
         }
     }
 }

@@ -103,11 +103,16 @@ async fn record(asker: &Asker, commands: Vec<Command>) -> Answer {
 
 /// Records a signed statement, or several: each as if it had come alone. What is recorded already changes nothing.
 pub(crate) async fn submit(asker: Asker, body: RequestBody) -> Answer {
-    let commands = if body.is_list() {
+    let texts: Vec<Box<serde_json::value::RawValue>> = if body.is_list() {
         body.parse()?
     } else {
         vec![body.parse()?]
     };
+    let commands: Result<_, _> = texts
+        .iter()
+        .map(|json| Command::from_reformatted(json.get()))
+        .collect();
+    let commands = commands.map_err(|error| HttpError::bad_request("body.malformed", error))?;
     record(&asker, commands).await
 }
 

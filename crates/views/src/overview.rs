@@ -41,6 +41,17 @@ impl StateView {
     /// The state behind the entry whose hash is `head`.
     #[must_use]
     pub fn of(state: &SettledState<'_>, head: Digest, signatures_checked: bool) -> Self {
+        Self::with_hash(state, head, signatures_checked, state.recorded.hash())
+    }
+
+    /// As [`of`](Self::of), for a caller that already knows the hash of the recorded state.
+    #[must_use]
+    pub fn with_hash(
+        state: &SettledState<'_>,
+        head: Digest,
+        signatures_checked: bool,
+        state_hash: Digest,
+    ) -> Self {
         Self {
             ledger: state.ledger,
             name: state.name.to_string(),
@@ -48,7 +59,7 @@ impl StateView {
             entries: state.recorded.entries,
             head,
             at: state.at,
-            state_hash: state.recorded.hash(),
+            state_hash,
             signatures_checked,
             members: NodeList::of(state),
             authorizations: AuthorizationList::of(state).authorizations,

@@ -199,6 +199,11 @@ impl Desk<'_> {
             |signer, state, now| {
                 let action = action(&proposed.terms, state)?;
                 let mut shown = preview::text("You propose this:", &action, state);
+                if !self.session.has_shown() {
+                    for warning in state.spelling_warnings(&action) {
+                        self.session.warn(&warning);
+                    }
+                }
                 let mut open = state.proposals.open();
                 if let Some(same) = open.find(|it| it.content.action == action) {
                     let id = same.id.short();

@@ -89,6 +89,8 @@ pub struct ServeArgs {
     /// The form of the log.
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     log_format: LogFormat,
+    #[command(flatten)]
+    records: super::records::LogSettingsArgs,
 }
 
 /// Access without a token.
@@ -139,6 +141,7 @@ pub fn run(
     session.expect_own_clock()?;
     let config = config(serve, session)?;
     let writer = session.unattended_writer()?;
+    serve.records.save(session)?;
     log(serve);
     let scheme = if config.tls.is_some() {
         "https"

@@ -26,7 +26,7 @@ fn what_a_service_did_is_recorded_and_signed_into_the_ledger() {
         [("content-type", "application/json")],
     );
     server
-        .ask("POST", path, &json, "{\n  \"patient\": \"Anna\"\n}")
+        .ask("POST", path, &json, "{\n  \"patient\": \"Anna\"\n")
         .is(400);
     drop(server);
     let _server = Server::start(&group, "signs");
@@ -80,4 +80,65 @@ fn what_a_member_used_is_for_its_own_people_to_see() {
         assert_eq!(answer.status, expected, "{path}");
         assert!(!answer.text().contains(shown), "{path}");
     }
+}
+
+#[test]
+fn bodies_go_through_the_same_pipeline_as_files() {
+    let group = Group::new();
+    let server = Server::start(&group, "signs");
+    let post = |query: &str, body: &[u8]| {
+        let head = format!(
+            "POST /v1/records/prediction?subject=triage&{query} HTTP/1.0\r\nhost: localhost\r\n\
+             content-type: application/x-ndjson\r\ncontent-length: {}\r\n\r\n",
+            body.len()
+        );
+        server.send(&[head.as_bytes(), body].concat()).unwrap()
+    };
+    let gzip = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../cli/tests/it/records/samples/pandas.csv.gz"
+    );
+    let gzip = std::fs::read(gzip).unwrap();
+    let report = post("", &gzip).is(200).json();
+    assert_eq!([&report["recorded"], &report["undated"]], [2, 0]);
+    post("person=nobody", &gzip).is(400);
+    let table = b"time,user\n03/04/2026,a";
+    assert!(post("", table).is(400).text().contains("ambiguous"));
+    post("time_format=day-first", table).is(200);
+    post(
+        "",
+        format!(
+            "user,model,{}\n{}",
+            "x".repeat(9_000),
+            "a,b,1\n".repeat(2_000)
+        )
+        .as_bytes(),
+    )
+    .is(413);
+    let warning = |query, row: &str| {
+        post(query, row.as_bytes()).is(200).json()["warnings"][0]["code"].clone()
+    };
+    assert_eq!(warning("", r#"{"time":"03/04/2026"}"#), "record.time");
+    assert_eq!(warning("", r#"{"user":1,"prompt":"a"}"#), "record.readable");
+    assert!(warning("erasable=true", r#"{"user":1,"prompt":"a"}"#).is_null());
+}
+
+#[test]
+fn a_reformatted_statement_is_accepted_and_changes_the_state_hash() {
+    let group = Group::new();
+    let server = Server::start(&group, "signs");
+    let before = server.get("/v1/ledger")["state_hash"].clone();
+    let pretty = format!(
+        "{:#}",
+        serde_json::json!(group.proposal(actions::authorize("triage")))
+    );
+    server
+        .ask(
+            "POST",
+            "/v1/statements",
+            &[("content-type", "application/json")],
+            &pretty,
+        )
+        .is(200);
+    assert_ne!(server.get("/v1/ledger")["state_hash"], before);
 }

@@ -149,3 +149,22 @@ fn a_receipt_discloses_one_record() {
     place.file("receipt", first.stdout.replace(&own, &other));
     place.run("receipt show receipt").exits(12);
 }
+
+#[test]
+fn a_server_saves_its_log_name_and_erasability_for_every_writer() {
+    let place = Place::founded();
+    let mut server = place
+        .command("serve --listen 127.0.0.1:0 --record-log ward --erasable --json")
+        .spawn()
+        .unwrap();
+    BufReader::new(server.stdout.take().unwrap())
+        .lines()
+        .next()
+        .unwrap()
+        .unwrap();
+    server.kill().unwrap();
+    server.wait().unwrap();
+    place.run_with(RECORD, LOG).exits(0);
+    assert_eq!(place.json("records verify")["log"], "ward");
+    assert_eq!(place.json("records forget P-17")["erased"], 1);
+}
