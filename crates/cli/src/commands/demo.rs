@@ -1,9 +1,10 @@
 //! `althing demo`: the whole story on a fresh ledger, told by the commands that everybody has.
 
 mod board;
+mod process;
 mod script;
 
-use std::cell::RefCell;
+use std::cell::Cell;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -26,7 +27,7 @@ use script::{DemoScene, STORY};
 #[command(after_long_help = help!(
     "  althing demo
   althing demo --serve
-  althing demo --keep ./demo      (to look around in)"
+  althing demo --keep ./demo      (keep the ledger to explore it)"
 ))]
 pub struct DemoArgs {
     /// Keep the ledger and its keys in this directory.
@@ -56,15 +57,13 @@ impl CommandReport for DemoReport {
 
     fn text(&self) -> String {
         match &self.kept {
-            None => dim(
-                "\nThe ledger was temporary. Keep one to look around in: althing demo --keep ./demo\n",
-            ),
+            None => dim("\nThe ledger was temporary. To explore one: althing demo --keep ./demo\n"),
             Some(kept) => {
                 let at = kept.display();
                 let options = format!("--ledger {at}/ledger --keys {at}/keys");
                 format!(
                     "\n{}\n  althing {options} status\n  althing {options} log\n  althing {options} serve\n",
-                    bold("Look around:")
+                    bold("Explore it:")
                 )
             }
         }
@@ -93,7 +92,9 @@ pub fn run(
     }
     let stage = DemoStage {
         dir,
-        now: RefCell::new(start(session.now())),
+        now: Cell::new(Some(session.now())),
+        has_own_clock: session.expect_own_clock().is_ok(),
+        process: Cell::default(),
         output,
     };
     stage.say(&bold("Althing: four hospitals govern their AI models\n"))?;
@@ -106,21 +107,22 @@ pub fn run(
     Ok(ExitReason::Ok)
 }
 
-/// The time at which the story has to begin to end at `end`: nobody could go on with a ledger of the future.
-fn start(end: Timestamp) -> Timestamp {
-    let waits = STORY.iter().map(|scene| match scene {
-        DemoScene::Waits(time) => time.get() * 1_000_000,
-        _ => 0,
-    });
-    let begun = end.as_micros().saturating_sub(waits.sum());
-    Timestamp::from_micros(begun).unwrap_or(end)
-}
-
 /// The place where the story happens, and its time.
 struct DemoStage<'a> {
     dir: &'a Path,
-    now: RefCell<Timestamp>,
+    /// Fixed until the process starts, so that two ballots can have the same time.
+    now: Cell<Option<Timestamp>>,
+    has_own_clock: bool,
+    process: Cell<Option<std::process::Child>>,
     output: &'a CliOutput,
+}
+
+/// Breaks a long command before an option, so that it fits in 100 columns.
+fn wrapped(command: &str) -> String {
+    match command.get(..88).and_then(|start| start.rfind(" --")) {
+        Some(at) => format!("{} \\\n   {}", &command[..at], &command[at..]),
+        None => command.to_owned(),
+    }
 }
 
 /// Something in the story went otherwise than told.
@@ -139,29 +141,37 @@ impl DemoStage<'_> {
     fn play(&self, scene: &DemoScene) -> Result<(), CliError> {
         match scene {
             DemoScene::Says(text) => self.say(&format!("\n{text}")),
-            DemoScene::Waits(time) => {
-                let later = self.now.borrow().saturating_add(*time);
-                self.now.replace(later);
-                Ok(())
-            }
             DemoScene::MakesKey(name) => {
                 self.run(&format!("key new {name} --quiet"), ExitReason::Ok)
             }
-            DemoScene::Runs(command, expected) => self.run(command, *expected),
+            DemoScene::Quietly(command) => {
+                self.run(&format!("{} --quiet", self.show(command)?), ExitReason::Ok)
+            }
+            DemoScene::Runs(command, expected) => self.run(&self.show(command)?, *expected),
+            DemoScene::Starts(command) => self.start_process(&self.show(command)?),
+            DemoScene::Stops => self.await_stop(),
             DemoScene::CopiesKeys => self.copy_keys(),
             DemoScene::FlipsByte => self.flip_byte(),
         }
     }
 
-    /// Runs a command, in which `LAST` stands for the last proposal.
-    fn run(&self, command: &str, expected: ExitReason) -> Result<(), CliError> {
+    /// Prints and returns a command, with the last proposal in place of `LAST`.
+    fn show(&self, command: &str) -> Result<String, CliError> {
         let command = if command.contains("LAST") {
             command.replace("LAST", &self.last_proposal()?)
         } else {
             command.to_owned()
         };
-        self.say(&format!("{} {}", dim("$ althing"), bold(&command)))?;
-        let parsed = CliArgs::try_parse_from(self.arguments(&command));
+        self.say(&format!(
+            "{} {}",
+            dim("$ althing"),
+            bold(&wrapped(&command))
+        ))?;
+        Ok(command)
+    }
+
+    fn run(&self, command: &str, expected: ExitReason) -> Result<(), CliError> {
+        let parsed = CliArgs::try_parse_from(self.arguments(command));
         let parsed = parsed.map_err(|error| off_script(format!("{command}: {error}")))?;
         let output = if parsed.global.quiet {
             CliOutput::new(&parsed.global)
@@ -202,10 +212,12 @@ impl DemoStage<'_> {
         ];
         for (option, name) in places {
             if !arguments.iter().any(|it| it == option) {
-                arguments.extend(place(option, name));
+                arguments.splice(1..1, place(option, name));
             }
         }
-        arguments.extend(["--now".to_owned(), self.now.borrow().to_string()]);
+        if let Some(now) = self.now.get() {
+            arguments.insert(1, format!("--now={now}"));
+        }
         arguments
     }
 
@@ -266,7 +278,12 @@ impl DemoStage<'_> {
             states_equal: before == after,
             commands: STORY
                 .iter()
-                .filter(|it| matches!(it, DemoScene::Runs(..)))
+                .filter(|it| {
+                    matches!(
+                        it,
+                        DemoScene::Runs(..) | DemoScene::Quietly(_) | DemoScene::Starts(_)
+                    )
+                })
                 .count(),
             kept: None,
         })
