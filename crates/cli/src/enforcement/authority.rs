@@ -3,7 +3,6 @@
 use std::env;
 use std::io::{self, Write as _};
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -50,8 +49,6 @@ pub enum Authority {
         ledger: Ledger,
         records: Records,
         denials: DenialLog,
-        /// Keeps the ledger current if it is a cache of PostgreSQL.
-        database: Option<Box<Mutex<CliSession>>>,
     },
     Remote(Server),
 }
@@ -72,17 +69,15 @@ impl Authority {
             return Ok((Self::Remote(Server { client, token }), None));
         }
         session.sync_briefly()?;
-        let ledger = session.ledger()?;
+        let ledger = session.ledger_for_records()?;
         let follower = session.follower(&ledger)?;
         let records = Records::open(&ledger)?;
         let denials = DenialLog::start(records.clone())?;
-        let database = session.for_database()?.map(Mutex::new).map(Box::new);
         Ok((
             Self::Local {
                 ledger,
                 records,
                 denials,
-                database,
             },
             Some(follower),
         ))
@@ -120,22 +115,10 @@ impl Authority {
         context: &Context,
     ) -> Result<Decision, CliError> {
         let answer = match self {
-            Self::Local {
-                ledger, database, ..
-            } => {
-                let synced = database.iter().try_for_each(|session| {
-                    session
-                        .lock()
-                        .unwrap_or_else(PoisonError::into_inner)
-                        .take_what_is_new()
-                });
+            Self::Local { ledger, .. } => {
                 let (authorizer, question) =
                     (ledger.authorizer()?, Question::new(kind, subject, context));
                 let answer = authorizer.authorize(question)?;
-                // A denial, such as a block, holds even if the database is down.
-                if answer.is_allowed() {
-                    synced?;
-                }
                 json!(AnswerView::check(&authorizer, question, &answer))
             }
             Self::Remote(server) => {

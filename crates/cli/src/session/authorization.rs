@@ -34,14 +34,6 @@ impl CliSession {
         Ok(ledger)
     }
 
-    /// A second session, with which another thread keeps the ledger current if it is in a database.
-    pub fn for_database(&self) -> Result<Option<Self>, CliError> {
-        self.upstream
-            .as_ref()
-            .map(|_| Self::new(&self.global))
-            .transpose()
-    }
-
     fn options(&self, clock: Arc<dyn Fn() -> Timestamp + Send + Sync>) -> LedgerOptions {
         LedgerOptions {
             wait: self.wait(),
