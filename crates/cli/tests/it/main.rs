@@ -10,6 +10,7 @@
     reason = "tests read and write files and fail loudly"
 )]
 
+mod authorization;
 #[cfg(target_os = "linux")]
 mod board;
 mod consortium;

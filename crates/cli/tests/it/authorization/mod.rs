@@ -1,0 +1,219 @@
+//! Every interface gives the same answer, and an unhealthy installation says so.
+
+mod operator;
+mod table;
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::path::PathBuf;
+use std::process::{Child, Stdio};
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use althing::Timestamp;
+use althing::authorization::{Fault, Installation};
+use althing::ledger::LedgerView;
+use althing::ledger::clock::system_time;
+use althing::replay::UncheckedSignatures;
+use serde_json::Value;
+
+use crate::harness::{Place, Ran, copy_dir, ran};
+
+const LEDGER: &str = "althing-ledger";
+const HOUR: u64 = 3_600;
+
+/// A host that closes every connection.
+static DEAD_HOST: LazyLock<String> = LazyLock::new(|| fake_host(String::new()));
+
+/// Answers every request with the same bytes, and returns its URL.
+fn fake_host(response: String) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            lines.take_while(|line| !line.is_empty()).for_each(drop);
+            let _ = stream.write_all(response.as_bytes());
+        }
+    });
+    url
+}
+
+#[track_caller]
+fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
+    let start = Instant::now();
+    while !holds() {
+        assert!(
+            start.elapsed() < Duration::from_secs(120),
+            "timed out: {what}"
+        );
+        thread::sleep(Duration::from_millis(25));
+    }
+}
+
+/// A machine that runs on the system clock. Its ledger's history is dated back instead.
+struct Machine(Place);
+
+impl Machine {
+    /// A host that last signed two hours ago. `plain` has a grant, `fresh` has one for answers up to half an hour
+    /// old, `revoked` had one, and `pending` stood at 3 of 5 before a deadline that passed an hour ago.
+    fn host() -> Self {
+        let host = Self(Place::empty());
+        let now = system_time().as_micros();
+        let ago = |seconds: u64| Timestamp::from_micros(now - seconds * 1_000_000).unwrap();
+        let then = |line: &str| host.ok(&format!("{line} --now {}", ago((7 * 24 + 1) * HOUR)));
+        then("key new ada");
+        then("key new bea");
+        then("key new cid");
+        then(&format!(
+            "init --name Clinics --founder ada:2 --founder bea:2 --founder cid --url {}",
+            *DEAD_HOST
+        ));
+        for (action, proposer) in [
+            ("authorize-model plain", "bea"),
+            ("authorize-model fresh --fresh-within 30m", "bea"),
+            ("authorize-model revoked", "bea"),
+            ("revoke-model revoked", "bea"),
+            ("authorize-model pending", "cid"),
+        ] {
+            let proposed = then(&format!(
+                "propose {action} --title Test --approve --as {proposer} --json"
+            ))
+            .json();
+            let id = proposed["proposal_id"].as_str().unwrap();
+            then(&format!("vote {id} approve --as ada"));
+        }
+        host.ok(&format!(
+            "checkpoint create --as ada --out {LEDGER}/checkpoint.txt --now {}",
+            ago(2 * HOUR)
+        ));
+        host
+    }
+
+    /// Another machine with the same files and keys.
+    fn twin(&self) -> Self {
+        let twin = Self(Place::empty());
+        copy_dir(self.0.dir.path(), twin.0.dir.path());
+        twin
+    }
+
+    /// A machine without keys that has this ledger and follows `url`.
+    fn replica(&self, url: &str) -> Self {
+        let replica = Self(Place::empty());
+        copy_dir(&self.dir(), &replica.dir());
+        althing_hosting::set_followed_host(&replica.dir(), Some(url)).unwrap();
+        replica
+    }
+
+    /// Reports a fault as replication does, at a head with one more entry.
+    fn with_fault(self, fault: Fault) -> Self {
+        let mut head = self.view().tree_head();
+        head.tree.size += 1;
+        Installation::at(self.dir()).report(fault, &head, "");
+        self
+    }
+
+    fn after(self, line: &str) -> Self {
+        self.ok(line);
+        self
+    }
+
+    fn dir(&self) -> PathBuf {
+        self.0.path(LEDGER)
+    }
+
+    fn view(&self) -> LedgerView {
+        LedgerView::open(&self.dir(), &UncheckedSignatures).unwrap()
+    }
+
+    fn run(&self, line: &str) -> Ran {
+        ran(line, self.0.command(line).output().unwrap())
+    }
+
+    #[track_caller]
+    fn ok(&self, line: &str) -> Ran {
+        self.run(line).exits(0)
+    }
+
+    fn token(&self, arguments: &str) -> String {
+        let created = self.ok(&format!("token create {arguments} --json")).json();
+        created["secret"].as_str().unwrap().to_owned()
+    }
+
+    fn serve(&self, options: &str) -> Server {
+        let log = self.0.path("server.log");
+        let mut command = self
+            .0
+            .command(&format!("serve --listen 127.0.0.1:0 --json {options}"));
+        let process = command
+            .stderr(Stdio::from(fs::File::create(&log).unwrap()))
+            .spawn()
+            .unwrap();
+        let mut server = Server {
+            process,
+            url: String::new(),
+        };
+        let mut line = String::new();
+        BufReader::new(server.process.stdout.as_mut().unwrap())
+            .read_line(&mut line)
+            .unwrap();
+        let report: Value = serde_json::from_str(&line).unwrap_or_default();
+        let url = report["url"].as_str();
+        server.url = url
+            .unwrap_or_else(|| panic!("{line} {:?}", fs::read_to_string(log)))
+            .to_owned();
+        server
+    }
+}
+
+struct Server {
+    process: Child,
+    url: String,
+}
+
+impl Server {
+    fn get(&self, path: &str) -> (u16, String) {
+        self.request(&format!("GET {path}"), None, "")
+    }
+
+    fn request(&self, line: &str, token: Option<&str>, body: &str) -> (u16, String) {
+        let address = self.url.trim_start_matches("http://");
+        let token = token
+            .map(|token| format!("authorization: Bearer {token}\r\n"))
+            .unwrap_or_default();
+        let request = format!(
+            "{line} HTTP/1.0\r\nhost: {address}\r\n{token}content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
+            body.len()
+        );
+        let mut stream = TcpStream::connect(address).unwrap();
+        stream.write_all(request.as_bytes()).unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).unwrap();
+        let (head, body) = response.split_once("\r\n\r\n").unwrap();
+        (head[9..12].parse().unwrap(), body.to_owned())
+    }
+
+    fn check(&self, model: &str) -> Value {
+        serde_json::from_str(&self.get(&format!("/v1/check?kind=model&subject={model}")).1).unwrap()
+    }
+
+    #[track_caller]
+    fn gauge(&self, name: &str) -> u64 {
+        let (_, metrics) = self.get("/metrics");
+        let value = metrics
+            .lines()
+            .find_map(|line| line.strip_prefix(&format!("althing_{name} ")));
+        value
+            .unwrap_or_else(|| panic!("{name}: {metrics}"))
+            .parse()
+            .unwrap()
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}

@@ -1,0 +1,185 @@
+//! What an operator can see and do.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
+use althing::authorization::{Fault, Installation, PinnedHeads};
+use base64::Engine as _;
+
+use super::{DEAD_HOST, HOUR, Machine, wait_until};
+use crate::harness::Place;
+
+#[test]
+fn a_block_stops_a_running_server_at_once_and_is_shown_and_recorded() {
+    let host = Machine::host();
+    let server = host.serve("");
+    assert_eq!(server.check("plain")["allowed"], true);
+    assert!(
+        host.run("block plian")
+            .exits(2)
+            .stderr
+            .contains("did you mean")
+    );
+    host.ok("block plain --reason 'Incident 4711'");
+    assert_eq!(server.check("plain")["local_denial"], "blocked");
+    assert_eq!(server.gauge("blocks"), 1);
+    assert_eq!(host.ok("block plain --json").json()["changed"], false);
+    for shown in [
+        host.ok("status").stdout,
+        host.ok("records find --json").stdout,
+        server.get("/v1/status").1,
+    ] {
+        assert!(shown.contains("Incident 4711"), "{shown}");
+    }
+    host.ok("unblock plain");
+    host.ok("unblock revoked");
+    assert_eq!(server.check("plain")["allowed"], true);
+    assert_eq!(server.check("revoked")["allowed"], false);
+
+    host.run("override --for 8d --reason Long").exits(2);
+    host.run("override --for 1h").exits(2);
+    host.ok("override --for 1h --reason Failover");
+    host.ok("override --end");
+    let records = host.ok("records find --json").stdout;
+    for event in ["unblocked", "override-started", "override-ended"] {
+        assert_eq!(records.matches(event).count(), 1, "{event}: {records}");
+    }
+}
+
+#[test]
+fn a_block_works_when_no_file_can_grow() {
+    let host = Machine::host();
+    let blocked = std::process::Command::new("sh")
+        .args([
+            "-c",
+            "trap '' XFSZ; ulimit -f 0; exec \"$0\" block plain --json",
+        ])
+        .arg(env!("CARGO_BIN_EXE_althing"))
+        .env_clear()
+        .env("HOME", host.0.dir.path())
+        .current_dir(host.0.dir.path())
+        .output();
+    let report = crate::harness::ran("block", blocked.unwrap())
+        .exits(0)
+        .json();
+    assert_eq!(report["recorded"], false);
+    host.run("check plain --kind model").exits(3);
+    assert!(
+        host.ok("status")
+            .stdout
+            .contains("BLOCKED: urn:model:plain")
+    );
+}
+
+#[test]
+fn blocking_over_http_takes_an_operator_token_even_on_loopback() {
+    let host = Machine::host();
+    let every_scope =
+        host.token("all --scope check --scope read --scope record --scope submit --scope sign");
+    let operator = host.token("on-call --operator");
+    let server = host.serve("");
+    for (route, was_allowed) in [("POST /v1/blocks", true), ("POST /v1/blocks/remove", false)] {
+        let status = |token| server.request(route, token, r#"{"subject":"plain"}"#).0;
+        assert_eq!(
+            (status(None), status(Some(every_scope.as_str()))),
+            (401, 403)
+        );
+        assert_eq!(server.check("plain")["allowed"], was_allowed);
+        assert_eq!(status(Some(operator.as_str())), 200);
+        assert_eq!(server.check("plain")["allowed"], !was_allowed);
+    }
+    assert!(
+        host.ok("records find --json")
+            .stdout
+            .contains("token on-call")
+    );
+}
+
+#[test]
+fn an_unhealthy_replica_shows_in_answers_metrics_pages_and_mail() {
+    let replica = Machine::host().replica(&DEAD_HOST);
+    let sendmail = replica.0.path(
+        replica
+            .0
+            .file("sendmail", "#!/bin/sh\n/bin/cat > mail.$$\n"),
+    );
+    fs::set_permissions(&sendmail, fs::Permissions::from_mode(0o700)).unwrap();
+    let server = replica.serve(&format!(
+        "--mail ops@clinic.example --sendmail {}",
+        sendmail.display()
+    ));
+    wait_until("the outage is noticed", || {
+        server.gauge("replica_state{state=\"unreachable\"}") == 1
+    });
+    assert!(server.gauge("host_signature_age_seconds") >= 2 * HOUR);
+    assert!(server.check("plain")["host_age_seconds"].as_u64() >= Some(2 * HOUR));
+    for shown in [server.get("/").1, replica.ok("status").stdout] {
+        assert!(shown.contains("Recent decisions may be missing"), "{shown}");
+    }
+
+    let replica = replica.with_fault(Fault::CannotStore);
+    assert_eq!(
+        ["authorization_ready", "replica_lag_entries"].map(|name| server.gauge(name)),
+        [0, 1]
+    );
+    wait_until("the fault is mailed", || {
+        let files = fs::read_dir(replica.0.dir.path()).unwrap();
+        let mut bodies = files.filter_map(|file| {
+            let text = fs::read_to_string(file.ok()?.path()).ok()?;
+            let body = text.split_once("\n\n")?.1.replace('\n', "");
+            String::from_utf8(
+                base64::engine::general_purpose::STANDARD
+                    .decode(body)
+                    .ok()?,
+            )
+            .ok()
+        });
+        bodies.any(|body| body.contains("free disk space"))
+    });
+    Installation::at(replica.dir()).clear(Fault::CannotStore);
+    assert_eq!(server.get("/readyz").0, 200);
+
+    let alerts = fs::read_to_string(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../examples/prometheus/alerts.yml"
+    ))
+    .unwrap();
+    let (_, metrics) = server.get("/metrics");
+    let words = alerts.split(|letter: char| !letter.is_ascii_lowercase() && letter != '_');
+    for name in words.filter(|word| word.starts_with("althing_")) {
+        assert!(metrics.contains(&format!("# TYPE {name} gauge")), "{name}");
+    }
+}
+
+#[test]
+fn a_running_server_pins_new_heads() {
+    let host = Machine::host();
+    let _server = host.serve("--state server-state");
+    host.ok("propose revoke-model plain --title Test --approve --as ada");
+    let (view, heads) = (host.view(), PinnedHeads::new(host.0.path("server-state")));
+    wait_until("the head is pinned", || {
+        heads
+            .of_ledger(view.state.ledger)
+            .unwrap()
+            .is_some_and(|pinned| pinned.seq >= view.head.seq)
+    });
+}
+
+#[test]
+fn an_auditor_follows_with_a_read_token_and_no_key() {
+    let host = Machine::host();
+    let auditor = Machine(Place::empty());
+    auditor.0.file("token", host.token("auditor --scope read"));
+    let server = host.serve("--access tokens");
+    assert_ne!(auditor.run(&format!("join {}", server.url)).code, 0);
+    auditor.ok(&format!("join {} --token-file token", server.url));
+    auditor.ok("check fresh --kind model");
+    let proposed = host
+        .ok("propose revoke-model fresh --title Test --approve --as ada --json")
+        .json();
+    host.ok(&format!(
+        "vote {} approve --as bea",
+        proposed["proposal_id"].as_str().unwrap()
+    ));
+    auditor.run("check fresh --kind model").exits(3);
+}
