@@ -185,11 +185,8 @@ impl<'a> Sources<'a> {
             let is_related = is_distinctive || position.path == self.path;
             let is_retired = role == Role::Followed && position.is_rotated && !is_distinctive;
             let is_claimed = self.claimed.contains(&name_of(count)) && !is_distinctive;
-            if is_related
-                && !is_retired
-                && !is_claimed
-                && !(role == Role::Import && self.importer.is_repeated)
-            {
+            let is_ignored = role == Role::Import && self.importer.is_repeated;
+            if is_related && !is_retired && !is_claimed && !is_ignored {
                 candidates.push((name_of(count), position));
             }
             count += 1;
