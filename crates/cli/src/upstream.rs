@@ -1,13 +1,17 @@
 //! Where `--ledger` names a database: the copy of its ledger on this machine.
 
+pub mod local_data;
+
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use super::error::CliError;
-use althing::storage::{FileStore, LockTimeout, OpenError, OpenOptions, Upstream};
-use althing::values::digest::Digest;
+use althing::Head;
+use althing::storage::{FileStore, LockTimeout, OpenError, OpenOptions, Upstream, UpstreamError};
+
+pub use local_data::copy_of;
 
 /// The upstream that `ledger` names; `None` where it is a directory. `wait` is how long it is waited for at
 /// first, and `tell` is told of that.
@@ -51,10 +55,24 @@ fn table(
     .hint("`cargo install --path crates/cli --features postgres` builds one with it"))
 }
 
-/// Returns where the copy of an upstream is kept, below the user's state directory.
-pub fn copy_of(upstream: &dyn Upstream, state: &Path) -> PathBuf {
-    let name = Digest::of(upstream.name().as_bytes());
-    state.join("copies").join(name.to_string())
+/// The first line of a database's ledger; `None` if it is empty.
+pub fn first_line(upstream: &dyn Upstream) -> Result<Option<Vec<u8>>, UpstreamError> {
+    let mut first = None;
+    let read = upstream.rows_from(&Head::GENESIS, &mut |row| {
+        first = row
+            .lines
+            .split(|byte| *byte == b'\n')
+            .next()
+            .map(<[u8]>::to_vec);
+        // An error is the only way to stop after one row.
+        Err(UpstreamError::InUse {
+            name: String::new(),
+        })
+    });
+    if first.is_none() {
+        read?;
+    }
+    Ok(first)
 }
 
 /// Makes the place of a copy, for nobody else to look at, as all of a user's state.

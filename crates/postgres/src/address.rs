@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use percent_encoding::percent_decode_str;
 use postgres::Config;
 use postgres::config::{Host, SslMode, TargetSessionAttrs};
 
@@ -69,6 +70,13 @@ fn is_local(config: &Config) -> bool {
     })
 }
 
+fn decoded(text: &str) -> Result<String, DatabaseAddressError> {
+    let decoded = percent_decode_str(text).decode_utf8();
+    decoded
+        .map(String::from)
+        .map_err(|error| DatabaseAddressError::Malformed(error.to_string()))
+}
+
 impl FromStr for DatabaseAddress {
     type Err = DatabaseAddressError;
 
@@ -79,20 +87,25 @@ impl FromStr for DatabaseAddress {
         let (base, query) = text.split_once('?').unwrap_or((text, ""));
         let mut left = Vec::new();
         for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
-            match parameter.split_once('=') {
-                Some(("schema", name)) => name.clone_into(&mut schema),
-                Some(("sslrootcert", path)) => root_certificates = Some(PathBuf::from(path)),
-                Some(("sslmode", mode)) => {
+            let (name, value) = parameter.split_once('=').unwrap_or_default();
+            match decoded(name)?.as_str() {
+                "schema" => schema = decoded(value)?,
+                "sslrootcert" => root_certificates = Some(decoded(value)?),
+                "sslmode" => {
                     is_mode_given = true;
-                    let mode = match mode {
+                    let mode = match decoded(value)?.as_str() {
                         "verify-full" | "verify-ca" => "require",
-                        other => other,
+                        _ => value,
                     };
                     left.push(format!("sslmode={mode}"));
                 }
                 _ => left.push(parameter.to_owned()),
             }
         }
+        // As in libpq, asking for the system's roots also asks for TLS.
+        let uses_system_roots = root_certificates
+            .take_if(|roots| roots == "system")
+            .is_some();
         if !is_schema(&schema) {
             return Err(DatabaseAddressError::Schema(schema));
         }
@@ -111,16 +124,20 @@ impl FromStr for DatabaseAddress {
         // A standby takes nothing, and may lag behind what was acknowledged.
         config.target_session_attrs(TargetSessionAttrs::ReadWrite);
         if !is_mode_given {
-            config.ssl_mode(if is_local(&config) {
+            config.ssl_mode(if is_local(&config) && !uses_system_roots {
                 SslMode::Disable
             } else {
                 SslMode::Require
             });
         }
+        if uses_system_roots && config.get_ssl_mode() != SslMode::Require {
+            let problem = "sslrootcert=system requires sslmode=verify-full";
+            return Err(DatabaseAddressError::Malformed(problem.to_owned()));
+        }
         Ok(Self {
             config,
             schema,
-            root_certificates,
+            root_certificates: root_certificates.map(PathBuf::from),
         })
     }
 }

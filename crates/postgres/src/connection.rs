@@ -86,7 +86,7 @@ impl Connection {
         let is_in_doubt = Arc::new(AtomicBool::new(false));
         let doubt = Arc::clone(&is_in_doubt);
         let notice = move |notice: DbError| {
-            if *notice.code() == SqlState::WARNING {
+            if is_abandoned_standby_wait(&notice) {
                 doubt.store(true, Ordering::SeqCst);
             }
         };
@@ -168,8 +168,19 @@ pub(super) fn first_of(batch: &EncodedBatch) -> i64 {
     (batch.previous().seq + 1).cast_signed()
 }
 
+/// Whether a notice says that a commit may not have reached the standbys. The SQLSTATE is generic and the text is
+/// translated, so this goes by the server function that raised it. If a proxy strips that, every warning counts.
+fn is_abandoned_standby_wait(notice: &DbError) -> bool {
+    match notice.routine() {
+        Some(routine) => routine.starts_with("SyncRep"),
+        None => *notice.code() == SqlState::WARNING,
+    }
+}
+
 /// A server may be set up to acknowledge what is not on its disk.
 fn insist_on_durability(client: &mut Client) -> Result<(), postgres::Error> {
+    // A warning is the only sign that a commit stopped waiting for its standbys.
+    client.batch_execute("SET client_min_messages = warning")?;
     let row = client.query_one("SELECT current_setting('synchronous_commit')", &[])?;
     if matches!(row.get::<_, &str>(0), "off" | "local") {
         client.batch_execute("SET synchronous_commit = on")?;

@@ -205,6 +205,8 @@ impl PostgresTable {
         batch: &EncodedBatch,
     ) -> Result<Result<(), AppendError>, postgres::Error> {
         let schema = &self.address.schema;
+        // Only a warning about this commit counts.
+        connection.take_doubt();
         let appended = connection.within(self.patience, |connection| {
             match connection.insert(schema, batch) {
                 Err(error) if is_conflict(&error) => self.judge(connection, batch),

@@ -1,6 +1,5 @@
 //! The place of the ledger's directory a copy of what is kept elsewhere.
 
-use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,18 +28,19 @@ impl CliSession {
 
     /// Forgets what was seen of the ledger, after a change on purpose, and lets a copy be fetched anew.
     pub fn forget_all(&self, output: &CliOutput) -> Result<(), CliError> {
+        if let Some(upstream) = self.upstream.as_deref().filter(|_| !self.ledger.exists()) {
+            // A database restored at a new URL shares its cache with the old one.
+            upstream.check()?;
+            upstream::local_data::attach(upstream, &self.ledger)?;
+        }
         // What stands here may never have been seen in this place: a repaired copy, for one.
         let there = LedgerReader::open(&self.ledger).ok();
         let there = there.and_then(|reader| ledger_of(&reader).ok().flatten());
         let seen = self.memory().of_path(&self.ledger).ok().flatten();
         self.forget(there.or(seen.map(|seen| seen.ledger)))?;
         output.note("what was seen of the ledger before is forgotten");
-        if self.upstream.is_some() && self.ledger.exists() {
-            let numbers = 1_u32..;
-            let mut places = numbers.map(|it| self.ledger.with_extension(format!("old-{it}")));
-            let kept = places.find(|kept| !kept.exists()).unwrap_or_default();
-            fs::rename(&self.ledger, &kept)
-                .map_err(|error| CliError::file(&self.ledger, &error))?;
+        if let Some(upstream) = self.upstream.as_deref().filter(|_| self.ledger.exists()) {
+            let kept = upstream::local_data::discard_cache(upstream, &self.ledger)?;
             let kept = escaped(&kept.display().to_string());
             output.note(&format!("the old copy is kept as {kept}"));
         }
@@ -81,6 +81,11 @@ impl CliSession {
             };
         };
         upstream.check()?;
+        if !self.is_caught_up.get() {
+            for warning in upstream::local_data::attach(upstream.as_ref(), &self.ledger)? {
+                self.warn(&escaped(&warning));
+            }
+        }
         upstream::make_place(&self.ledger)?;
         match upstream::open_copy(&self.ledger, OpenOptions::from(self.wait())) {
             Ok(mut copy) => Ok(copy.catch_up(upstream.as_ref())?),

@@ -59,7 +59,7 @@ fn the_documented_roles_may_do_what_they_need_and_no_more() {
 }
 
 /// An authority, and a certificate of its own for `localhost`.
-fn certify(dir: &Path) {
+pub fn certify(dir: &Path) {
     fs::write(dir.join("names"), "subjectAltName=DNS:localhost\n").unwrap();
     let new = "req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout";
     for arguments in [

@@ -14,6 +14,15 @@ fn a_url_names_a_database_and_a_schema() {
             "postgresql://h/db?sslmode=verify-full&connect_timeout=3",
             "postgres://h:5432/db",
         ),
+        (
+            "postgres://h/db?%73chema=a%5Fb&sslmode=verify%2Dfull",
+            "postgres://h:5432/db?schema=a_b",
+        ),
+        ("postgres://h/db?sslrootcert=%ff", "postgres.url"),
+        (
+            "postgres://h/db?sslrootcert=system&sslmode=prefer",
+            "postgres.url",
+        ),
         ("postgres:///db", "postgres.url"),
         ("mysql://h/db", "postgres.url"),
         ("postgres://h/db?sslmode=maybe", "postgres.url"),

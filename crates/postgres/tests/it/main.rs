@@ -18,6 +18,7 @@ mod address;
 mod hostile;
 mod machines;
 mod processes;
+mod program;
 mod rows;
 mod server;
 mod store;

@@ -73,3 +73,31 @@ fn an_append_does_not_wait_for_ever_for_a_standby() {
     fill(&mut witness, &[1]);
     assert_eq!(stored(&cluster, "althing"), batches(&[1, 2, 1]).concat());
 }
+
+#[test]
+fn a_cancelled_standby_wait_is_noticed_although_warnings_are_turned_off() {
+    let cluster = server::start_with(1);
+    let head = *copy(&cluster).head();
+    cluster.sql("ALTER ROLE althing SET client_min_messages = error");
+    cluster.stop(1);
+    let hasty = PostgresTable::new(cluster.url().parse().unwrap());
+    let hasty = hasty.with_patience(Duration::from_secs(2));
+    let error = hasty.append(&batch(&head, 1)).unwrap_err();
+    assert_eq!(error.code(), "ledger.durability-unknown", "{error}");
+}
+
+#[test]
+fn other_warnings_say_nothing_about_durability() {
+    let cluster = server::start();
+    let first = batch(copy(&cluster).head(), 1);
+    // Every login warns of this, as after an upgrade of the system's locales.
+    cluster.sql("UPDATE pg_database SET datcollversion = 'old' WHERE datname = 'postgres'");
+    let table = table(&cluster.url());
+    table.append(&first).unwrap();
+    cluster.sql(
+        "CREATE FUNCTION warn() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE WARNING 'audit'; RETURN NEW; END $$;
+         CREATE TRIGGER warn AFTER INSERT ON althing.batches FOR EACH ROW EXECUTE FUNCTION warn()",
+    );
+    table.append(&batch(first.head(), 1)).unwrap();
+    assert_eq!(stored(&cluster, "althing"), batches(&[1, 1]).concat());
+}

@@ -1,0 +1,149 @@
+//! The `althing` program against a real server. `.ci/postgres` builds it and names it in `ALTHING_PROGRAM`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+use althing::Digest;
+use althing::storage::Upstream as _;
+
+use crate::access::certify;
+use crate::server;
+use crate::store::table;
+
+fn run(home: &Path, ledger: &str, line: &str) -> Output {
+    let input = home.join("input");
+    fs::write(&input, r#"{"request":"r-17","user":"patient-1"}"#).unwrap();
+    Command::new(std::env::var_os("ALTHING_PROGRAM").unwrap())
+        .args(line.split(' '))
+        .args(["--ledger", ledger, "--state", "state"])
+        .env_clear()
+        .env("HOME", home)
+        .env("SSL_CERT_FILE", home.join("ca.pem"))
+        .current_dir(home)
+        .stdin(fs::File::open(input).unwrap())
+        .output()
+        .unwrap()
+}
+
+/// Returns both output streams of a command that must succeed.
+#[track_caller]
+fn ok(home: &Path, ledger: &str, line: &str) -> String {
+    let output = run(home, ledger, line);
+    assert!(output.status.success(), "{line}: {output:?}");
+    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+}
+
+fn found(home: &Path, ledger: &str) {
+    for line in [
+        "key new ada",
+        "init --name Clinics --founder ada",
+        "token create dashboard --scope read",
+        "record prediction --subject urn:model:m --person user",
+    ] {
+        ok(home, ledger, line);
+    }
+}
+
+#[track_caller]
+fn assert_has_local_data(home: &Path, url: &str) {
+    assert!(ok(home, url, "token list").contains("dashboard"));
+    assert!(ok(home, url, "records find --person patient-1").contains("r-17"));
+}
+
+/// Where earlier releases kept the local data for a URL.
+fn released_dir(home: &Path, url: &str) -> PathBuf {
+    fs::create_dir_all(home.join("state/copies")).unwrap();
+    home.join(format!(
+        "state/copies/{}",
+        Digest::of(table(url).name().as_bytes())
+    ))
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn local_data_follows_the_ledger_not_the_url() {
+    let cluster = server::start();
+    let (home, url) = (cluster.new_dir(), cluster.url());
+    found(&home, &url);
+    let renamed = url.replace("127.0.0.1", "localhost");
+    assert_has_local_data(&home, &renamed);
+    ok(&home, &renamed, "verify --forget");
+    assert_has_local_data(&home, &url);
+
+    // Another ledger at a known URL is refused, and once accepted inherits nothing.
+    cluster.sql("ALTER SCHEMA althing RENAME TO moved");
+    found(&cluster.new_dir(), &url);
+    assert_eq!(run(&home, &url, "token list").status.code(), Some(10));
+    ok(&home, &url, "verify --forget");
+    assert_eq!(ok(&home, &url, "token list"), "no tokens\n");
+    assert_has_local_data(&home, &cluster.url_of("moved"));
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn directories_named_after_a_url_are_migrated() {
+    let cluster = server::start();
+    let (home, url) = (cluster.new_dir(), cluster.url());
+    let renamed = url.replace("127.0.0.1", "localhost");
+    let released = released_dir(&home, &url);
+    found(&home, released.to_str().unwrap());
+    ok(
+        &cluster.new_dir(),
+        &url,
+        &format!("import {}", released.display()),
+    );
+    assert_has_local_data(&home, &renamed);
+    assert_has_local_data(&home, &url);
+    assert!(released.is_symlink() && released.join("tokens.json").exists());
+
+    // Two record chains can't be merged, so a URL with data of its own keeps it.
+    cluster.sql("CREATE ROLE other SUPERUSER LOGIN");
+    let other = url.replace("//althing@", "//other@");
+    let second = released_dir(&home, &other);
+    ok(
+        &home,
+        &url,
+        &format!("export --format segments {}", second.display()),
+    );
+    ok(
+        &home,
+        second.to_str().unwrap(),
+        "token create second --scope read",
+    );
+    let listed = ok(&home, &other, "token list");
+    assert!(
+        listed.contains("second") && listed.contains("warning"),
+        "{listed}"
+    );
+    assert_has_local_data(&home, &url);
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn root_certificates_come_from_the_system_or_a_percent_encoded_path() {
+    let cluster = server::start();
+    let (home, stranger) = (cluster.new_dir(), cluster.new_dir());
+    certify(&home);
+    certify(&stranger);
+    cluster.enable_tls(&home.join("server.pem"), &home.join("server.key"));
+    let url = cluster.url().replace("127.0.0.1", "localhost");
+    found(&home, &url);
+    fs::copy(home.join("ca.pem"), home.join("our ca.pem")).unwrap();
+    for roots in ["system", ".%2Four%20ca.pem"] {
+        ok(
+            &home,
+            &format!("{url}&sslmode=verify-full&sslrootcert={roots}"),
+            "verify",
+        );
+    }
+    let refused = run(
+        &stranger,
+        &format!("{url}&sslrootcert=system"),
+        "node list --wait 0",
+    );
+    assert!(
+        String::from_utf8_lossy(&refused.stderr).contains("certificate"),
+        "{refused:?}"
+    );
+}
