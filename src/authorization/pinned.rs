@@ -228,6 +228,8 @@ fn load(file: &Path) -> Result<Option<PinnedHead>, HeadError> {
         io::ErrorKind::InvalidData => failure("state.malformed", file, error),
         _ => failure("state.unreadable", file, error),
     })?;
+    // A pin from the first release is about a ledger that has to be migrated, and says nothing about its successor.
+    let text = text.filter(|text| !text.starts_with(r#"{"origin":"althing/v1/"#));
     let head = text.map(|text| serde_json::from_str(&text)).transpose();
     head.map_err(|error| failure("state.malformed", file, error))
 }

@@ -191,6 +191,8 @@ pub enum CliCommand {
     Diff(commands::diff::DiffArgs),
     /// Copy the intact part of a damaged ledger.
     Repair(commands::repair::RepairArgs),
+    /// Upgrade a ledger from the first release.
+    Migrate(crate::first_release::migrate::MigrateArgs),
     /// Record what models and agents did, from their logs.
     #[command(subcommand, after_long_help = help!("  althing record prediction --subject did:example:triage < predictions.jsonl"))]
     Record(commands::record::RecordCommand),

@@ -17,6 +17,7 @@ mod documented;
 mod enforcement;
 mod error;
 mod exit;
+mod first_release;
 mod output;
 mod overview;
 mod problem;
@@ -28,6 +29,7 @@ mod style;
 mod upstream;
 
 use std::io::Write as _;
+use std::ops::ControlFlow;
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
@@ -48,7 +50,11 @@ pub fn main() -> ExitCode {
     let matches = overview::command().try_get_matches();
     let arguments = match matches.and_then(|matches| CliArgs::from_arg_matches(&matches)) {
         Ok(arguments) => arguments,
-        Err(usage) => return usage_error(&usage),
+        Err(rejection) => match first_release::retry(rejection) {
+            ControlFlow::Continue(Ok(arguments)) => arguments,
+            ControlFlow::Continue(Err(usage)) => return usage_error(&usage),
+            ControlFlow::Break(exit) => return exit.into(),
+        },
     };
     let output = CliOutput::new(&arguments.global);
     let exit = match run(arguments, &output) {
@@ -90,6 +96,9 @@ fn usage_error(usage: &clap::Error) -> ExitCode {
 
 fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
     let session = &CliSession::new(&args.global)?;
+    if let Some(exit) = first_release::intercept(session, output)? {
+        return Ok(exit);
+    }
     match args.command {
         CliCommand::Invite(args) => commands::invite::run(&args, session, output),
         CliCommand::Inventory(args) => commands::inventory::run(&args, session, output),
@@ -126,6 +135,7 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         CliCommand::Export(it) => commands::export::run(&it, session, output),
         CliCommand::Import(it) => commands::import::run(&it, session, output),
         CliCommand::Diff(it) => commands::diff::run(&it, output),
+        CliCommand::Migrate(args) => first_release::migrate::run(&args, session, output),
         CliCommand::Repair(it) => commands::repair::run(&it, session, output),
         CliCommand::Record(it) => commands::record::run(&it, session, output),
         CliCommand::Records(it) => commands::records::run(&it, session, output),

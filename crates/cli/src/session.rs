@@ -91,6 +91,20 @@ impl CliSession {
         &self.ledger
     }
 
+    /// The database that holds the ledger, if one does.
+    pub fn upstream(&self) -> Option<&dyn Upstream> {
+        self.upstream.as_deref()
+    }
+
+    /// A session with the same options and another ledger.
+    pub fn with_ledger(&self, ledger: &Path) -> Result<Self, CliError> {
+        let ledger = Some(ledger.to_owned());
+        Self::new(&GlobalArgs {
+            ledger,
+            ..self.global.clone()
+        })
+    }
+
     /// The user's keys.
     pub const fn keys(&self) -> &KeyStore {
         &self.keys

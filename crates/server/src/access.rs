@@ -41,6 +41,7 @@ pub enum TokenScope {
     /// Handing in signed statements, and having the state recorded for receipts.
     Submit,
     /// Asking, and recording what models and agents did.
+    #[serde(alias = "predict")]
     Record,
     /// Having the service's member propose, vote and withdraw; and reading, because nobody signs what they can't see.
     Sign,
@@ -86,6 +87,8 @@ impl FromStr for TokenScope {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
+        // The first release's name.
+        let text = if text == "predict" { "record" } else { text };
         let found = Self::ALL.into_iter().find(|scope| scope.name() == text);
         found.ok_or("expected check, read, submit, record or sign")
     }

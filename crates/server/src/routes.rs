@@ -1,5 +1,7 @@
 //! All routes, and what holds for every answer.
 
+mod first_release;
+
 use std::sync::{Arc, LazyLock};
 
 use axum::Json;
@@ -87,6 +89,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router {
         service_fn(move |request| observe(Arc::clone(&news), request, &mut next))
     });
     router
+        .merge(first_release::router(service))
         .merge(pages::router(service))
         .method_not_allowed_fallback(other_method)
         .layer(observer)

@@ -44,7 +44,11 @@ impl<'a> Line<'a> {
     /// [`LineError`] with the first thing that is not as it must be.
     pub fn decode(raw: &'a [u8]) -> Result<Self, LineError> {
         let line = Self::decode_envelope(raw)?;
-        check_data(&line)?;
+        if let Err(error) = check_data(&line)
+            && !is_first_release_prediction(&line)
+        {
+            return Err(error);
+        }
         Ok(line)
     }
 
@@ -117,6 +121,14 @@ impl<'a> Line<'a> {
     pub fn hash_matches(&self) -> bool {
         self.computed_hash() == self.entry_hash
     }
+}
+
+/// The first release allowed fractions in this one operation. Replay refuses it, but its lines are not damaged.
+fn is_first_release_prediction(line: &Line<'_>) -> bool {
+    line.operation == "prediction_recorded"
+        && line.data.starts_with('{')
+        && canonical::check(line.data).is_err_and(|error| error.problem == CanonicalProblem::Number)
+        && serde_json::from_str::<serde::de::IgnoredAny>(line.data).is_ok()
 }
 
 /// Why bytes are not a line, and where. Offsets count from the start of the line.

@@ -192,17 +192,34 @@ pub fn run(
         output.report(&answer);
         return Ok(exit(answer.check.allowed));
     }
-    let (found, authorizer) = basis(asked.past, session)?;
+    let subject = asked.subject.subject(asked.kind);
+    let question = Question::new(asked.kind, &subject, &context);
+    let (answer, found) = ask_ledger(question, asked.past, asked.group, session)?;
+    let exit = exit(answer.allowed);
+    if asked.why {
+        output.report(&answer.why(&found.settled()));
+    } else {
+        output.report(&answer);
+    }
+    Ok(exit)
+}
+
+/// The ledger's answer, and the state that it rests on.
+pub fn ask_ledger(
+    question: Question<'_>,
+    past: PastArgs,
+    group: Option<LedgerId>,
+    session: &CliSession,
+) -> Result<(AnswerView, StateAsOf), CliError> {
+    let (found, authorizer) = basis(past, session)?;
     let state = found.settled();
-    if let Some(group) = asked.group.filter(|group| *group != state.ledger) {
+    if let Some(group) = group.filter(|group| *group != state.ledger) {
         let message = format!("expected the ledger {group}, found {}", state.ledger);
         return Err(CliError::new(ExitReason::Mismatch, "ledger.other", message));
     }
-    let subject = asked.subject.subject(asked.kind);
-    let question = Question::new(asked.kind, &subject, &context);
     let answer = match &authorizer {
         Some(authorizer) => {
-            let at = asked.past.at.map_or(authorizer.now(), |_| found.at);
+            let at = past.at.map_or(authorizer.now(), |_| found.at);
             let answer = authorizer.authorize_at(question, at)?;
             // A failed sync has printed its own warning.
             let has_warned = session.with_sync(|synced| matches!(synced, Some(Err(_))));
@@ -213,13 +230,8 @@ pub fn run(
         }
         None => AnswerView::historical(&state, question),
     };
-    let exit = exit(answer.allowed);
-    if asked.why {
-        output.report(&answer.why(&state));
-    } else {
-        output.report(&answer);
-    }
-    Ok(exit)
+    drop(state);
+    Ok((answer, found))
 }
 
 /// The state that is asked about, and its authorizer unless the recorded history alone settles the question.
@@ -294,7 +306,7 @@ fn ask_receipt(
 }
 
 /// The exit code of an answer.
-const fn exit(allowed: bool) -> ExitReason {
+pub const fn exit(allowed: bool) -> ExitReason {
     if allowed {
         ExitReason::Ok
     } else {

@@ -97,6 +97,22 @@ impl FoundingFile {
         write_text(path, &(text + "\n"), output)
     }
 
+    /// Shows the founding in a file, and adds the signature of the key with this name.
+    pub fn sign_in_place(
+        path: &Path,
+        name: &str,
+        session: &CliSession,
+        output: &CliOutput,
+    ) -> Result<Self, CliError> {
+        let mut file = Self::read(path)?;
+        crate::first_release::check_founding(file.statement.content(), session, output)?;
+        let signer = session.signer(name)?;
+        session.confirm(&file.report().terms())?;
+        file.sign(name, &signer.key)?;
+        file.write(path, output)?;
+        Ok(file)
+    }
+
     /// Adds a founder's signature.
     pub fn sign(&mut self, name: &str, key: &SigningKey) -> Result<(), CliError> {
         let founders = &self.statement.content().founders;
@@ -233,12 +249,8 @@ pub fn run(
     match command {
         FoundingCommand::Show(show) => output.show(&FoundingFile::read(&show.file)?.report())?,
         FoundingCommand::Sign(sign) => {
-            let mut file = FoundingFile::read(&sign.file)?;
             let name = session.key_name(sign.signer.as_deref())?;
-            let signer = session.signer(&name)?;
-            session.confirm(&file.report().terms())?;
-            file.sign(&name, &signer.key)?;
-            file.write(&sign.file, output)?;
+            let file = FoundingFile::sign_in_place(&sign.file, &name, session, output)?;
             output.report(&file.report().after(session.has_shown()));
         }
     }

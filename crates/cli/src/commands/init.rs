@@ -74,6 +74,8 @@ pub struct InitArgs {
 #[derive(Serialize)]
 struct InitReport {
     ledger: LedgerId,
+    /// The same id, under the name that first-release scripts pass to `--origin`.
+    origin: LedgerId,
     name: Name,
     members: usize,
     total_weight: u64,
@@ -222,6 +224,7 @@ fn found(genesis: &Genesis, forget: bool, session: &CliSession) -> Result<InitRe
     let state = writer.state();
     Ok(InitReport {
         ledger: state.ledger,
+        origin: state.ledger,
         name: state.name.clone(),
         members: state.members.iter().count(),
         total_weight: state.members.total_weight(),

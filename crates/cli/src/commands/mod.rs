@@ -22,7 +22,7 @@ pub mod log;
 pub mod node;
 pub mod operator;
 pub mod policy;
-mod preview;
+pub mod preview;
 pub mod proposal;
 pub mod propose;
 pub mod receipt;

@@ -351,6 +351,9 @@ fn read_with_key(path: &Path) -> Result<(Receipt, Option<records::RecordKey>), C
         File::open(path).and_then(|file| file.take(most).read_to_end(&mut bytes))
     };
     read.map_err(|error| CliError::file(path, &error))?;
+    if let Some(refusal) = crate::first_release::refuse_receipt(&bytes) {
+        return Err(refusal);
+    }
     disclosure::parse(&bytes)
 }
 

@@ -15,6 +15,7 @@ mod authorization;
 mod board;
 mod consortium;
 mod enforcement;
+mod first_release;
 mod gate;
 mod harness;
 mod hostile;

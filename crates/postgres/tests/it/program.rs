@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use althing::Digest;
+use althing::chain::batches::BatchAssembler;
+use althing::chain::verify::{DatedHead, VerifyError};
 use althing::storage::Upstream as _;
 
 use crate::access::certify;
@@ -146,4 +148,39 @@ fn root_certificates_come_from_the_system_or_a_percent_encoded_path() {
         String::from_utf8_lossy(&refused.stderr).contains("certificate"),
         "{refused:?}"
     );
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_first_release_database_is_read_and_migrated_but_not_written() {
+    let cluster = server::start();
+    let (home, url) = (cluster.new_dir(), cluster.url());
+    let segment = "ledger/00000000000000000001.jsonl";
+    let fixture = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../tests/golden/first-release/installation/old");
+    let ledger = fs::read(fixture.join(segment)).unwrap();
+    let database = table(&url);
+    database.set_up().unwrap();
+    let mut batches = BatchAssembler::behind(DatedHead::default());
+    for line in ledger.trim_ascii_end().split(|byte| *byte == b'\n') {
+        if let Some(batch) = batches.push(line, |_| Ok::<_, VerifyError>(())).unwrap() {
+            database.append(&batch).unwrap();
+        }
+    }
+    // That release had the same `batches`, and another name for this table.
+    cluster.sql("ALTER TABLE althing.format RENAME TO migrations");
+
+    assert!(ok(&home, &url, "verify").contains("not recomputed"));
+    for line in [
+        "check urn:agent:scheduler --kind agent",
+        "init --name X --founder ada",
+    ] {
+        let refused = run(&home, &url, line);
+        assert!(
+            String::from_utf8_lossy(&refused.stderr).contains("ledger.first-release"),
+            "{refused:?}"
+        );
+    }
+    ok(&home, "new", &format!("migrate {url} --out new"));
+    assert!(fs::read(home.join("new/first-release").join(segment)).unwrap() == ledger);
 }

@@ -53,7 +53,7 @@ impl Asker {
         ))
     }
 
-    fn token(&self) -> Result<Option<ApiToken>, HttpError> {
+    pub(crate) fn token(&self) -> Result<Option<ApiToken>, HttpError> {
         match &self.client.token {
             Some((id, _)) => find(&self.service.tokens, |token| token.id == *id),
             None => Ok(None),

@@ -26,7 +26,7 @@ pub fn run_now(place: &Place, line: &str) -> Ran {
 }
 
 /// A group of `ada` and `bea`, founded just now.
-fn recent_group() -> Place {
+pub fn recent_group() -> Place {
     let place = Place::empty();
     for line in [
         "key new ada",
@@ -55,7 +55,7 @@ fn replica_of(host: &Place, server: &Server) -> Place {
 }
 
 /// Has both members approve something.
-fn decide(place: &Place, action: &str) {
+pub fn decide(place: &Place, action: &str) {
     let line = format!("propose {action} --title Test --approve --as ada --wait 60 --json");
     let proposed = run_now(place, &line).exits(0).json();
     let id = proposed["proposal_id"].as_str().unwrap();

@@ -1,0 +1,177 @@
+//! Proposing and approving the old grants, in rounds: a delegation needs its parent's new id.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::MigrateArgs;
+use crate::commands::preview;
+use crate::error::CliError;
+use crate::session::{CliSession, LedgerDesk};
+use crate::style::escaped;
+use althing::ledger::signing::JournaledKey;
+use althing::rules::decide;
+use althing::{
+    Action, Command, Decision, GrantId, MlDsaVerifier, ProposalId, Refusal, State, Subject,
+    Timestamp,
+};
+use althing_legacy::{GrantStep, History};
+
+/// One old grant in the report.
+#[derive(Serialize)]
+pub(super) struct GrantRow {
+    old_grant: GrantId,
+    subject: Subject,
+    status: &'static str,
+    proposal_id: Option<ProposalId>,
+    reason: Option<String>,
+}
+
+impl GrantRow {
+    pub(super) fn of((old_grant, subject, step): (GrantId, Subject, GrantStep)) -> Self {
+        let (status, proposal_id, reason) = match step {
+            GrantStep::Granted(id) => ("granted", Some(id), None),
+            GrantStep::Vote(id) => ("open", Some(id), None),
+            GrantStep::Withheld(reason) => ("withheld", None, Some(reason)),
+            GrantStep::AwaitParent => ("awaiting-parent", None, None),
+            _ => ("not-proposed", None, None),
+        };
+        Self {
+            old_grant,
+            subject,
+            status,
+            proposal_id,
+            reason,
+        }
+    }
+
+    pub(super) fn is_final(&self) -> bool {
+        matches!(self.status, "granted" | "withheld")
+    }
+
+    pub(super) fn cells(&self) -> [String; 4] {
+        let detail = self
+            .proposal_id
+            .map(|id| id.short())
+            .or_else(|| self.reason.clone());
+        [
+            self.old_grant.short(),
+            self.subject.to_string(),
+            self.status.to_owned(),
+            detail.unwrap_or_default(),
+        ]
+    }
+}
+
+/// Signs whatever the local keys can until nothing changes, and returns the resulting state.
+pub(super) fn advance(
+    args: &MigrateArgs,
+    history: &History,
+    session: &CliSession,
+) -> Result<Arc<State>, CliError> {
+    let state = session.view()?.state;
+    let names = args.key_names(
+        state
+            .members
+            .iter()
+            .filter_map(|(_, member)| member.voting_key()),
+        session,
+    )?;
+    if names.is_empty() {
+        return Ok(state);
+    }
+    let mut keys = names
+        .iter()
+        .map(|name| session.signer(name))
+        .collect::<Result<Vec<_>, _>>()?;
+    let mut desk = session.writer()?;
+    loop {
+        let mut signed = 0;
+        for key in &mut keys {
+            signed += round(args, history, key, &mut desk, session)?;
+        }
+        if signed == 0 {
+            session.close(&desk.view());
+            return Ok(Arc::clone(desk.state()));
+        }
+    }
+}
+
+/// Takes every step that one member can take now; returns how many.
+fn round(
+    args: &MigrateArgs,
+    history: &History,
+    key: &mut JournaledKey,
+    desk: &mut LedgerDesk,
+    session: &CliSession,
+) -> Result<usize, CliError> {
+    let clock = |state: &State| Ok::<Timestamp, CliError>(session.signing_time()?.max(state.now));
+    let (recorded, now) = (Arc::clone(desk.state()), clock(desk.state())?);
+    let state = recorded.settled(now);
+    let member = key.member(&state)?;
+    let (mut steps, mut shown) = (Vec::new(), String::new());
+    for (_, _, step) in history.plan(&state, now.max(history.time()))? {
+        let (verb, action): (_, &Action) = match &step {
+            GrantStep::Propose(draft) => ("proposes", &draft.action),
+            GrantStep::Vote(id) if args.approve => {
+                // A member's own vote is never overridden.
+                let awaited = state.proposals.get(*id).filter(|proposal| {
+                    proposal
+                        .electorate
+                        .get(&member)
+                        .is_some_and(|elector| elector.vote.is_none())
+                });
+                let Some(proposal) = awaited else { continue };
+                ("approves", &proposal.content.action)
+            }
+            _ => continue,
+        };
+        shown += &preview::text(
+            &format!("{} {verb}:", state.members.name_of(member)),
+            action,
+            &state,
+        );
+        steps.push(step);
+    }
+    if !steps.is_empty() {
+        desk.release();
+        session.confirm(&shown)?;
+        desk.resume(session.wait())?;
+    }
+    let (mut signed, mut is_over_budget) = (0, false);
+    for step in steps {
+        let now = clock(desk.state())?;
+        let state = desk.state().settled(now);
+        let command = match step {
+            GrantStep::Propose(draft) if !is_over_budget => {
+                Command::Propose(key.propose(*draft, &state, now)?)
+            }
+            GrantStep::Vote(id) => {
+                let proposal = state.proposals.get(id).ok_or(Refusal::UnknownProposal)?;
+                Command::Vote(key.vote(
+                    (Decision::Approve, Default::default()),
+                    proposal,
+                    &state,
+                    now,
+                )?)
+            }
+            _ => continue,
+        };
+        let verdict = decide(
+            &state,
+            &command,
+            command.dated().unwrap_or(now),
+            &MlDsaVerifier,
+        );
+        drop(state);
+        match verdict {
+            Ok(_) => signed += usize::from(!session.submit(desk, &command)?.is_empty()),
+            Err(Refusal::BudgetSpent { .. }) => is_over_budget = true,
+            Err(refusal) => session.warn(&escaped(&format!("a grant was skipped: {refusal}"))),
+        }
+    }
+    if is_over_budget {
+        session.warn("a member has used today's statement budget; another member can continue, or repeat this tomorrow");
+    }
+    Ok(signed)
+}

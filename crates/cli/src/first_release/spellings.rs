@@ -1,0 +1,263 @@
+//! The first release's command lines, word by word: what is ignored, renamed or gone.
+
+use std::ffi::{OsStr, OsString};
+
+use clap::Args as _;
+
+use crate::args::GlobalArgs;
+use crate::error::CliError;
+
+/// Flags that no longer change anything, after their commands.
+const IGNORED: &[&str] = &[
+    "--no-snapshot",
+    "--verbose",
+    "-v",
+    "checkpoint create --record",
+    "key export --public",
+    "replay --no-signatures",
+    "verify --full",
+    "verify --invariants",
+    "vote --force",
+];
+
+/// Commands that have a parser of their own.
+const ALIASES: &[&str] = &[
+    "authorization check",
+    "authorization why",
+    "checkpoint show",
+    "close",
+    "execute",
+    "genesis",
+    "predict",
+];
+
+/// A command, an option, the start of its value, and the start of the word that replaces both.
+const RENAMED: &[(&str, &str, &str, &str)] = &[
+    ("policy lint", "--file", "", ""),
+    ("propose update-policy", "--file", "", ""),
+    ("propose add-node", "--file", "", ""),
+    ("propose replace-key", "--file", "", "--key="),
+    ("propose add-node", "--param", "weight=", "--weight="),
+    ("propose delegation", "--param", "parent=", "--parent="),
+    ("propose", "--param", "grant_id=", "--grant="),
+    ("proposal list", "--status", "voting", "--status=open"),
+    ("proposal list", "--status", "executed", "--status=passed"),
+    ("check", "--origin", "", "--group="),
+    ("receipt show", "--origin", "", "--group="),
+];
+
+/// A command, its options that are gone (none if all of it is), and what to do instead.
+const RETIRED: &[(&str, &str, &str)] = &[
+    (
+        "checkpoint create",
+        "--no-record --old",
+        "use `althing checkpoint create --as NAME`",
+    ),
+    (
+        "checkpoint sign",
+        "--no-ledger --node",
+        "get a replica with `althing join`, and sign there",
+    ),
+    (
+        "checkpoint sign",
+        "--out -o",
+        "copy the file, and sign the copy in place",
+    ),
+    (
+        "evidence checkpoints",
+        "--node --out",
+        "record it, then use `althing evidence show --out FILE`",
+    ),
+    (
+        "node blast-radius",
+        "",
+        "use `althing replay --without MEMBER`",
+    ),
+    (
+        "policy lint",
+        "--weights",
+        "use `althing policy lint` on the ledger, or `althing founding show`",
+    ),
+    (
+        "policy template",
+        "",
+        "start from `althing policy show --json`",
+    ),
+    ("predict record", "--plain-user-id", PERSONS),
+    ("predict record", "--keyed-input", INPUTS),
+    ("propose emergency-freeze", "--expires", "use --duration"),
+    (
+        "propose reinstate-node",
+        "",
+        "members are no longer suspended; use `althing propose replace-key` or `add-node`",
+    ),
+    (
+        "propose",
+        "--param",
+        "use --artifact for a digest, and --description for anything else",
+    ),
+    (
+        "receipt verify",
+        "--policy",
+        "use `althing receipt show FILE --members FILE`",
+    ),
+    ("serve", "--plain-user-id", PERSONS),
+    ("serve", "--keyed-input", INPUTS),
+    (
+        "serve",
+        "--max-body --max-queue --rate",
+        "clients get fair shares automatically; see --max-connections",
+    ),
+    (
+        "simulate reproduce",
+        "",
+        "use `althing simulate search --from SEED --runs 1`",
+    ),
+    (
+        "simulate run",
+        "--runs --signatures --round --svg",
+        "use --html, or `althing simulate search --runs N`",
+    ),
+    (
+        "simulate sweep",
+        "--byzantine --policy --quorum --approval --loss --latency --runs --random --seed --signatures --figure --html",
+        "`althing simulate sweep --svg FILE` compares the built-in rule sets",
+    ),
+    (
+        "snapshot",
+        "",
+        "there are no snapshots to manage; `althing replay` prints the state",
+    ),
+];
+
+const PERSONS: &str =
+    "user ids are always pseudonymized; look one up with `althing records find --person ID`";
+const INPUTS: &str = "send your own keyed hash as input_digest";
+
+/// The process's arguments, without the ignored flags.
+#[derive(Clone)]
+pub(super) struct CommandLine {
+    words: Vec<OsString>,
+    /// The global options that take a value.
+    globals: Vec<String>,
+}
+
+impl CommandLine {
+    pub(super) fn of_process() -> Self {
+        let command = GlobalArgs::augment_args(clap::Command::new("althing"));
+        let globals = command
+            .get_arguments()
+            .filter(|option| option.get_action().takes_values());
+        let mut line = Self {
+            words: std::env::args_os().collect(),
+            globals: globals
+                .filter_map(|option| Some(format!("--{}", option.get_long()?)))
+                .collect(),
+        };
+        for pattern in IGNORED {
+            let flag = pattern.rsplit(' ').next().unwrap_or_default();
+            let index = line.own_words().position(|word| word == flag);
+            if let Some(index) = index.filter(|_| line.matches(pattern)) {
+                line.words.remove(index);
+            }
+        }
+        line
+    }
+
+    pub(super) fn words(&self) -> &[OsString] {
+        &self.words
+    }
+
+    /// Whether the line has all of a pattern's command names, in order, and its options.
+    pub(super) fn matches(&self, pattern: &str) -> bool {
+        let mut operands = self.operands();
+        pattern
+            .split_whitespace()
+            .all(|part| match part.starts_with('-') {
+                true => self.has_option(part),
+                false => operands.next().is_some_and(|word| word == part),
+            })
+    }
+
+    pub(super) fn has_option(&self, option: &str) -> bool {
+        self.own_words()
+            .any(|word| word.to_string_lossy().split('=').next() == Some(option))
+    }
+
+    /// The words that are neither options nor values of global options. The command's names come first.
+    pub(super) fn operands(&self) -> impl Iterator<Item = &OsStr> {
+        self.operand_indices()
+            .map(|index| self.words[index].as_os_str())
+    }
+
+    pub(super) fn is_alias(&self) -> bool {
+        let is_todays = self.has_option("--receipt") || self.has_option("--kind");
+        ALIASES.iter().any(|alias| self.matches(alias))
+            || (self.matches("receipt verify") && !is_todays)
+    }
+
+    /// The error for a command or option that is gone.
+    pub(super) fn retired(&self) -> Option<CliError> {
+        RETIRED.iter().find_map(|(command, options, hint)| {
+            let mut patterns = options
+                .split(' ')
+                .map(|option| format!("{command} {option}"));
+            let gone = patterns.find(|pattern| self.matches(pattern))?;
+            Some(
+                CliError::usage("usage", format!("`{}` no longer exists", gone.trim_end()))
+                    .hint(*hint),
+            )
+        })
+    }
+
+    /// The same line in today's spelling.
+    pub(super) fn translated(&self) -> Self {
+        let mut line = self.clone();
+        match self.operand_indices().collect::<Vec<_>>()[..] {
+            [_, verb, ..] if self.matches("key export") => line.words[verb] = "show".into(),
+            // The optional name only repeated the one in the file.
+            [_, kind, name, ..] if name == kind + 1 && self.matches("propose add-node --file") => {
+                line.words.remove(name);
+            }
+            _ => {}
+        }
+        for (command, option, start, new) in RENAMED {
+            if self.matches(command) {
+                line.rename(option, start, new);
+            }
+        }
+        line
+    }
+
+    fn rename(&mut self, option: &str, start: &str, new: &str) {
+        let found = self.own_words().enumerate().find_map(|(index, word)| {
+            let (last, value) = match word.to_str()?.strip_prefix(option)? {
+                "" => (index + 1, self.words.get(index + 1)?.to_str()?),
+                joined => (index, joined.strip_prefix('=')?),
+            };
+            // Parameter values were JSON.
+            Some((
+                index..=last,
+                format!("{new}{}", value.strip_prefix(start)?.trim_matches('"')),
+            ))
+        });
+        if let Some((old, word)) = found {
+            self.words.splice(old, [word.into()]);
+        }
+    }
+
+    /// Whatever follows `--` is not ours to interpret.
+    fn own_words(&self) -> impl Iterator<Item = &OsString> {
+        self.words.iter().take_while(|word| *word != "--")
+    }
+
+    fn operand_indices(&self) -> impl Iterator<Item = usize> {
+        (1..self.words.len()).filter(|index| {
+            let is_value = self
+                .globals
+                .iter()
+                .any(|option| self.words[index - 1] == option.as_str());
+            !is_value && !self.words[*index].as_encoded_bytes().starts_with(b"-")
+        })
+    }
+}

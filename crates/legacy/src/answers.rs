@@ -1,0 +1,162 @@
+//! Today's answers in the first release's JSON. Nothing is decided here.
+
+use althing::rules::grants::CheckReason;
+use althing::rules::state::ProposalState;
+use althing::{GrantId, ProposalId, ProposalStatus, State};
+use serde_json::{Value, json};
+
+use crate::{LegacyError, field};
+
+/// Adds the old fields to the JSON of a check. `grants` holds the one grant that the answer rests on.
+#[must_use]
+pub fn check_answer(mut answer: Value, state: &State) -> Value {
+    let id = field::<GrantId>(&answer, "grant").ok();
+    let grant = id
+        .filter(|_| answer["reason"] != "frozen")
+        .and_then(|id| grant(id, &answer["reason"], state));
+    extend(
+        &mut answer,
+        json!({"schema": "althing.authorization-check/1", "grants": Vec::from_iter(grant)}),
+    );
+    answer
+}
+
+/// Adds the old fields to the JSON of `check --why`.
+#[must_use]
+pub fn why_answer(mut answer: Value, state: &State) -> Value {
+    for origin in items(&mut answer, "grants") {
+        let parents = origin["parents"].as_array().into_iter().flatten();
+        let lineage = [&origin["grant"]].into_iter().chain(parents);
+        let old = lineage.rev().fold(Value::Null, |parent, view| {
+            let id = field::<GrantId>(view, "id").ok();
+            let mut old = id.and_then(|id| grant(id, &view["status"], state)).unwrap_or_default();
+            let terms = json!({
+                "subject": old["subject"],
+                "scope": old["scope"],
+                "not_before": old["not_before"],
+                "expires_at": old["expires_at"],
+            });
+            let (granted, revoked) = (decision(view, "id", state), decision(view, "ended_by", state));
+            extend(&mut old, json!({"terms": terms, "decision": granted, "revoked_by": revoked, "parent": parent}));
+            old
+        });
+        extend(origin, old);
+    }
+    for freeze in items(&mut answer, "freezes") {
+        let old = json!({"id": freeze["by"], "decision": decision(freeze, "by", state)});
+        extend(freeze, old);
+    }
+    extend(
+        &mut answer,
+        json!({"schema": "althing.authorization-why/1"}),
+    );
+    answer
+}
+
+/// The first release's name for a status.
+#[must_use]
+pub fn status_name(status: ProposalStatus) -> &'static str {
+    match status {
+        ProposalStatus::Open => "voting",
+        ProposalStatus::Passed => "executed",
+        other => other.name(),
+    }
+}
+
+/// The status that `close` or `execute` reports, once deadlines have been applied.
+///
+/// # Errors
+/// With that release's code, if the proposal is still open, or `must_pass` and has not passed.
+pub fn proposal_outcome(
+    proposal: &ProposalState,
+    must_pass: bool,
+) -> Result<&'static str, LegacyError> {
+    let status = status_name(proposal.status);
+    match proposal.status {
+        ProposalStatus::Passed => Ok(status),
+        _ if must_pass => Err(LegacyError::new(
+            "execute.not-queued",
+            format!("the proposal's status is {status}"),
+        )),
+        ProposalStatus::Open => Err(LegacyError::new(
+            "close.before-deadline",
+            format!("voting is open until {}", proposal.deadline),
+        )),
+        _ => Ok(status),
+    }
+}
+
+fn grant(id: GrantId, reason: &Value, state: &State) -> Option<Value> {
+    let grant = state.grants.get(id)?;
+    let is_live = [CheckReason::Granted, CheckReason::OutOfScope]
+        .iter()
+        .any(|live| reason == live.name());
+    let decided = state
+        .proposals
+        .get(id)
+        .and_then(|proposal| proposal.ended.as_ref());
+    Some(json!({
+        "id": id,
+        "subject": grant.terms.subject,
+        "kind": grant.kind,
+        "status": if is_live { json!("live") } else { reason.clone() },
+        "parent": grant.parent,
+        "scope": grant.terms.scope,
+        "not_before": grant.terms.not_before,
+        "expires_at": grant.expires_at,
+        // An effect directly follows its decision (CON-14).
+        "granted_seq": decided.map(|end| end.entry + 1),
+        "granted_at": grant.granted_at,
+    }))
+}
+
+/// The decision on the proposal that a field names.
+fn decision(object: &Value, name: &str, state: &State) -> Option<Value> {
+    let proposal = state
+        .proposals
+        .get(field::<ProposalId>(object, name).ok()?)?;
+    let (content, end) = (&proposal.content, proposal.ended.as_ref()?);
+    let electorate = proposal.electorate.iter().map(|(node, elector)| {
+        let ballot = elector.vote.as_ref().map(|vote| {
+            let ballot = vote.ballot.content();
+            json!({"decision": ballot.decision, "rationale": ballot.rationale, "seq": vote.entry, "at": ballot.cast_at})
+        });
+        json!({
+            "node": node,
+            "name": state.members.name_of(*node),
+            "weight": elector.weight,
+            "standing": ballot.as_ref().map_or(json!("uncast"), |ballot| ballot["decision"].clone()),
+            "ballot": ballot,
+        })
+    });
+    Some(json!({
+        "proposal_id": proposal.id,
+        "kind": content.action.kind(),
+        "title": content.title,
+        "proposer": content.proposer,
+        "proposer_name": state.members.name_of(content.proposer),
+        "seq": proposal.entry,
+        "proposal_hash": proposal.hash,
+        "opened_at": proposal.opened_at,
+        "status": status_name(proposal.status),
+        "decided_seq": end.entry,
+        "decided_at": end.at,
+        "decided_early": end.at < proposal.deadline,
+        "total_weight": proposal.electorate.values().map(|elector| elector.weight.get()).sum::<u64>(),
+        "electorate": electorate.collect::<Vec<_>>(),
+    }))
+}
+
+fn items<'a>(object: &'a mut Value, name: &str) -> impl Iterator<Item = &'a mut Value> {
+    object
+        .get_mut(name)
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten()
+}
+
+fn extend(object: &mut Value, fields: Value) {
+    if let (Value::Object(object), Value::Object(fields)) = (object, fields) {
+        object.extend(fields);
+    }
+}

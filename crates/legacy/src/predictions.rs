@@ -1,0 +1,129 @@
+//! First-release predictions as today's records.
+
+use std::collections::BTreeMap;
+
+use althing::chain::line::Line;
+use althing::records::Prediction;
+use althing::values::label::Label;
+use althing::{Context, Digest, Subject};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+use crate::LegacyError;
+use crate::signatures::raw_field;
+
+/// The first release's limits on an output summary.
+const MAX_FIGURES: usize = 256;
+const MAX_FIGURE_BYTES: usize = 64;
+
+/// Serializes as the record's output: the fields that a record has no place of its own for.
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+struct Report {
+    #[serde(skip_serializing)]
+    model: Subject,
+    #[serde(skip_serializing)]
+    model_version: Label,
+    #[serde(skip_serializing)]
+    input: Option<Value>,
+    #[serde(skip_serializing)]
+    input_digest: Option<Digest>,
+    #[serde(default, skip_serializing)]
+    context: Context,
+    #[serde(skip_serializing)]
+    request_id: Option<Label>,
+    #[serde(skip_serializing)]
+    user_id: Option<Label>,
+    /// Raw, so that `0.9300` stays `0.9300`.
+    #[serde(default)]
+    output_summary: BTreeMap<Label, Box<RawValue>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    duration_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    recorder: Option<Label>,
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    first_release_entry: Option<u64>,
+}
+
+/// Reads the input of `predict record` or `/v1/predictions`. `recorder` applies if it names none, and an idempotency
+/// `key` becomes its request id.
+///
+/// # Errors
+/// `prediction.malformed`, or `idempotency.request-id` if it has a request id other than `key`.
+pub fn reported_prediction(
+    json: &str,
+    recorder: Option<&Label>,
+    key: Option<&str>,
+) -> Result<Prediction, LegacyError> {
+    let mut report: Report = serde_json::from_str(json).map_err(malformed)?;
+    report.recorder = report.recorder.or_else(|| recorder.cloned());
+    if let Some(key) = key
+        && report
+            .request_id
+            .get_or_insert(key.parse().map_err(malformed)?)
+            .as_str()
+            != key
+    {
+        let message = format!("with an Idempotency-Key, request_id must be {key:?} or absent");
+        return Err(LegacyError::new("idempotency.request-id", message));
+    }
+    report.into_prediction()
+}
+
+/// The prediction in a ledger entry, with its original time and verdict; `None` for other operations.
+///
+/// # Errors
+/// If the entry is malformed.
+pub fn recorded_prediction(line: &Line<'_>) -> Result<Option<Prediction>, LegacyError> {
+    if line.operation != "prediction_recorded" {
+        return Ok(None);
+    }
+    let mut report: Report =
+        serde_json::from_str(raw_field(line.data, "prediction")?).map_err(malformed)?;
+    report.first_release_entry = Some(line.seq);
+    let grant = serde_json::from_str(raw_field(line.data, "verdict")?).ok();
+    Ok(Some(
+        report
+            .into_prediction()?
+            .with_earlier_verdict(line.timestamp, grant),
+    ))
+}
+
+impl Report {
+    fn into_prediction(self) -> Result<Prediction, LegacyError> {
+        let input = match (self.input_digest, &self.input) {
+            (Some(digest), None) => digest,
+            (None, Some(Value::String(text))) => Digest::of(text.as_bytes()),
+            (None, Some(input)) => {
+                Digest::of(&serde_json_canonicalizer::to_vec(input).map_err(malformed)?)
+            }
+            _ => return Err(malformed("expected either input_digest or input")),
+        };
+        let is_figure = |text: &str| {
+            text.len() <= MAX_FIGURE_BYTES
+                && text.starts_with(|first: char| first == '-' || first.is_ascii_digit())
+        };
+        if self.output_summary.len() > MAX_FIGURES
+            || !self
+                .output_summary
+                .values()
+                .all(|value| is_figure(value.get()))
+        {
+            return Err(malformed(format!(
+                "output_summary: expected at most {MAX_FIGURES} numbers"
+            )));
+        }
+        let output = serde_json::to_string(&self).map_err(malformed)?;
+        Ok(
+            Prediction::new(self.model, self.model_version, input, output)
+                .with_context(self.context)
+                .with_request(self.request_id)
+                .with_person(self.user_id),
+        )
+    }
+}
+
+fn malformed(problem: impl ToString) -> LegacyError {
+    LegacyError::new("prediction.malformed", problem)
+}
