@@ -142,11 +142,14 @@ impl ApiToken {
 
 impl Client {
     /// Refuses a client whose token was revoked or has expired since it asked. For answers that take long.
-    pub(crate) fn check_again(&self, tokens: &TokenFile) -> Result<(), HttpError> {
+    pub(crate) fn check_again(&self, service: &Service) -> Result<(), HttpError> {
+        if self.person.has_lost_key(service) {
+            return Err(invalid());
+        }
         let Some((id, end)) = &self.token else {
             return Ok(());
         };
-        let token = find(tokens, |it| it.id == *id)?;
+        let token = find(&service.tokens, |it| it.id == *id)?;
         let is_open = token.is_some() && system_time() < *end;
         is_open.then_some(()).ok_or_else(invalid)
     }

@@ -74,10 +74,7 @@ impl EntryStream {
         loop {
             let head = *self.head.borrow_and_update();
             // Nothing is sent that was recorded after this look.
-            self.asker
-                .client
-                .check_again(&self.asker.service.tokens)
-                .ok()?;
+            self.asker.client.check_again(&self.asker.service).ok()?;
             if *self.ending.borrow() {
                 return None;
             }

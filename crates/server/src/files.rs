@@ -111,7 +111,7 @@ async fn next(
     offset: u64,
     length: u64,
 ) -> Result<Bytes, HttpError> {
-    asker.client.check_again(&asker.service.tokens)?;
+    asker.client.check_again(&asker.service)?;
     let service = Arc::clone(&asker.service);
     let read = asker.read(move || {
         let most = CHUNK.min(length - offset);

@@ -10,6 +10,43 @@ use althing::values::slug::Slug;
 /// # Errors
 /// A message for the user. `03/04/2027` is refused, because its day and month are ambiguous.
 pub fn time(text: &str) -> Result<Timestamp, String> {
+    time_in_order(text, None)
+}
+
+/// Whether a column's dates with slashes put the day first, if all that can be told apart agree.
+pub(crate) fn is_day_first<'a>(dates: impl Iterator<Item = &'a String>) -> Option<bool> {
+    let mut orders = dates.filter_map(|date| {
+        let mut parts = date.trim().split('/').map(|part| part.parse::<u8>().ok());
+        match (parts.next()??, parts.next()??) {
+            (13.., _) => Some(true),
+            (_, 13..) => Some(false),
+            _ => None,
+        }
+    });
+    let first = orders.next()?;
+    orders.all(|order| order == first).then_some(first)
+}
+
+/// Rewrites `31 March 2027`, `31-Mar-2027` or `March 31, 2027` with numbers.
+fn without_month_name(date: &str) -> Option<String> {
+    const MONTHS: &str =
+        "january february march april may june july august september october november december";
+    let date = date.to_ascii_lowercase();
+    let words = date
+        .split([' ', ',', '.', '-'])
+        .filter(|word| !word.is_empty());
+    let (names, numbers): (Vec<_>, Vec<_>) =
+        words.partition(|word| word.starts_with(char::is_alphabetic));
+    let ([name], [day, year]) = (&names[..], &numbers[..]) else {
+        return None;
+    };
+    let month = MONTHS
+        .split(' ')
+        .position(|month| name.len() >= 3 && month.starts_with(name))?;
+    Some(format!("{day}.{}.{year}", month + 1))
+}
+
+pub(crate) fn time_in_order(text: &str, day_first: Option<bool>) -> Result<Timestamp, String> {
     let text = text.trim();
     if let Ok(time) = Timestamp::parse_rfc3339(text) {
         return Ok(time);
@@ -22,6 +59,7 @@ pub fn time(text: &str) -> Result<Timestamp, String> {
     let date = text
         .trim_end_matches(" 00:00:00")
         .trim_end_matches(" 00:00");
+    let date = without_month_name(date).unwrap_or_else(|| date.to_owned());
     let parts = date.split(['.', '/', '-']).map(|part| part.trim().parse());
     let parts: Vec<u32> = parts.collect::<Result<_, _>>().map_err(|_| invalid())?;
     let (year, month, day) = match parts[..] {
@@ -30,6 +68,8 @@ pub fn time(text: &str) -> Result<Timestamp, String> {
             (year, month, day)
         }
         [month, day @ 13..=31, year @ 1000..=9999] => (year, month, day),
+        [day, month, year @ 1000..=9999] if day_first == Some(true) => (year, month, day),
+        [month, day, year @ 1000..=9999] if day_first == Some(false) => (year, month, day),
         [first, second, year @ 1000..=9999] => {
             return Err(format!(
                 "{date} is ambiguous: write {year}-{second:02}-{first:02} or {year}-{first:02}-{second:02}"
@@ -87,7 +127,7 @@ mod tests {
 
     #[test]
     fn dates_are_read_unless_ambiguous() {
-        let spellings = "2027-03-31|31.03.2027| 31. 3. 2027 |31/03/2027|3/31/2027|2027/3/31|2027-03-31 00:00:00";
+        let spellings = "2027-03-31|31.03.2027| 31. 3. 2027 |31/03/2027|3/31/2027|2027/3/31|31-Mar-2027|March 31, 2027|2027-03-31 00:00:00";
         for text in spellings.split('|') {
             assert_eq!(
                 time(text).unwrap().to_string(),
@@ -102,6 +142,22 @@ mod tests {
         );
         for text in ["31.02.2027", "31.03.27", "03.31.2027", "soon", ""] {
             assert!(time(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_column_settles_the_order_only_if_it_is_consistent() {
+        for (column, expected) in [
+            ("3/31/2027 2027/1/20", "2027-04-05"),
+            ("31/3/2027", "2027-05-04"),
+            ("3/31/2027 31/3/2027", ""),
+            ("31.3.2027", ""),
+        ] {
+            let column: Vec<_> = column.split(' ').map(str::to_owned).collect();
+            assert_eq!(
+                time_in_order("4/5/2027", is_day_first(column.iter())).ok(),
+                time(expected).ok()
+            );
         }
     }
 

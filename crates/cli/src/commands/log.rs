@@ -42,10 +42,10 @@ pub struct LogArgs {
     #[arg(long, value_name = "MEMBER")]
     actor: Option<String>,
     /// Only from this time on.
-    #[arg(long, value_name = "RFC3339", value_parser = Timestamp::parse_rfc3339)]
+    #[arg(long, value_name = "RFC3339", value_parser = althing_views::input::time)]
     since: Option<Timestamp>,
     /// Only before this time.
-    #[arg(long, value_name = "RFC3339", value_parser = Timestamp::parse_rfc3339)]
+    #[arg(long, value_name = "RFC3339", value_parser = althing_views::input::time)]
     until: Option<Timestamp>,
     /// The maximum number of entries.
     #[arg(long, value_name = "N")]

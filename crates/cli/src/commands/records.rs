@@ -81,7 +81,7 @@ pub struct RecordsOwnerArgs {
 #[derive(Debug, Args)]
 pub struct PruneArgs {
     /// Delete the files in which every record was recorded before this time.
-    #[arg(long, value_name = "TIME", value_parser = Timestamp::parse_rfc3339)]
+    #[arg(long, value_name = "TIME", value_parser = althing_views::input::time)]
     before: Timestamp,
     #[command(flatten)]
     owner: RecordsOwnerArgs,

@@ -53,7 +53,7 @@ pub struct CreateTokenArgs {
     #[arg(long)]
     operator: bool,
     /// When the token expires. [default: never]
-    #[arg(long, value_name = "RFC3339", value_parser = Timestamp::parse_rfc3339)]
+    #[arg(long, value_name = "RFC3339", value_parser = althing_views::input::time)]
     expires: Option<Timestamp>,
 }
 

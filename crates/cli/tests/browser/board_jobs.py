@@ -71,16 +71,13 @@ def join_and_vote(site, operator):
         operator.click("text=Check fingerprint")
         says(operator, answer)
     site.sign_with_file(operator, "medicine")
-    # The invitee's device is offline until there is something to vote on.
-    member.context.set_offline(True)
     site.approve(operator, "nursing", "privacy")
+    says(member, "Nothing is waiting")
     first = site.run("propose", "authorize-model", "dictation", "--title", "Dictation", "--as", "medicine")[
         "proposal_id"
     ]
-    member.context.set_offline(False)
 
     member.check("[value=approve]")  # Step 3
-    member.errors[:] = [error for error in member.errors if "DISCONNECTED" not in error]
     sign(member)  # Step 4
     says(member, "ethics has voted: approve")
 

@@ -42,7 +42,7 @@ fn a_faulty_spreadsheet_proposes_nothing() {
     for (text, expected) in [
         ("name,owner,risk\na,b,c\n", "\"purpose\" is missing"),
         (
-            "name,owner,purpose,risk\na,b,c,d\nA,x,c,d\n",
+            "name,owner,purpose,risk\nö,b,c,d\nO\u{308},x,c,d\n",
             "line 3: line 2 has the same name",
         ),
         (

@@ -15,11 +15,29 @@ pub(crate) struct Person {
     pub(crate) name: Option<String>,
     /// The member whose voting key logged in.
     pub(crate) member: Option<NodeId>,
+    key: Option<Digest>,
     pub(crate) is_from_proxy: bool,
     is_proxy_operator: bool,
 }
 
 impl Person {
+    /// Whether the key that logged in has been replaced, or its member removed. Open streams end then.
+    pub(super) fn has_lost_key(&self, service: &Service) -> bool {
+        let current = |node| {
+            Some(
+                service
+                    .ledger
+                    .last_view()?
+                    .state
+                    .members
+                    .present(node)?
+                    .voting_key()?
+                    .fingerprint(),
+            )
+        };
+        self.member.and_then(current) != self.key
+    }
+
     pub(super) fn named(name: &str) -> Self {
         Self {
             name: Some(name.to_owned()),
@@ -77,6 +95,7 @@ pub(super) fn client(
     {
         person = Person {
             member: Some(node),
+            key: Some(session.key),
             ..Person::named(member.name.as_str())
         };
         scopes = vec![TokenScope::Read, TokenScope::Submit];

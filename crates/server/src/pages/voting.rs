@@ -159,7 +159,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
     };
     let body = html! {
         @if waiting.len() <= from {
-            p { "Nothing is waiting for your vote. You can vote on everything proposed since you joined." }
+            p #nothing-waiting { "Nothing is waiting for your vote. New proposals appear here by themselves." }
         } @else {
             div.slim { (Signing::new(state, source.signer).form("/review", &fields, "vote")) }
             @if more > 0 { p { a href={ "/review?from=" (from + REVIEWED) } { (more) " more" } } }

@@ -1,6 +1,7 @@
 //! Invitations, logins with a key or through a proxy, and the inventory.
 
 use std::fs;
+use std::io::{BufRead as _, Read as _, Write as _};
 
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::claim;
@@ -125,8 +126,19 @@ fn a_key_login_is_fresh_limited_and_ends_with_the_membership() {
     server
         .ask("POST", "/v1/statements", &[("cookie", &cookie)], "[]")
         .is(401);
+    let (mut stream, mut status) = (server.connect(), [0; 12]);
+    write!(
+        stream,
+        "GET /v1/events HTTP/1.0\r\ncookie: {cookie}\r\n\r\n"
+    )
+    .unwrap();
+    stream.read_exact(&mut status).unwrap();
+    assert!(status.ends_with(b"200"));
     group.pass(Action::RemoveNode { node });
     ask("GET", "/review").is(401);
+    group.open(actions::authorize("later"));
+    let mut events = std::io::BufReader::new(stream).lines();
+    assert!(!events.any(|line| line.unwrap().contains("urn:model:later")));
 }
 
 #[test]

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use unicode_normalization::UnicodeNormalization as _;
+
 use super::facts::{SystemFacts, parameters};
 use super::inventory::system_kind;
 use crate::input;
@@ -56,13 +58,18 @@ impl ImportPlan {
         rows: impl Iterator<Item = (u64, &'a [String])>,
     ) -> Result<Self, String> {
         let (columns, known) = (Columns::find(header)?, known_names(state));
+        let rows: Vec<_> = rows.collect();
+        let day_first = input::is_day_first(
+            rows.iter()
+                .filter_map(|(_, cells)| cells.get(columns.review_date?)),
+        );
         let left = state
             .members
             .present(member)
             .map_or(0, |member| member.statements_left(now));
         let (mut plan, mut problems, mut seen) = (Self::default(), Vec::new(), BTreeMap::new());
         for (line, cells) in rows {
-            let system = match columns.read(cells) {
+            let system = match columns.read(cells, day_first) {
                 Ok(system) => system,
                 Err(problem) => {
                     problems.push(format!("line {line}: {problem}"));
@@ -146,6 +153,8 @@ fn known_names(state: &State) -> BTreeMap<String, Vec<GrantKind>> {
 
 /// Subjects are ASCII without spaces. Percent-encoding keeps names in other scripts distinct.
 fn slug(name: &str) -> String {
+    // macOS saves "ö" as two characters.
+    let name: String = name.nfc().collect();
     let joined = name
         .split_whitespace()
         .collect::<Vec<_>>()
@@ -207,7 +216,7 @@ impl Columns {
         })
     }
 
-    fn read(&self, cells: &[String]) -> Result<NewSystem, String> {
+    fn read(&self, cells: &[String], day_first: Option<bool>) -> Result<NewSystem, String> {
         let cell = |column: Option<usize>| {
             let text = column
                 .and_then(|column| cells.get(column))
@@ -221,13 +230,14 @@ impl Columns {
             risk: cell(Some(self.risk)).to_lowercase(),
             review_date: match cell(self.review_date).as_str() {
                 "" => String::new(),
-                text => {
-                    date(input::time(text).map_err(|problem| format!("review date: {problem}"))?)
-                }
+                text => date(
+                    input::time_in_order(text, day_first)
+                        .map_err(|problem| format!("review date: {problem}"))?,
+                ),
             },
         };
-        if facts.name.is_empty() {
-            return Err("the name is empty".to_owned());
+        if !facts.name.contains(char::is_alphanumeric) {
+            return Err("the name is missing".to_owned());
         }
         if let Some((label, _)) = facts
             .stated()

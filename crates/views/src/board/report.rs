@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::inventory::{systems, voters};
-use super::table::{COLUMNS, table};
+use super::table::{COLUMNS, sort, table};
 use crate::pages::parts::{self, said};
 use crate::pages::{self, STYLE};
 use crate::text::{escaped, plural, time};
@@ -99,7 +99,8 @@ impl Report<'_> {
             .filter(|(at, _)| (first..=last).contains(at))
             .collect();
         decided.sort_by_key(|(at, _)| *at);
-        let systems = systems(self.authorizer, self.uses, last, None);
+        let mut systems = systems(self.authorizer, self.uses, last, None);
+        sort(state, &mut systems, "name", false);
         let headings = html! { @for (_, heading) in COLUMNS { th scope="col" { (heading) } } };
         html! {
             div.report {

@@ -87,9 +87,11 @@ pub fn data(proposal: &ProposalView) -> String {
 /// The fields of one ballot. As one of several, it can be skipped, and its fields end in the proposal's id.
 #[doc(hidden)]
 pub fn choice(proposal: &ProposalView, is_one_of_several: bool) -> Markup {
-    let id = is_one_of_several
-        .then(|| format!(".{}", proposal.summary.proposal_id))
-        .unwrap_or_default();
+    let id = if is_one_of_several {
+        format!(".{}", proposal.summary.proposal_id)
+    } else {
+        String::new()
+    };
     html! {
         div data-ballot=(data(proposal)) {
             fieldset.choice {

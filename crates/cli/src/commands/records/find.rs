@@ -40,10 +40,10 @@ pub struct FindArgs {
     #[arg(long)]
     text: Option<String>,
     /// Only what happened at this time or later.
-    #[arg(long, value_name = "TIME", value_parser = Timestamp::parse_rfc3339)]
+    #[arg(long, value_name = "TIME", value_parser = althing_views::input::time)]
     since: Option<Timestamp>,
     /// Only what happened before this time.
-    #[arg(long, value_name = "TIME", value_parser = Timestamp::parse_rfc3339)]
+    #[arg(long, value_name = "TIME", value_parser = althing_views::input::time)]
     until: Option<Timestamp>,
     #[command(flatten)]
     logs: LogsArgs,

@@ -76,11 +76,15 @@
     token.form.action += location.hash;
   }
 
-  // The invitation page redirects as soon as the group has admitted its visitor.
-  if (document.getElementById("awaiting-admission")) {
-    setInterval(async () => {
-      const response = await fetch(location.href, { redirect: "manual" }).catch(() => null);
-      if (response?.type === "opaqueredirect" && !document.querySelector("[aria-busy]")) location.reload();
+  // An invitee waits for the admission, and then for something to vote on.
+  const waiting = document.querySelector("#awaiting-admission, #nothing-waiting");
+  if (waiting) {
+    const timer = setInterval(async () => {
+      const response = document.hidden ? null : await fetch(location.href).catch(() => null);
+      if (response?.status === 401) clearInterval(timer);
+      if (!response?.ok || (await response.text()).includes(`id="${waiting.id}"`) || document.querySelector("[aria-busy]")) return;
+      clearInterval(timer);
+      location.reload();
     }, 3000);
   }
 })();
