@@ -226,7 +226,7 @@ pub(crate) fn take_context(
     for pair in &given {
         let pair = pair.split_once('=');
         let (key, value) = pair.ok_or_else(|| bad("context", "expected KEY=VALUE"))?;
-        let set = context.set(key, value);
+        let set = context.set(&key.to_ascii_lowercase(), value);
         set.map_err(|error| bad("context", error))?;
     }
     Ok((context, given))
