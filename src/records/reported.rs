@@ -363,6 +363,15 @@ impl PredictionLog {
     }
 }
 
+/// Whether a record was imported with a grant of an earlier ledger, which this one knows nothing about. No other record
+/// names a grant as of the founding.
+pub(super) fn has_earlier_grant(record: &StoredRecord<'_>) -> bool {
+    record
+        .line
+        .data
+        .contains(r#""judgement":{"entry":1,"grant":"#)
+}
+
 fn fingerprint(fields: Value) -> Digest {
     Digest::of(fields.to_string().as_bytes())
 }

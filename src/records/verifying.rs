@@ -166,7 +166,8 @@ impl CheckedChunk {
                 let question = (record.kind, record.subject, record.context);
                 let ask = || (question, was_allowed(record, state));
                 let was_allowed = answers.answer(|it| *it == question, record.happened_at, ask);
-                found.counts.recalled += u64::from(!was_allowed);
+                found.counts.recalled +=
+                    u64::from(!was_allowed && !super::reported::has_earlier_grant(record));
             } else {
                 found.counts.denied += u64::from(record.reason.is_some());
             }

@@ -106,7 +106,8 @@ fn checks_predictions_and_tokens_carry_over() {
         );
         assert!(record["output"].as_str().unwrap().contains("0.9300"));
     }
-    place.ok("records verify");
+    let verified = place.json("records verify");
+    assert_eq!([&verified["denied"], &verified["recalled"]], [1, 0]);
     let head = place.json("verify")["head"].clone();
     assert_eq!(migrate(&place, "--approve"), report);
     assert_eq!(place.json("verify")["head"], head);
