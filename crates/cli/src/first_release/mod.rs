@@ -54,7 +54,6 @@ const LEDGER_INDEPENDENT: &[&str] = &[
     "receipt verify",
     "simulate",
     "checkpoint show",
-    "token list",
 ];
 
 /// Retries a command line that today's parser rejected. Runs it, or returns today's equivalent or the error to show.
