@@ -197,7 +197,7 @@ fn give_role(argument: &str, founders: &mut [Founder]) -> Result<(), CliError> {
         .ok_or_else(|| expected("FOUNDER=ROLE"))?;
     let founder = founders.iter_mut().find(|it| it.name.as_str() == name);
     let founder = founder.ok_or_else(|| expected("a founder"))?;
-    let role = role.parse::<Slug>();
+    let role = althing_views::input::name(role);
     founder
         .roles
         .insert(role.map_err(|_| expected("a role name"))?);
