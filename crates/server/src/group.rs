@@ -112,7 +112,7 @@ impl Moment {
         if let Some(at) = asked.judged.filter(|at| *at > now) {
             return Err(bad(
                 "at",
-                format!("expected a time that has come, found {at}"),
+                format!("expected a time in the past, found {at}"),
             ));
         }
         let is_all = match asked.known {

@@ -76,7 +76,7 @@ impl Parameters {
         let mut values = self.all(name);
         let value = values.pop();
         if !values.is_empty() {
-            return Err(bad(name, "expected to be given once"));
+            return Err(bad(name, "must be given only once"));
         }
         let value = value.map(|value| value.parse::<T>());
         value.transpose().map_err(|error| bad(name, error))
@@ -91,15 +91,14 @@ impl Parameters {
 
     /// As [`take`](Self::take), where there is no answer without it.
     pub(crate) fn require<T: FromStr<Err: Display>>(&mut self, name: &str) -> Result<T, HttpError> {
-        self.take(name)?
-            .ok_or_else(|| bad(name, "expected, but not given"))
+        self.take(name)?.ok_or_else(|| bad(name, "required"))
     }
 
     /// Refuses parameters that nobody has taken.
     pub(crate) fn end(self) -> Result<(), HttpError> {
         match self.0.first() {
             None => Ok(()),
-            Some((name, _)) => Err(bad(name, "not known here: GET /openapi.json says what is")),
+            Some((name, _)) => Err(bad(name, "unknown parameter: see GET /openapi.json")),
         }
     }
 }

@@ -95,7 +95,7 @@ const MONTH: Seconds = Seconds::days(30);
 pub(crate) async fn anchor_monthly(service: Arc<Service>) {
     loop {
         if let Err(HttpError { code, detail, .. }) = anchor_if_due(&service).await {
-            tracing::warn!(code, detail, "the head of the records was not signed");
+            tracing::warn!(code, detail, "the records could not be anchored");
         }
         sleep(Duration::from_secs(3_600)).await;
     }

@@ -93,12 +93,12 @@ It takes effect as soon as more than a third of the weight approves."
       --title 'A second ward' --as clinic"
     ))]
     ChangeNode(Proposed<ChangeNodeArgs>),
-    /// Remove a member, or let one go that wants to leave.
+    /// Remove a member, or leave the group.
     #[command(after_long_help = help!(
         "  althing propose remove-node university --title 'It has closed' --as clinic"
     ))]
     RemoveNode(Proposed<RemoveNodeArgs>),
-    /// Give a member another key, because it lost the old one.
+    /// Replace a member's lost or compromised key.
     #[command(after_long_help = help!(
         "  althing key claim university-2 --for university > new.json            (the member)
   althing propose replace-key university --key new.json --title 'Lost key' --as clinic"
@@ -207,7 +207,7 @@ impl Desk<'_> {
                 let mut open = state.proposals.open();
                 if let Some(same) = open.find(|it| it.content.action == action) {
                     let id = same.id.short();
-                    shown += &format!("! The vote {id} on exactly this is open already.\n\n");
+                    shown += &format!("! An identical proposal, {id}, is already open.\n\n");
                 }
                 let draft = ProposalDraft {
                     action,

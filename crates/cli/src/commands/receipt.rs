@@ -46,7 +46,7 @@ pub enum ReceiptCommand {
   althing receipt create --record 4711 --checkpoint checkpoint.txt --out for-anna-lind.json"
     ))]
     Create(CreateReceiptArgs),
-    /// Ask a receipt whether a subject may act: `althing check`, which here never falls back on a ledger.
+    /// Check a subject against a receipt, like `althing check` but never using a ledger.
     #[command(group(ArgGroup::new("asked").arg("receipt").required(true)))]
     Verify(CheckArgs),
     /// Check a receipt, and say what it shows.
@@ -55,7 +55,7 @@ pub enum ReceiptCommand {
       --group 61919f817a71a6e5bfc99bc974df81e43d880c829320359e3b79054e7da02223"
     ))]
     Show(ShowReceiptArgs),
-    /// Write the members with their keys, for others to believe.
+    /// Export the members and their keys as a trust anchor for receipts.
     #[command(after_long_help = help!("  althing receipt members > members.json"))]
     Members,
 }
@@ -66,7 +66,7 @@ pub struct CreateReceiptArgs {
     /// The grant: its id, or the start of it.
     #[arg(required_unless_present = "record", conflicts_with = "record")]
     grant: Option<String>,
-    /// Show this one of your records, and the grant that it ran under: its number in `althing records find`.
+    /// Prove one record and its grant. Takes the number from `althing records find`.
     #[arg(long, value_name = "NUMBER")]
     record: Option<u64>,
     /// A checkpoint of `althing checkpoint create`, signed by others as well.
@@ -90,10 +90,10 @@ pub struct CreateReceiptArgs {
 pub struct ShowReceiptArgs {
     /// The receipt; standard input for '-'.
     file: PathBuf,
-    /// The ledger's id: no other one is believed. [default: that of a ledger that you have seen]
+    /// Trust only the ledger with this id. [default: a ledger that this machine has pinned]
     #[arg(long, value_name = "LEDGER-ID", value_parser = parse_ledger, conflicts_with = "members")]
     group: Option<LedgerId>,
-    /// Believe these members instead, from a file of `althing receipt members`.
+    /// Trust these members instead: a file from `althing receipt members`.
     #[arg(long, value_name = "FILE")]
     members: Option<PathBuf>,
 }
@@ -237,7 +237,7 @@ fn record(
         return Err(missing(
             "records.pruned",
             &message,
-            "of records that were pruned there are no receipts",
+            "pruned records have no receipts",
         ));
     }
     let anchors = verified.anchors.into_iter();
@@ -245,17 +245,17 @@ fn record(
         .filter(|it| it.size >= number)
         .min_by_key(|it| it.size);
     let anchor = anchor.ok_or_else(|| {
-        let message = "nobody has signed a head of these records since then";
+        let message = "this record has not been anchored yet";
         missing(
             "records.not-anchored",
             message,
-            "`althing records anchor` does it",
+            "run `althing records anchor`",
         )
     })?;
     let shown = records::prove(dir, number, anchor.size)?;
     let grant = records::StoredRecord::read(shown.line.as_bytes())?.grant();
     let grant = grant.ok_or_else(|| {
-        let message = "it ran under no grant, and a receipt is about one";
+        let message = "this record has no grant, and a receipt needs one";
         missing(
             "records.no-grant",
             message,

@@ -25,36 +25,36 @@ use althing_server::{
   althing serve --sign-as clinic
   althing serve --listen 0.0.0.0:8443 --tls-cert server.pem --tls-key server.key
 
-Open the address in a browser to read the ledger; programs find their questions at /openapi.json.
-Only this machine can connect unless told otherwise. Other machines take TLS, or --insecure where a proxy
-does TLS, and then everything takes a token: see `althing token`. Other commands work meanwhile."
+Open the address in a browser. The API is described at /openapi.json. By default, only this
+machine can connect. Remote access needs a token (see `althing token`) and TLS, or --insecure
+behind a proxy that terminates TLS. Other commands keep working while the server runs."
 ))]
 pub struct ServeArgs {
-    /// Listen at this address and port; port 0 takes any that is free.
+    /// The address and port to listen on; port 0 picks a free one.
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:8460")]
     listen: SocketAddr,
-    /// The certificate for TLS, and those above it, as PEM.
+    /// The TLS certificate chain, as PEM.
     #[arg(long, value_name = "FILE", requires = "tls_key")]
     tls_cert: Option<PathBuf>,
     /// The private key of the certificate, as PEM.
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     tls_key: Option<PathBuf>,
-    /// Listen to other machines without TLS.
+    /// Accept remote connections without TLS.
     #[arg(long)]
     insecure: bool,
-    /// Who may read and hand in signed statements. [default: open on this machine, tokens elsewhere]
+    /// Who may read and submit signed statements. [default: open on loopback, tokens elsewhere]
     #[arg(long, value_name = "WHO")]
     access: Option<Access>,
     /// Sign proposals, votes and withdrawals with this key, for tokens with the scope `sign`.
     #[arg(long, value_name = "KEY")]
     sign_as: Option<String>,
-    /// The address under which people reach the server, where a proxy gives it another one or puts it below a path.
+    /// The public URL, including any path prefix, if the server is behind a proxy.
     #[arg(long, value_name = "URL")]
     url: Option<PublicUrl>,
-    /// Tell the service at this address of every entry, signed with the secret in LEDGER/webhook-secret.
+    /// Post every entry to this URL, signed with the secret in LEDGER/webhook-secret.
     #[arg(long, value_name = "URL")]
     webhook: Option<String>,
-    /// Mail to this address what waits and what was decided. Repeatable.
+    /// Mail pending votes, decisions and warnings to this address. Repeatable.
     #[arg(long, value_name = "ADDRESS")]
     mail: Vec<MailAddress>,
     /// The sender of mail [default: the first --mail address]
@@ -69,16 +69,16 @@ pub struct ServeArgs {
     /// The program that sends mail.
     #[arg(long, value_name = "PROGRAM", default_value = "/usr/sbin/sendmail")]
     sendmail: PathBuf,
-    /// Connections at a time.
+    /// The maximum number of concurrent connections.
     #[arg(long, value_name = "N", default_value_t = 512)]
     max_connections: usize,
-    /// Time that a client may take to send a request or to take in an answer, in seconds.
+    /// The timeout for reading a request or writing a response, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 15)]
     patience: u64,
-    /// Time that requests may take to end when the server is told to end, in seconds.
+    /// The time that open requests get to finish at shutdown, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 20)]
     grace: u64,
-    /// The least important messages to log: off, error, warn, info, debug or trace.
+    /// The log level: off, error, warn, info, debug or trace.
     #[arg(
         long,
         value_name = "LEVEL",
@@ -86,7 +86,7 @@ pub struct ServeArgs {
         default_value = "info"
     )]
     log: LevelFilter,
-    /// The form of the log.
+    /// The log format.
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     log_format: LogFormat,
     #[command(flatten)]
@@ -98,7 +98,7 @@ pub struct ServeArgs {
 enum Access {
     /// Anyone who can connect.
     Open,
-    /// Only who has a token.
+    /// Only clients with a token.
     Tokens,
 }
 
@@ -124,11 +124,11 @@ impl CommandReport for ServeReport {
     fn text(&self) -> String {
         let url = bold(&self.url);
         let token = if self.takes_tokens {
-            "Reading takes a token: `althing token create NAME --scope read` makes one.\n"
+            "Reading needs a token: `althing token create NAME --scope read`.\n"
         } else {
             ""
         };
-        format!("Open {url} in a browser. Ctrl-C ends the server.\n{token}")
+        format!("Open {url} in a browser. Ctrl-C stops the server.\n{token}")
     }
 }
 
@@ -226,9 +226,8 @@ impl From<ServeError> for CliError {
             ServeError::Ledger(error) => error.into(),
             ServeError::Insecure(_) => Self::usage(code, text)
                 .hint("give --tls-cert and --tls-key, or --insecure where a proxy does TLS"),
-            ServeError::Address { .. } => Self::new(ExitReason::Failure, code, text).hint(
-                "name another address with --listen ADDRESS:PORT; port 0 takes any that is free",
-            ),
+            ServeError::Address { .. } => Self::new(ExitReason::Failure, code, text)
+                .hint("choose another address with --listen ADDRESS:PORT; port 0 picks a free one"),
             _ => Self::new(ExitReason::Failure, code, text),
         }
     }

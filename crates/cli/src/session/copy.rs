@@ -38,7 +38,7 @@ impl CliSession {
         let there = there.and_then(|reader| ledger_of(&reader).ok().flatten());
         let seen = self.memory().of_path(&self.ledger).ok().flatten();
         self.forget(there.or(seen.map(|seen| seen.ledger)))?;
-        output.note("what was seen of the ledger before is forgotten");
+        output.note("the pinned head was forgotten");
         if let Some(upstream) = self.upstream.as_deref().filter(|_| self.ledger.exists()) {
             let kept = upstream::local_data::discard_cache(upstream, &self.ledger)?;
             let kept = escaped(&kept.display().to_string());
