@@ -1,0 +1,50 @@
+"""Generates docs/error-codes.md. Run this file after adding an error code or changing its message."""
+
+import itertools
+import re
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+PAGE = ROOT / "docs/error-codes.md"
+sys.path.append(str(ROOT / "tests/compat"))
+
+from surface import code_literals  # noqa: E402
+
+INTRODUCTION = """# Error codes
+
+Every error has a stable code: in brackets on the command line, as `code` in JSON, and from `code()` in Rust. Match on
+the code, because messages may change. [Exit codes](command-line.md#output) are listed separately.
+
+`python3 tests/manual/error_codes.py` generates this page from the source, and each code links to where it is raised.
+Text in quotes is the message, with … for its values. Other descriptions are edited here, and the generator keeps them.
+"""
+
+
+def message(match):
+    """The `#[error]` text of the variant whose match arm gives this code, if any."""
+    arm = re.search(r"::(\w+)[^:=]{0,14}=> $", match.string[: match.start()][-80:])
+    text = arm and re.search(rf'#\[error\(\s*"((?:\\.|[^"])*)"[^\]]*\]\s*{arm[1]}\b', match.string, re.S)
+    if not text:
+        return ""
+    return "“" + re.sub(r"(\{[^}]*\})+", "…", re.sub(r"\\\s*", "", text[1])).replace("|", r"\|") + "”"
+
+
+def generate():
+    described = dict(re.findall(r"^\| \[`(.*?)`\]\S* \| ([^“\n].*) \|$", PAGE.read_text(), re.M))
+    rows = {}
+    for path, match in code_literals(ROOT):
+        code, text = match[1], message(match)
+        if code not in rows or (text and not rows[code][1]):
+            rows[code] = (path.relative_to(ROOT), text)
+    page = INTRODUCTION
+    for area, codes in itertools.groupby(sorted(rows), lambda code: code.split(".")[0]):
+        page += f"\n## {area}\n\n| Code | Meaning |\n| --- | --- |\n"
+        for code in codes:
+            path, text = rows[code]
+            page += f"| [`{code}`](../{path}) | {described.get(code, text)} |\n"
+    return page
+
+
+if __name__ == "__main__":
+    PAGE.write_text(generate())

@@ -1,0 +1,53 @@
+"""Checks the manual's links, length and error-code reference. `cargo test` runs its quick start."""
+
+import re
+import subprocess
+import unittest
+
+from error_codes import PAGE, ROOT, generate
+
+MANUAL = sorted(ROOT.glob("docs/**/*.md"))
+
+
+def prose(page):
+    return re.sub(r"```.*?```", "", page.read_text(), flags=re.S)
+
+
+def links(page):
+    for link in re.findall(r'(?:\]\(|src=")([^)"\s]+)', re.sub(r"`[^`]*`", "", prose(page))):
+        if not re.match(r"\w+:", link):
+            path, _, anchor = link.partition("#")
+            yield (page.parent / path).resolve() if path else page, anchor
+
+
+def anchors(page):
+    headings = re.findall(r"^#+ (.*)", prose(page), re.M)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+class Manual(unittest.TestCase):
+    maxDiff = None
+
+    def test_relative_links_resolve(self):
+        pages = subprocess.check_output(["git", "ls-files", "*.md"], cwd=ROOT, text=True).splitlines()
+        self.assertIn("README.md", pages)
+        broken = [
+            f"{page}: {target}#{anchor}"
+            for page in pages
+            for target, anchor in links(ROOT / page)
+            if not target.exists() or (anchor and anchor not in anchors(target))
+        ]
+        self.assertEqual(broken, [])
+
+    def test_every_page_is_in_a_table_of_contents(self):
+        tables = [ROOT / "README.md", ROOT / "docs/specification/README.md"]
+        self.assertEqual(set(MANUAL) - {target for table in tables for target, _ in links(table)}, set())
+
+    def test_the_manual_stays_short(self):
+        text = " ".join(page.read_text() for page in [ROOT / "README.md", *MANUAL] if page != PAGE)
+        self.assertLess(len(re.findall(r"\S*\w\S*", text)), 30_000)
+
+    def test_the_error_reference_is_current_and_complete(self):
+        page = generate()
+        self.assertEqual(re.findall(r"`(.*)`.*\|  \|", page), [], "describe these in docs/error-codes.md")
+        self.assertTrue(page == PAGE.read_text(), "run python3 tests/manual/error_codes.py")
