@@ -152,7 +152,7 @@ fn files_that_somebody_else_may_have_prepared_are_reached_through_one_module() {
     // The first is built for tests only, the others read certificates and models that the user names.
     let others = [
         "storage/faulty.rs",
-        "server/src/listen.rs",
+        "server/src/tls.rs",
         "src/artifact.rs",
     ];
     for dir in ["src", "crates/server/src"] {
