@@ -52,7 +52,7 @@ pub(crate) fn time_in_order(text: &str, day_first: Option<bool>) -> Result<Times
         return Ok(time);
     }
     let invalid = || {
-        "expected a date such as 2027-03-31 or 31.03.2027, or a time such as 2027-03-31T09:30:00Z"
+        "expected a date such as 2027-03-31 or 31.03.2027, or a time such as 2026-05-04T09:30:00Z"
             .to_owned()
     };
     // Spreadsheets add midnight to dates.
