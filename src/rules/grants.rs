@@ -9,6 +9,7 @@ use super::action::{FreezeTarget, GrantTerms};
 use super::event::Event;
 use super::grant_index::GrantIndex;
 use super::kind::GrantKind;
+use super::lookalikes::Spellings;
 use super::record::HeldGrant;
 use super::shared_map::{SharedLog, SharedMap};
 use crate::values::id::{GrantId, ProposalId, Subject};
@@ -23,6 +24,8 @@ pub struct Grants {
     /// One map for each [`GrantKind`].
     #[serde(skip)]
     by_subject: [SharedMap<Arc<Subject>, Arc<GrantIndex>>; 3],
+    #[serde(skip)]
+    pub(super) spellings: Spellings,
     freezes: SharedMap<FreezeTarget, Freeze>,
     /// Those that were lifted or replaced, for questions about the past: by their end and their order.
     #[serde(skip)]
@@ -411,6 +414,7 @@ impl Grants {
     }
 
     fn give(&mut self, id: GrantId, grant: Grant) {
+        self.spellings.count(&grant.terms.scope, 1);
         let position = self.all.insert(id, grant);
         let Some((_, grant)) = self.all.at(position) else {
             return;
@@ -434,6 +438,7 @@ impl Grants {
             && let Some(index) = self.by_subject[grant.kind as usize].get_mut(&grant.terms.subject)
         {
             grant.ended = Some((by, at));
+            self.spellings.count(&grant.terms.scope, -1);
             Arc::make_mut(index).revoke(position, grant, at);
         }
     }

@@ -1,18 +1,59 @@
 //! Warns of scope values that look alike but do not match, such as `prod` and ` Prod `.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::action::Action;
 use super::policy::Policy;
+use super::shared_map::SharedMap;
 use super::state::State;
 use crate::values::scope::{Scope, ScopeDimension, ScopeKey};
+
+/// How many unrevoked grants use each scope value, with look-alikes next to each other. Replay
+/// previews every decision, so scanning the grants instead would make it quadratic.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Spellings(SharedMap<Arc<str>, usize>);
+
+impl Spellings {
+    /// Keys and values cannot contain a line feed.
+    fn prefix(key: &ScopeKey, value: &str) -> String {
+        format!("{key}\n{}\n", fold(value))
+    }
+
+    pub(super) fn count(&mut self, scope: &Scope, change: isize) {
+        for (key, value) in values(&[scope]) {
+            let entry: Arc<str> = (Self::prefix(key, value) + value).into();
+            let count = self
+                .0
+                .get(&entry)
+                .copied()
+                .unwrap_or(0)
+                .saturating_add_signed(change);
+            if count == 0 {
+                self.0.remove(&entry);
+            } else {
+                self.0.insert(entry, count);
+            }
+        }
+    }
+
+    fn like<'a>(&'a self, key: &ScopeKey, value: &str) -> impl Iterator<Item = &'a str> {
+        let prefix = Self::prefix(key, value);
+        let entries = self.0.after(prefix.as_str().into());
+        entries.map_while(move |(entry, _)| entry.strip_prefix(prefix.as_str()))
+    }
+}
+
+fn fold(value: &str) -> String {
+    value.replace(' ', "").to_ascii_lowercase()
+}
 
 impl Policy {
     /// Returns a warning for each scope value that has surrounding spaces, or that differs from
     /// another in this policy only by case or spaces.
     #[must_use]
     pub fn spelling_warnings(&self) -> Vec<String> {
-        warnings(&scopes(self), &[])
+        warnings(&scopes(self), &[], &Spellings::default())
     }
 }
 
@@ -26,15 +67,7 @@ impl State {
             (_, Some((_, terms))) if !terms.scope.is_unrestricted() => vec![&terms.scope],
             _ => return Vec::new(),
         };
-        let grants = self
-            .grants
-            .iter()
-            .filter(|(_, grant)| grant.ended.is_none());
-        let existing: Vec<_> = grants
-            .map(|(_, grant)| &grant.terms.scope)
-            .chain(scopes(&self.policy))
-            .collect();
-        warnings(&proposed, &existing)
+        warnings(&proposed, &scopes(&self.policy), &self.grants.spellings)
     }
 }
 
@@ -56,15 +89,16 @@ fn values<'a>(scopes: &[&'a Scope]) -> BTreeSet<(&'a ScopeKey, &'a str)> {
     all
 }
 
-fn warnings(proposed: &[&Scope], existing: &[&Scope]) -> Vec<String> {
-    let fold = |value: &str| value.replace(' ', "").to_ascii_lowercase();
+fn warnings(proposed: &[&Scope], existing: &[&Scope], granted: &Spellings) -> Vec<String> {
     let mut spellings: BTreeMap<_, Vec<&str>> = BTreeMap::new();
     for (key, value) in values(&[proposed, existing].concat()) {
         spellings.entry((key, fold(value))).or_default().push(value);
     }
     let warnings = values(proposed).into_iter().filter_map(|(key, value)| {
         let alike = spellings.get(&(key, fold(value)))?.iter().copied();
-        let other = alike.chain([value.trim()]).find(|other| *other != value)?;
+        let alike = alike.chain(granted.like(key, value).take(2));
+        let first = alike.filter(|other| *other != value).min();
+        let other = first.into_iter().chain([value.trim()]).find(|other| *other != value)?;
         Some(format!("The {key} {value:?} differs from {other:?} only by case or spaces. A requirement or grant for one does not apply to the other."))
     });
     warnings.collect()

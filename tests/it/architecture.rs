@@ -150,11 +150,7 @@ fn pure_parts_know_no_clock_no_chance_no_files_no_floats_and_no_unordered_maps()
 #[test]
 fn files_that_somebody_else_may_have_prepared_are_reached_through_one_module() {
     // The first is built for tests only, the others read certificates and models that the user names.
-    let others = [
-        "storage/faulty.rs",
-        "server/src/tls.rs",
-        "src/artifact.rs",
-    ];
+    let others = ["storage/faulty.rs", "server/src/tls.rs", "src/artifact.rs"];
     for dir in ["src", "crates/server/src"] {
         for (place, line) in code_below(dir) {
             if !others.iter().any(|other| place.contains(other)) {

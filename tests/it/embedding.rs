@@ -219,3 +219,31 @@ fn a_check_names_an_expired_grant_before_a_newer_revoked_one() {
         (CheckReason::Expired, Some(expired))
     );
 }
+
+#[test]
+fn a_spelling_counts_until_its_last_grant_is_revoked() {
+    let mut group = TestGroup::of(&[1]);
+    let grant = |model, site| {
+        Proposal::authorize_model(model)
+            .scope("site", site)
+            .build()
+            .unwrap()
+            .action
+    };
+    for (model, site) in [("a", "north"), ("b", "north"), ("c", "northeast")] {
+        group.pass(&[0], grant(model, site));
+    }
+    assert!(
+        group
+            .state
+            .spelling_warnings(&grant("d", "north"))
+            .is_empty()
+    );
+    for (revoked, warnings) in [("a", 1), ("b", 0)] {
+        group.pass(&[0], actions::revoke(revoked));
+        assert_eq!(
+            group.state.spelling_warnings(&grant("d", "North")).len(),
+            warnings
+        );
+    }
+}
