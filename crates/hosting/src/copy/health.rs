@@ -18,7 +18,11 @@ impl LedgerCopy {
             return outcome;
         };
         let (local, head) = (self.local(), view.tree_head());
-        let outcome = self.check_membership(view).and(outcome);
+        let outcome = match (self.check_membership(view), outcome) {
+            // A fork may have dropped the removal itself, and only its error names the way out.
+            (_, Err(error)) if error.is_misconduct() => Err(error),
+            (membership, outcome) => membership.and(outcome),
+        };
         let is_skewed = check_offset(clock_offset).is_err();
         let found = match outcome.as_ref().map(|synced| synced.warning.as_ref()) {
             Err(error @ CopyError::Host(cause)) if cause.is_login_refused() => {

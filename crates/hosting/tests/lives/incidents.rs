@@ -510,3 +510,16 @@ fn a_host_restored_to_before_its_re_election_catches_up() {
     world.settle();
     assert_everyone(&world, "x", "revoked");
 }
+
+#[test]
+fn a_member_whose_removal_a_fork_dropped_is_told_of_the_fork() {
+    let world = World::new(3);
+    world.back_up(0);
+    let proposal = world.proposal(0, 0, revoke("y")).unwrap();
+    world.pass_at(0, &[0, 1], Action::RemoveNode { node: world.ids[2] });
+    assert_eq!(world.step(2).unwrap_err().code(), "replica.removed");
+    world.restore(0, true);
+    world.wait(10);
+    world.submit(0, &proposal).unwrap();
+    assert_eq!(world.step(2).unwrap_err().code(), "host.two-histories");
+}
