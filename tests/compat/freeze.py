@@ -68,15 +68,17 @@ def cluster(args, work, out):
     write(work / "verified.json", [json.dumps(without_prose(node.run("verify nodes/node1")))])
     facts = {*surface.commands(args.cluster), *surface.answers(node.transcript[1:])}
     write(work / "surface.txt", sorted(facts))
-    shutil.copytree(work, out / "cluster", ignore=shutil.ignore_patterns("*.sock", "statements.json"))
+    shutil.copytree(work, out / "cluster", ignore=shutil.ignore_patterns("*.sock"))
 
 
 def authorize_in_cluster(node, member, model):
     with node.background("run nodes/node1"):
         wait_for(lambda: node.attempt("status nodes/node1").returncode == 0, "the node")
         signer = "--ledger nodes/node1 --keys nodes/node1/keys --as node1"
-        member.run(f"propose authorize-model {model} --title Title --approve {signer} --out statements.json")
-        node.run("submit nodes/node1 statements.json")
+        for statement in (f"propose authorize-model {model} --title Title", f"vote {model} approve"):
+            member.run(f"{statement} {signer} --out statements.json")
+            node.run("submit nodes/node1 statements.json")
+            (node.home / "statements.json").unlink()
         node.run("status nodes/node1")
 
 
