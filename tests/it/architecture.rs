@@ -85,9 +85,10 @@ pub fn sources(path: &Path) -> Vec<PathBuf> {
     for entry in fs::read_dir(path).expect("the directory is readable") {
         let path = entry.expect("the directory is readable").path();
         let name = path.file_stem().and_then(|stem| stem.to_str()).unwrap();
+        let is_rust = path.extension().is_some_and(|extension| extension == "rs");
         if path.is_dir() && name != "tests" {
             found.extend(sources(&path));
-        } else if path.is_file() && name != "tests" && !name.ends_with("_tests") {
+        } else if is_rust && name != "tests" && !name.ends_with("_tests") {
             found.push(path);
         }
     }
