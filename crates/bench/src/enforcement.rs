@@ -43,7 +43,8 @@ pub fn measure() -> Outcome {
     gate_cost()
 }
 
-struct Running(Child);
+/// A child process that is killed on drop.
+pub struct Running(Child);
 
 impl Drop for Running {
     fn drop(&mut self) {
@@ -87,7 +88,7 @@ impl Running {
 }
 
 /// Starts a server whose next argument is its address.
-fn listening(command: &mut Command) -> Outcome<(Running, SocketAddr)> {
+pub fn listening(command: &mut Command) -> Outcome<(Running, SocketAddr)> {
     let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
     let mut server = Running::start(command.arg(address.to_string()))?;
     while TcpStream::connect(address).is_err() {
@@ -99,7 +100,7 @@ fn listening(command: &mut Command) -> Outcome<(Running, SocketAddr)> {
     Ok((server, address))
 }
 
-fn serve(dir: &Path) -> Outcome<(Running, SocketAddr)> {
+pub fn serve(dir: &Path) -> Outcome<(Running, SocketAddr)> {
     listening(command(dir, "serve --log error")?.arg("--listen"))
 }
 
@@ -218,20 +219,23 @@ fn gate_cost() -> Outcome {
             body.len()
         )
     };
+    let denying = |denial| move |model| if is_revoked(model) { denial } else { ":true}" };
     compare(
         &mut [(
             &format!("CPU time per decision of `/v1/gate`, {GRANTS} grants"),
-            &mut || load(&althing, ask_gate, "\"revoked\""),
+            &mut || load(&althing, ask_gate, denying("\"revoked\"")),
         )],
-        &mut [("Open Policy Agent", &mut || load(&opa, ask_opa, ":false}"))],
+        &mut [("Open Policy Agent", &mut || {
+            load(&opa, ask_opa, denying(":false}"))
+        })],
     )
 }
 
 /// The server's CPU time for a round of requests, each of whose answers is checked.
-fn load(
+pub fn load(
     (server, address): &(Running, SocketAddr),
     request: impl Fn(usize) -> String,
-    denial: &str,
+    expected: impl Fn(usize) -> &'static str,
 ) -> Outcome<f64> {
     let clients = (0..CONNECTIONS).map(|_| TcpStream::connect(address));
     let mut clients = clients.collect::<Result<Vec<_>, _>>()?;
@@ -243,7 +247,7 @@ fn load(
         for (model, client) in (first..).zip(&mut clients) {
             let read = client.read(&mut buffer)?;
             let answer = str::from_utf8(&buffer[..read])?;
-            if !answer.contains(if is_revoked(model) { denial } else { ":true}" }) {
+            if !answer.contains(expected(model)) {
                 return Err(answer.into());
             }
         }

@@ -8,6 +8,7 @@
     reason = "a benchmark has a clock, threads and files"
 )]
 
+mod builds;
 mod clients;
 mod enforcement;
 mod growth;
@@ -42,9 +43,9 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --profile dist -p althing-bench [-- PART]
 
-PART is ledgers, growth, cedar, summaries, votes, enforcement, clients, replicas, inventory, pages, formats or records;
-all of them by default, which takes eight minutes and 2 GB of disk.
-Needs openssl and Python 3, and cedarpy for the comparison with Cedar.";
+PART is ledgers, growth, cedar, summaries, votes, enforcement, clients, replicas, inventory, pages, formats, records
+or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
+Needs openssl, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
 /// Number of members, each of whom votes once on each proposal.
 const MEMBERS: usize = 64;
@@ -91,6 +92,7 @@ fn run() -> Outcome {
         ("inventory", inventory::show),
         ("formats", records::formats),
         ("records", records::log),
+        ("builds", builds::measure),
     ];
     let wanted = env::args().nth(1);
     let wanted = |name: &str| wanted.as_deref().is_none_or(|it| it == name);

@@ -38,6 +38,13 @@ pub fn command(dir: &Path, line: &str) -> Outcome<Process> {
     Ok(althing)
 }
 
+/// The same command line for another build of the program.
+pub fn with_build(build: &Path, command: &Process) -> Process {
+    let mut other = Process::new(build);
+    other.args(command.get_args()).stdin(Stdio::null());
+    other
+}
+
 /// The most memory that the last command had, in MiB. Only Linux tells.
 pub fn peak_memory(dir: &Path) -> Option<u64> {
     let status = fs::read_to_string(dir.join("status")).ok()?;

@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
+use std::process::Command as Process;
 
 use althing::ledger::clock::system_time;
 
@@ -13,10 +14,12 @@ use crate::{
 };
 
 /// The number of lines of the log, and of the persons that they are about.
-const LINES: usize = 1_000_000;
-const PERSONS: usize = 1_000;
+pub const LINES: usize = 1_000_000;
+pub const PERSONS: usize = 1_000;
 
-const VERIFY: &str = "records verify";
+pub const VERIFY: &str = "records verify";
+pub const RECORD: &str =
+    "record prediction --subject did:example:x --context environment=prod --json";
 const FIND: &str = "records find --person p7";
 
 /// Records a log, verifies it, and looks for a person, beside programs that do a part of that.
@@ -98,7 +101,7 @@ pub fn formats() -> Outcome {
 /// Shows how memory and time grow with the numbers of lines and of persons.
 fn growth(dir: &Path) -> Outcome {
     let mut first = None;
-    for (lines, persons) in [(LINES, PERSONS), (LINES / 10, PERSONS), (LINES, LINES / 5)] {
+    for (lines, persons) in [(LINES, PERSONS), (LINES * 10, PERSONS), (LINES, LINES / 5)] {
         let seconds = record(dir, &write_log(dir, lines, persons)?)?;
         let ratio = seconds / *first.get_or_insert(seconds);
         let mut peaks = Vec::from_iter(peak_memory(dir));
@@ -136,15 +139,16 @@ pub fn record(dir: &Path, log: &Path) -> Outcome<f64> {
 }
 
 fn record_with(dir: &Path, log: &Path, argument: Option<&OsStr>) -> Outcome<f64> {
+    record_by(command(dir, RECORD)?.args(argument), dir, log)
+}
+
+/// As [`record`], with a given command.
+pub fn record_by(record: &mut Process, dir: &Path, log: &Path) -> Outcome<f64> {
     if dir.join("records").exists() {
         fs::remove_dir_all(dir.join("records"))?;
     }
-    let mut record = command(
-        dir,
-        "record prediction --subject did:example:x --context environment=prod --json",
-    )?;
-    record.args(argument).stdin(File::open(log)?);
-    timed(|| match output(&mut record)? {
+    record.stdin(File::open(log)?);
+    timed(|| match output(record)? {
         report if report.contains("\"denied\":0,") => Ok(()),
         report => Err(report.into()),
     })
