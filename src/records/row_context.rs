@@ -16,13 +16,14 @@ use crate::values::id::Subject;
 use crate::values::scope::{Context, ScopeKey};
 
 /// Objects that are searched for a key that the row does not have at its top level.
-const CONTAINERS: [&str; 6] = [
+const CONTAINERS: [&str; 7] = [
     "context",
     "arguments",
     "args",
     "parameters",
     "params",
     "metadata",
+    "attributes.gen_ai.tool.call.arguments",
 ];
 
 /// Replaces a value that a context cannot hold. Leaving it out would satisfy every limit.

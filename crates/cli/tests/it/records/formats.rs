@@ -265,6 +265,11 @@ fn each_row_is_judged_in_its_own_context() {
             "out-of-scope",
         ),
         ("--context tool=cancel", r#""amount":5"#, "out-of-scope"),
+        (
+            "",
+            r#""attributes":{"gen_ai.tool.call.arguments":"{\"amount\":21}"}"#,
+            "out-of-scope",
+        ),
     ] {
         let log = format!("{{\"tool\":\"refill\",\"amount\":1}}\n{{\"tool\":\"refill\",{row}}}");
         place
