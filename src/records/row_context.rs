@@ -104,9 +104,22 @@ impl<'a> ContextReader<'a> {
 impl Source {
     fn read(&self, row: &mut Row<'_>, report: &mut LogReport) -> Option<String> {
         let value = if self.is_named {
-            row.require(self.paths.first()?, Problem::MissingField, report)
-                .into_iter()
-                .next()?
+            let values = row.require(self.paths.first()?, Problem::MissingField, report);
+            // A path with `*` selects several values, and a limit applies to each of them.
+            let size = |value: &str| {
+                unquoted(value)
+                    .parse::<f64>()
+                    .ok()
+                    .filter(|size| *size >= 0.0)
+                    .unwrap_or(f64::INFINITY)
+            };
+            values.into_iter().reduce(|kept, next| {
+                if self.is_limit && size(&next) > size(&kept) {
+                    next
+                } else {
+                    kept
+                }
+            })?
         } else if let Some(value) = self.role.and_then(|role| row.get(role)) {
             Cow::Borrowed(value)
         } else {

@@ -266,6 +266,11 @@ fn each_row_is_judged_in_its_own_context() {
         ),
         ("--context tool=cancel", r#""amount":5"#, "out-of-scope"),
         (
+            "--context-field amount=items[*].sum",
+            r#""items":[{"sum":1},{"sum":21},{"sum":2}]"#,
+            "out-of-scope",
+        ),
+        (
             "",
             r#""attributes":{"gen_ai.tool.call.arguments":"{\"amount\":21}"}"#,
             "out-of-scope",
