@@ -364,6 +364,20 @@ impl<'a> Row<'a> {
         })
     }
 
+    /// Reports a limited value in an unknown place. A row without the value satisfies the limit.
+    pub(super) fn note_overlooked_limit(&mut self, key: &str, report: &mut LogReport) {
+        let is_value = |name: &str, value: &str| {
+            step(key, name) == Some("") && !matches!(value, "null" | "\"\"")
+        };
+        if let Some(path) = paths::search(self.text, 6, &is_value) {
+            self.marks = self.marks.with(RecordMark::MissingField, true);
+            report.note(Problem::MissingField, key, || {
+                let path = excerpt(&path);
+                format!("a grant limits {key}, but the field {path} is not compared with it; pass --context-field {key}={path}")
+            });
+        }
+    }
+
     /// Warns of content that will stay readable although the caller may not expect it.
     pub(super) fn check_privacy(
         &self,

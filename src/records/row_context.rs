@@ -83,6 +83,9 @@ impl<'a> ContextReader<'a> {
         let (keys, mut values) = (&self.subjects[index], Vec::new());
         for (key, source) in &keys.sources {
             let Some(value) = source.read(row, report) else {
+                if source.is_limit && !source.is_named && form.context.get(key).is_none() {
+                    row.note_overlooked_limit(key.as_str(), report);
+                }
                 continue;
             };
             match form.context.get(key) {

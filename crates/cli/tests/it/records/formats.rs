@@ -292,6 +292,25 @@ fn each_row_is_judged_in_its_own_context() {
 }
 
 #[test]
+fn a_limited_value_in_an_unknown_place_is_not_overlooked() {
+    let place = Place::founded();
+    place.pass("authorize-agent booker --scope max_amount=20");
+    let record = format!(
+        "record action --subject booker {}",
+        place.file("log", r#"{"request":1,"order":{"amount":5000}}"#)
+    );
+    let refused = place.run(&record).exits(1);
+    assert!(
+        refused
+            .stderr
+            .contains("--context-field amount=\"order.amount\""),
+        "{refused:?}"
+    );
+    place.ok(&format!("{record} --context-field amount=order.amount"));
+    assert_eq!(found(&place, "")[0]["judgement"]["reason"], "out-of-scope");
+}
+
+#[test]
 fn status_shows_an_old_violation_for_a_month_after_it_is_recorded() {
     let place = Place::founded();
     place.pass("authorize-model did:example:triage");
