@@ -130,6 +130,12 @@ impl Source {
             // The context is readable, so it must not give away whom the pseudonym stands for.
             value.filter(|value| self.is_limit || row.get(LogMember::Person) != Some(value))?
         };
+        if self.is_limit && value.starts_with('"') && may_be_thousands(&unquoted(&value)) {
+            report.note(Problem::Malformed, "thousands", || {
+                format!("the number {value} may have a thousands separator, so it fails every limit; export it without one, and not with exactly three decimals")
+            });
+            return Some(INVALID.to_owned());
+        }
         Some(unquoted(&value).into_owned()).filter(|value| !value.is_empty())
     }
 
@@ -140,6 +146,19 @@ impl Source {
             _ => given == logged,
         }
     }
+}
+
+/// Returns whether a text is like `5.000` or `5,000`, which locales read differently.
+fn may_be_thousands(text: &str) -> bool {
+    text.split_once(['.', ',']).is_some_and(|(whole, rest)| {
+        matches!(whole.as_bytes(), [b'1'..=b'9', ..])
+            && whole.len() <= 3
+            && rest.len() == 3
+            && whole
+                .bytes()
+                .chain(rest.bytes())
+                .all(|byte| byte.is_ascii_digit())
+    })
 }
 
 impl SubjectKeys {

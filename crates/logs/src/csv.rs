@@ -307,7 +307,8 @@ fn write_cell(cell: &[u8], has_decimal_comma: bool, json: &mut Vec<u8>) {
     json.push(b'"');
 }
 
-/// `007` is an id, and `5,000` may be five or five thousand, so both stay text.
+/// `007` is an id, and `5,000` may be five or five thousand, as may `5.000` where a comma can be
+/// the decimal mark. All of these stay text.
 fn is_number(cell: &[u8], has_decimal_comma: bool) -> bool {
     let unsigned = cell.strip_prefix(b"-").unwrap_or(cell);
     let (whole, rest) = unsigned.split_at(
@@ -320,7 +321,10 @@ fn is_number(cell: &[u8], has_decimal_comma: bool) -> bool {
     matches!(whole, [b'0'] | [b'1'..=b'9', ..])
         && match rest {
             [] => true,
-            [b'.', digits @ ..] => is_fraction(digits),
+            [b'.', digits @ ..] => {
+                let may_be_thousands = digits.len() == 3 && whole.len() <= 3 && whole != b"0";
+                is_fraction(digits) && !(has_decimal_comma && may_be_thousands)
+            }
             [b',', digits @ ..] => {
                 has_decimal_comma && is_fraction(digits) && (digits.len() != 3 || whole == b"0")
             }

@@ -311,6 +311,30 @@ fn a_limited_value_in_an_unknown_place_is_not_overlooked() {
 }
 
 #[test]
+fn an_amount_that_may_have_a_thousands_separator_is_never_granted() {
+    let place = Place::founded();
+    place.pass("authorize-agent booker --scope max_amount=20");
+    let record = format!(
+        "record action --subject booker {}",
+        place.file(
+            "log",
+            "request;user;amount\n1;a;5.000\n2;a;19,5\n3;a;0.125\n"
+        )
+    );
+    let refused = place.run(&record).exits(1);
+    assert!(
+        refused.stderr.contains("thousands separator"),
+        "{refused:?}"
+    );
+    place.ok(&format!("{record} --lenient"));
+    let reasons: Vec<_> = found(&place, "")
+        .iter()
+        .map(|record| record["judgement"]["reason"].clone())
+        .collect();
+    assert_eq!(reasons, ["out-of-scope", "granted", "granted"]);
+}
+
+#[test]
 fn status_shows_an_old_violation_for_a_month_after_it_is_recorded() {
     let place = Place::founded();
     place.pass("authorize-model did:example:triage");
