@@ -17,6 +17,9 @@ use crate::values::time::Timestamp;
 /// A field that a container's log wrapper adds. It dates rows that have no time of their own.
 const WRAPPER_TIME: &str = "althing.time";
 
+/// Columns with the time of day that belongs to a date. Without it, a row would be at midnight.
+const CLOCK_NAMES: [&str; 4] = ["time", "time_of_day", "uhrzeit", "zeit"];
+
 const MAX_NESTING: usize = 128;
 
 /// Searching nested values is slow, so only this many rows of each submission are searched.
@@ -292,6 +295,17 @@ impl<'a> Row<'a> {
         {
             value = format!("{} {}", unquoted(&date), unquoted(&value)).into();
             read = times.read(&value, false, self.now);
+        } else if value.starts_with('"')
+            && !value.contains(':')
+            && let Some(clock) = CLOCK_NAMES
+                .iter()
+                .find_map(|name| first(&self.fields, name).filter(|clock| clock.contains(':')))
+        {
+            let joined = format!("{} {}", unquoted(&value), unquoted(&clock));
+            let whole = times.read(&joined, false, self.now);
+            if whole != Err(Doubt::Unreadable) {
+                (value, read) = (Cow::Owned(joined), whole);
+            }
         }
         self.is_ambiguous = matches!(
             read,

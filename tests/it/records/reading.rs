@@ -69,6 +69,22 @@ fn times_are_read_as_they_are_written_or_not_at_all() {
 }
 
 #[test]
+fn a_named_date_is_joined_with_its_time_of_day() {
+    for (name, row) in [
+        ("Date", r#"{"Date":"2026-03-04","Time":"10:15:30"}"#),
+        ("Datum", r#"{"Datum":"04.03.2026","Uhrzeit":"10:15:30"}"#),
+    ] {
+        let mut form = form();
+        form.members
+            .insert(althing::records::LogMember::Time, name.to_owned());
+        assert_eq!(
+            read(&LogOptions::new(form), row)["time"],
+            "2026-03-04T10:15:30.000000Z"
+        );
+    }
+}
+
+#[test]
 fn options_beat_default_names_and_reach_into_arrays_and_strings() {
     let options = || LogOptions::new(form());
     let row = r#"{"request":"secret","requestId":"r1","user":{"id":7,"mail":"m"},"body":"{\"m\":[{\"c\":1,\"r\":2},{\"c\":3}]}","x":4}"#;
