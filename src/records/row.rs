@@ -368,7 +368,8 @@ impl<'a> Row<'a> {
             let is_named = ["time", "date", "datum", "created", "start"]
                 .iter()
                 .any(|word| name.contains(word))
-                || ["at", "ts"].iter().any(|end| name.ends_with(end));
+                || ["at", "ts"].iter().any(|end| name.ends_with(end))
+                || matches!(name, "day" | "t" | "epoch");
             (is_named || value.contains(':'))
                 && !name.contains("birth")
                 && !matches!(

@@ -200,6 +200,19 @@ fn a_file_that_would_be_misread_is_refused_before_anything_is_written() {
 }
 
 #[test]
+fn a_time_under_a_short_name_is_not_overlooked() {
+    let place = Place::founded();
+    for (name, value) in [("day", json!("2026-03-04")), ("t", json!(1_772_619_330))] {
+        let log = place.file("log", json!({name: value, "user": 1}).to_string());
+        let refused = place.run(&format!("{RECORD} {log}")).exits(1);
+        assert!(
+            refused.stderr.contains(&format!("--time \"{name}\"")),
+            "{refused:?}"
+        );
+    }
+}
+
+#[test]
 fn live_output_is_marked_and_text_stays_text() {
     let place = Place::founded();
     let log = b"{\"ts\":\"03/04/2026\",\"prompt\":\"20 \x80\"}\n{\"ts\":\"2026-06-01 13:30:00\",\"who\":1}";
