@@ -7,10 +7,13 @@
 
 import argparse
 import base64
+import json
 import sys
 from datetime import UTC, datetime
 from pathlib import Path
 
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from ledger_format import (
     HASH,
     LINE,
@@ -92,9 +95,39 @@ def root_by(leaf, index, size, path):
     return node
 
 
+def read_record(proof, entries, key):
+    """The record of a receipt, which must be under an anchor among its entries (RCPT-5, REC-8)."""
+    line = proof["line"].encode()
+    parts = LINE.fullmatch(line)
+    need(parts and sha(line[:-81]).hex().encode() == parts[8], "chain.hash", "the record of the receipt")
+    seq, leaf, data = int(parts[1]), bytes.fromhex(parts[8].decode()), json.loads(parts[6])
+
+    def is_under(anchor):
+        try:
+            return root_by(leaf, seq - 1, anchor["size"], proof["path"]).hex() == anchor["root"]
+        except Fault:
+            return False
+
+    anchors = (entry.data["statement"] for entry in entries if entry.operation == "records_anchored")
+    anchor = next(filter(is_under, anchors), None)
+    need(anchor, "receipt.proof", "the record is under no anchor")
+    if key is not None:
+        key, sealed = bytes.fromhex(key), base64.b64decode(data["output"], validate=True)
+        need(sealed[24:56] == sha(b"commit1" + key), "receipt.proof", "the key is not that of the record")
+        try:
+            plain = AESGCM(sha(b"cipher1" + key)).decrypt(bytes(12), sealed[56:], None)
+        except InvalidTag as error:
+            raise Fault("receipt.proof", "the record does not decrypt") from error
+        withheld, _, output = plain.decode().partition("\n")
+        data |= {"output": output, "withheld": json.loads(withheld)}
+    return f"{anchor['node']} anchored record {seq} at {anchor['anchored_at']}: {json.dumps(data)}"
+
+
 def check_receipt(text, ledger, time):
     """What a receipt proves to somebody who knows the ledger's id, and so its founders (RCPT-2 to RCPT-4)."""
-    receipt = parse(text.removesuffix(b"\n"))
+    receipt, key = parse(text.removesuffix(b"\n")), None
+    if receipt["format"] == "althing.disclosure/1":
+        receipt, key = receipt["receipt"], receipt["key"]
     lines = [entry["line"].encode() for entry in receipt["entries"]]
     entries = []
     for line in lines:
@@ -119,6 +152,8 @@ def check_receipt(text, ledger, time):
     for held in receipt["held"]:
         root = root_by(canonical(held["grant"]), held["index"], record.data["grants_count"], held["path"])
         need(root.hex() == record.data["grants"], "receipt.proof", "the grants")
+    if "record" in receipt or key is not None:
+        print(read_record(receipt["record"], entries, key))
     print(f"{', '.join(checkpoint.signers)} signed the state of {record.time}.")
     answer(receipt, record.time, time)
 
