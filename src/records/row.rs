@@ -307,10 +307,12 @@ impl<'a> Row<'a> {
                 (value, read) = (Cow::Owned(joined), whole);
             }
         }
-        self.is_ambiguous = matches!(
-            read,
-            Err(Doubt::Order | Doubt::Zone | Doubt::ClockChange(_))
-        );
+        self.is_ambiguous = match read {
+            Err(Doubt::Order | Doubt::Zone | Doubt::ClockChange(_)) => true,
+            // A clock time in a field that can't be a duration, such as a date in another language.
+            Err(_) => allows_serial && value.starts_with('"') && value.contains(':'),
+            Ok(_) => false,
+        };
         match read {
             Ok(at) => (self.time, self.doubt) = (Some(at), None),
             Err(_) if self.time.is_some() && !self.is_ambiguous => {}
@@ -381,6 +383,12 @@ impl<'a> Row<'a> {
 
     /// Reports a limited value in an unknown place. A row without the value satisfies the limit.
     pub(super) fn note_overlooked_limit(&mut self, key: &str, report: &mut LogReport) {
+        // Searching is slow, and most rows don't mention the key at all.
+        let word = key.split('_').next().unwrap_or(key).as_bytes();
+        let mut windows = self.text.as_bytes().windows(word.len().max(1));
+        if !windows.any(|window| window.eq_ignore_ascii_case(word)) {
+            return;
+        }
         let is_value = |name: &str, value: &str| {
             step(key, name) == Some("") && !matches!(value, "null" | "\"\"")
         };

@@ -7,7 +7,7 @@ use indexmap::IndexMap;
 
 use super::judgement::grant_kinds;
 use super::log_line::unquoted;
-use super::paths::first;
+use super::paths::select;
 use super::report::{Problem, excerpt};
 use super::row::Row;
 use super::{LogMember, LogOptions, LogReport, RecordMark};
@@ -108,25 +108,12 @@ impl Source {
     fn read(&self, row: &mut Row<'_>, report: &mut LogReport) -> Option<String> {
         let value = if self.is_named {
             let values = row.require(self.paths.first()?, Problem::MissingField, report);
-            // A path with `*` selects several values, and a limit applies to each of them.
-            let size = |value: &str| {
-                unquoted(value)
-                    .parse::<f64>()
-                    .ok()
-                    .filter(|size| *size >= 0.0)
-                    .unwrap_or(f64::INFINITY)
-            };
-            values.into_iter().reduce(|kept, next| {
-                if self.is_limit && size(&next) > size(&kept) {
-                    next
-                } else {
-                    kept
-                }
-            })?
+            self.decisive(values.into_iter())?
         } else if let Some(value) = self.role.and_then(|role| row.get(role)) {
             Cow::Borrowed(value)
         } else {
-            let value = self.paths.iter().find_map(|path| first(&row.fields, path));
+            let values = self.paths.iter().flat_map(|path| select(&row.fields, path));
+            let value = self.decisive(values);
             // The context is readable, so it must not give away whom the pseudonym stands for.
             value.filter(|value| self.is_limit || row.get(LogMember::Person) != Some(value))?
         };
@@ -137,6 +124,21 @@ impl Source {
             return Some(INVALID.to_owned());
         }
         Some(unquoted(&value).into_owned()).filter(|value| !value.is_empty())
+    }
+
+    /// The first value, or for a limit the largest, because a limit applies to each of them.
+    fn decisive<'a>(&self, values: impl Iterator<Item = Cow<'a, str>>) -> Option<Cow<'a, str>> {
+        let mut values = values.filter(|value| value != "null");
+        if !self.is_limit {
+            return values.next();
+        }
+        let size = |value: &str| {
+            let size = unquoted(value).parse::<f64>().ok();
+            size.filter(|size| *size >= 0.0).unwrap_or(f64::INFINITY)
+        };
+        values
+            .filter(|value| value != "\"\"")
+            .max_by(|one, other| size(one).total_cmp(&size(other)))
     }
 
     fn agrees(&self, key: &ScopeKey, given: &str, logged: &str) -> bool {

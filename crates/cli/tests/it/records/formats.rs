@@ -213,6 +213,19 @@ fn a_time_under_a_short_name_is_not_overlooked() {
 }
 
 #[test]
+fn an_unreadable_time_does_not_yield_to_a_lesser_field() {
+    let place = Place::founded();
+    for row in [
+        r#"{"timestamp":"4 Brumaire 2026 10:15","created_at":"2026-01-01T00:00:00Z"}"#,
+        r#"{"created_at":"2026-01-01T00:00:00Z","timestamp":"4 Brumaire 2026 10:15"}"#,
+    ] {
+        let log = place.file("log", row);
+        let refused = place.run(&format!("{RECORD} {log}")).exits(1);
+        assert!(refused.stderr.contains("Brumaire"), "{refused:?}");
+    }
+}
+
+#[test]
 fn live_output_is_marked_and_text_stays_text() {
     let place = Place::founded();
     let log = b"{\"ts\":\"03/04/2026\",\"prompt\":\"20 \x80\"}\n{\"ts\":\"2026-06-01 13:30:00\",\"who\":1}";
@@ -278,6 +291,11 @@ fn each_row_is_judged_in_its_own_context() {
             "out-of-scope",
         ),
         ("--context tool=cancel", r#""amount":5"#, "out-of-scope"),
+        (
+            "",
+            r#""amount":1,"arguments":{"amount":21}"#,
+            "out-of-scope",
+        ),
         (
             "--context-field amount=items[*].sum",
             r#""items":[{"sum":1},{"sum":21},{"sum":2}]"#,
