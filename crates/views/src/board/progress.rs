@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 
 use crate::text::plural;
 use crate::uses::date;
+use althing::rules::grants::CheckReason;
 use althing::rules::preview::percent;
 use althing::rules::state::ProposalState;
 use althing::values::share::Share;
-use althing::{Action, Decision, Member, NodeId, ProposalKind, State, Timestamp};
+use althing::{Action, Decision, GrantKind, Member, NodeId, ProposalKind, State, Timestamp};
 
 /// The least weight out of `total` that meets a share.
 fn least_weight(share: Share, total: u64) -> u64 {
@@ -131,8 +132,26 @@ pub fn freeze_status(state: &State, proposal: &ProposalState) -> Option<String> 
 pub fn warning(state: &State, action: &Action, at: Timestamp) -> Option<String> {
     match action {
         Action::EmergencyFreeze { .. } => Some(freeze_rule(state, at)),
-        _ => replica_warning(state, action),
+        _ => replica_warning(state, action).or_else(|| surviving_grant(state, action, at)),
     }
+}
+
+/// A revocation ends grants of one kind only, although its sentence reads as if the subject stopped.
+fn surviving_grant(state: &State, action: &Action, at: Timestamp) -> Option<String> {
+    let (kind, terms) = action.revokes()?;
+    if terms.grant_id.is_some() {
+        return None;
+    }
+    let subject = &terms.subject;
+    let survives = |other: &GrantKind| {
+        let standing = state.grants.standing(*other, subject);
+        let mut grants = standing.filter_map(|id| state.grants.get(id));
+        *other != kind && grants.any(|grant| grant.state(at) != CheckReason::Expired)
+    };
+    let other = GrantKind::ALL.iter().copied().find(survives)?;
+    Some(format!(
+        "This does not end the {other} grant of {subject}. To end that, propose to revoke the {other}."
+    ))
 }
 
 fn freeze_rule(state: &State, at: Timestamp) -> String {

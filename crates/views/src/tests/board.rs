@@ -115,3 +115,18 @@ fn the_policy_form_keeps_every_part_of_a_policy() {
         Action::UpdatePolicy { policy }
     );
 }
+
+#[test]
+fn revoking_an_agent_as_a_model_warns_that_it_keeps_its_grant() {
+    let mut group = TestGroup::of(&[1, 1]);
+    group.pass(&[0, 1], actions::authorize_agent("porter"));
+    let warned = |kind| {
+        let draft = form(kind, &[("subject", "urn:agent:porter")]).draft();
+        warning(&group.state, &draft.unwrap().action, group.now)
+    };
+    assert_eq!(
+        warned(ProposalKind::RevokeModel).unwrap(),
+        "This does not end the agent grant of urn:agent:porter. To end that, propose to revoke the agent."
+    );
+    assert_eq!(warned(ProposalKind::RevokeAgent), None);
+}
