@@ -129,3 +129,15 @@ fn an_invitation_expires() {
         );
     }
 }
+
+#[test]
+fn a_report_does_not_call_a_system_revoked_that_kept_its_grant() {
+    let place = Place::founded();
+    place.pass("authorize-agent porter");
+    place.pass("revoke-model urn:agent:porter");
+    let report = || place.ok("report --since 2020-01-01 --out -").stdout;
+    assert!(report().contains("<small>the revocation ended no grant<"));
+    assert!(!report().contains("<small>revoked<"));
+    place.pass("revoke-agent porter");
+    assert!(report().contains("<small>revoked<"));
+}

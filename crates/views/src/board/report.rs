@@ -133,11 +133,17 @@ impl Report<'_> {
         {
             let action = &proposal.content.action;
             let (target, cause, end) = match (action, action.revokes()) {
-                (_, Some((_, terms))) => (
-                    FreezeTarget::Subject(terms.subject.clone()),
-                    "revoked",
-                    Timestamp::MAX,
-                ),
+                (_, Some((kind, terms))) => {
+                    let grants = &self.authorizer.state().grants;
+                    let ids = grants.of(kind, &terms.subject).iter();
+                    let mut endings = ids.filter_map(|id| grants.get(*id)?.ended);
+                    let cause = match endings.any(|(by, _)| by == proposal.id) {
+                        true => "revoked",
+                        false => "the revocation ended no grant",
+                    };
+                    let target = FreezeTarget::Subject(terms.subject.clone());
+                    (target, cause, Timestamp::MAX)
+                }
                 (
                     Action::EmergencyFreeze {
                         target,
