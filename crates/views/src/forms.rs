@@ -20,6 +20,7 @@ use althing::rules::action::{FreezeTarget, MemberChange, NewMember, RevocationTe
 use althing::rules::preview::duration;
 use althing::values::label::Prose;
 use althing::values::scope::ScopeDimension;
+use althing::values::slug::Slug;
 
 use althing::values::time::Seconds;
 use althing::{
@@ -218,7 +219,7 @@ impl ProposalForm {
                 domain: self.typed("domain", input::name)?,
                 name: self.typed("name", input::name)?,
                 node: self.need("node")?,
-                roles: self.list("roles")?,
+                roles: self.typed("roles", read_member_roles)?,
                 weight: self.read("weight")?,
             }),
             Kind::RemoveNode => Action::RemoveNode {
@@ -259,7 +260,7 @@ impl ProposalForm {
             domain: self.typed("domain", input::name)?,
             keys: claim.keys,
             name: self.typed("name", input::name)?.unwrap_or(claim.name),
-            roles: self.list("roles")?.unwrap_or_default(),
+            roles: self.typed("roles", read_member_roles)?.unwrap_or_default(),
             weight: self.read("weight")?.unwrap_or(Weight::ONE),
         })
     }
@@ -419,6 +420,20 @@ impl ProposalForm {
     pub fn change(kind: ProposalKind, node: NodeId) -> Self {
         Self::with(kind, [("node", node.to_string())])
     }
+}
+
+/// Reads a member's roles. `Junior Doctor` is one role, as on the command line, so it does not confer `doctor`.
+fn read_member_roles(text: &str) -> Result<BTreeSet<Slug>, String> {
+    let mut roles = Vec::new();
+    for part in text.split(',') {
+        if part.contains(char::is_uppercase) {
+            roles.push(part);
+        } else {
+            // Earlier releases asked for lower-case roles with spaces between them.
+            roles.extend(part.split_whitespace());
+        }
+    }
+    roles.into_iter().map(input::name).collect()
 }
 
 /// Reads limits. A line of the form `key="value"` is taken literally.

@@ -130,3 +130,16 @@ fn revoking_an_agent_as_a_model_warns_that_it_keeps_its_grant() {
     );
     assert_eq!(warned(ProposalKind::RevokeAgent), None);
 }
+
+#[test]
+fn a_job_title_is_one_role() {
+    let node = TestGroup::default().id(1).to_string();
+    for (typed, expected) in [
+        ("Junior Doctor, Privacy", ["junior-doctor", "privacy"]),
+        ("doctor nurse,", ["doctor", "nurse"]),
+    ] {
+        let fields = [("node", node.as_str()), ("roles", typed)];
+        let draft = form(ProposalKind::ChangeNode, &fields).draft().unwrap();
+        assert_eq!(json!(draft.action)["roles"], json!(expected));
+    }
+}
