@@ -16,7 +16,7 @@ use crate::style::{TextGrid, escaped};
 use althing::{Command, Subject};
 use althing_logs::Table;
 use althing_views::board::facts::SystemFacts;
-use althing_views::board::import::{EFFECT, ImportPlan};
+use althing_views::board::import::ImportPlan;
 
 const MAX_BYTES: u64 = 16 << 20;
 
@@ -101,7 +101,7 @@ fn preview(plan: &ImportPlan) -> String {
             .map(escaped),
         );
     }
-    format!("{}\n{EFFECT}\n", grid.text())
+    format!("{}\n{}\n", grid.text(), plan.notice())
 }
 
 fn read(path: &Path) -> Result<Table, CliError> {

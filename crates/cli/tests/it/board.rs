@@ -141,3 +141,19 @@ fn a_report_does_not_call_a_system_revoked_that_kept_its_grant() {
     place.pass("revoke-agent porter");
     assert!(report().contains("<small>revoked<"));
 }
+
+#[test]
+fn an_import_names_the_columns_that_it_ignores() {
+    let place = Place::founded();
+    place.file(
+        "systems.csv",
+        "Name,Owner,Purpose,Risk class,Type,Review by\nPorter,Ward,Test,Low,Agent,2027-01-01\n",
+    );
+    let shown = place
+        .ok("inventory import systems.csv --as ada --dry-run")
+        .stdout;
+    assert!(
+        shown.contains("These columns are ignored: Type, Review by."),
+        "{shown}"
+    );
+}

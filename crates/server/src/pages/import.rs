@@ -13,7 +13,7 @@ use crate::submit::VoteRequest;
 use althing::NodeId;
 use althing::authorization::Authorizer;
 use althing_logs::Table;
-use althing_views::board::import::{EFFECT, ImportPlan};
+use althing_views::board::import::ImportPlan;
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{NavItem, parts};
 
@@ -78,7 +78,7 @@ fn preview(source: &PageSource<'_>, plan: &ImportPlan, content: &str) -> Markup 
             p.lead #plan { (plan.summary()) }
             @if !plan.today.is_empty() {
                 (parts::table("New systems", &["Name", "Owner", "Purpose", "Risk class", "Review date"], &rows))
-                p.notice.open { (EFFECT) }
+                p.notice.open { (plan.notice()) }
                 (signing.form("/inventory/import", &fields, "propose"))
             }
         }

@@ -9,7 +9,7 @@ use unicode_normalization::UnicodeNormalization as _;
 use super::facts::{SystemFacts, parameters};
 use super::inventory::system_kind;
 use crate::input;
-use crate::text::plural;
+use crate::text::{escaped, plural};
 use crate::uses::date;
 use althing::ledger::signing::ProposalDraft;
 use althing::values::label::Prose;
@@ -23,7 +23,7 @@ const MAX_CELL_CHARS: usize = 2_000;
 const PROBLEMS_SHOWN: usize = 10;
 
 /// What approving an imported row means.
-pub const EFFECT: &str =
+const EFFECT: &str =
     "Each proposal, if it passes, lets that system run everywhere, with no end date.";
 
 /// A row that the ledger does not know yet.
@@ -44,6 +44,7 @@ pub struct ImportPlan {
     pub deferred: usize,
     /// The number of rows that were proposed before.
     pub known: usize,
+    unread_columns: Vec<String>,
 }
 
 impl ImportPlan {
@@ -68,6 +69,7 @@ impl ImportPlan {
             .present(member)
             .map_or(0, |member| member.statements_left(now));
         let (mut plan, mut problems, mut seen) = (Self::default(), Vec::new(), BTreeMap::new());
+        plan.unread_columns = columns.unread(header);
         for (line, cells) in rows {
             let system = match columns.read(cells, day_first) {
                 Ok(system) => system,
@@ -110,6 +112,17 @@ impl ImportPlan {
         } else {
             Err(problems.join("\n"))
         }
+    }
+
+    /// What to know before signing. Under an unknown heading such as "Type", agents would silently become models.
+    pub fn notice(&self) -> String {
+        if self.unread_columns.is_empty() {
+            return EFFECT.to_owned();
+        }
+        format!(
+            "{EFFECT} These columns are ignored: {}. The optional columns must be named kind, review date and subject.",
+            escaped(&self.unread_columns.join(", "))
+        )
     }
 
     pub fn summary(&self) -> String {
@@ -214,6 +227,15 @@ impl Columns {
             review_date: optional(&["reviewdate", "review", "nextreview"]),
             subject: optional(&["subject"]),
         })
+    }
+
+    fn unread(&self, header: &[String]) -> Vec<String> {
+        let required = [self.name, self.owner, self.purpose, self.risk];
+        let optional = [self.kind, self.review_date, self.subject];
+        let unread = header.iter().enumerate().filter(|(index, name)| {
+            !name.is_empty() && !required.contains(index) && !optional.contains(&Some(*index))
+        });
+        unread.map(|(_, name)| name.clone()).collect()
     }
 
     fn read(&self, cells: &[String], day_first: Option<bool>) -> Result<NewSystem, String> {
