@@ -49,6 +49,10 @@ fn a_faulty_spreadsheet_proposes_nothing() {
             "name,owner,purpose,risk,kind\na,b,c,d,model\nb,b,c,d,robot\n",
             "line 3: kind",
         ),
+        (
+            "name,owner,purpose,risk\nСистема поддержки принятия врачебных решений в приемном отделении,b,c,d\n",
+            "in a column \"subject\"",
+        ),
     ] {
         place.file("systems.csv", text);
         let refused = place.run("inventory import systems.csv --as ada").exits(2);

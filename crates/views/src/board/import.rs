@@ -275,7 +275,9 @@ impl Columns {
             "model" | "" => GrantKind::Model,
             other => return Err(format!("kind: expected model or agent, found {other}")),
         };
-        let subject = subject_of(id, kind)?;
+        let subject = subject_of(id, kind).map_err(|problem| {
+            format!("{problem}; to keep the name, put a short identifier in a column \"subject\"")
+        })?;
         let terms = GrantTerms::unlimited(subject.clone());
         let draft = ProposalDraft {
             action: match kind {
