@@ -112,7 +112,9 @@ pub(super) fn nodes_of(event: &Event) -> Vec<NodeId> {
 fn is_meant(wanted: &str, node: NodeId, state: &State) -> bool {
     let did = node.to_string();
     let hash = did.rsplit(':').next().unwrap_or_default();
-    state.members.name_of(node) == wanted || did.starts_with(wanted) || hash.starts_with(wanted)
+    state.members.name_of(node).eq_ignore_ascii_case(wanted)
+        || did.starts_with(wanted)
+        || hash.starts_with(wanted)
 }
 
 #[cfg(test)]

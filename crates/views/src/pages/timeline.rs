@@ -94,8 +94,8 @@ fn looked_at(part: &TimelinePart<'_>) -> Markup {
         @match part.looked_at {
             None => "There is no entry here.",
             Some((first, last)) if is_filtered => {
-                @if part.rows.is_empty() { "None" } @else { "Those" }
-                " of entries " (first) " to " (last) " that match, the newest first."
+                @if part.rows.is_empty() { "No matches in entries " (first) " to " (last) "." }
+                @else { "Matches in entries " (first) " to " (last) ", the newest first." }
                 @if part.older.is_some() { " Older entries have not been searched yet." }
             },
             Some((first, last)) => { "Entries " (first) " to " (last) ", the newest first." },

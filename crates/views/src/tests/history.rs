@@ -97,7 +97,7 @@ fn a_filter_finds_what_a_member_did_and_what_happened_to_it() {
         ("actor", newcomer.as_str(), vec!["node_added", "vote_cast"]),
         (
             "actor",
-            "member-2",
+            "Member-2",
             vec![
                 "ledger_created",
                 "vote_cast",
