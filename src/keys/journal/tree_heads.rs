@@ -130,6 +130,17 @@ impl SigningJournal {
         })
     }
 
+    /// The term and the tree of the last checkpoint that the key has signed of a ledger.
+    ///
+    /// # Errors
+    /// `journal.malformed`, `journal.replaced`, `journal.io`.
+    pub fn last_signed_tree(
+        &mut self,
+        ledger: LedgerId,
+    ) -> Result<Option<(u64, TreeRoot)>, JournalError> {
+        self.exclusively(|journal| journal.newest_tree(ledger))
+    }
+
     /// The last host that the key has signed for.
     fn last_host_change(
         &self,

@@ -24,6 +24,7 @@ use althing::storage::{
 };
 use althing::values::id::LedgerId;
 use althing::values::time::{Seconds, Timestamp};
+use althing_hosting::internal::check_journal;
 
 impl CliSession {
     /// The ledger as it is, with every entry judged by the rules. Signatures that were checked before are not checked
@@ -65,6 +66,7 @@ impl CliSession {
         }
         let writer = self.writer_here()?;
         if self.check_host(writer.state())? {
+            check_journal(&self.ledger, &self.keys, &LedgerView::of(&writer))?;
             return Ok(LedgerDesk::Here(Box::new(writer)));
         }
         drop(writer);

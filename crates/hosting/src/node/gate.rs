@@ -10,13 +10,14 @@ use serde::{Deserialize, Serialize};
 
 use super::{Node, NodeError};
 use crate::time::{agree, from_seconds, seconds};
-use crate::{Candidacy, CopyError, known_checkpoint, lock, place, restore};
+use crate::{Candidacy, CopyError, MachineKey, known_checkpoint, lock, place, restore};
 use althing::authorization::{Fault, Installation, host_signature};
 use althing::keys::{JournalError, MlDsaVerifier};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
+use althing::rules::tree_head::TreeHead;
 use althing::values::time::Seconds;
-use althing::{Command, NodeId, State, Timestamp};
+use althing::{Command, KeyStore, NodeId, State, Timestamp};
 
 pub(super) const STARTING: &str = "host.starting";
 
@@ -54,6 +55,28 @@ pub fn check_history(dir: &Path, state: &State) -> Result<(), NodeError> {
         ));
     }
     Ok(())
+}
+
+/// As [`check_history`], for a command that writes without a server. After a restore, only the journal may know that
+/// the host signed more. Call it under the write lock.
+pub fn check_journal(dir: &Path, keys: &KeyStore, view: &LedgerView) -> Result<(), NodeError> {
+    let (state, head) = (&view.state, view.tree_head());
+    let last_signed = || {
+        let key = state.members.get(state.host.node)?.head_key()?;
+        // A journal that can't be read proves nothing, and must not stop a revocation.
+        let mut key = MachineKey::of(keys, key).ok()??.open().ok()?;
+        key.journal.last_signed_tree(state.ledger).ok()?
+    };
+    if dir.join(CLOCK).exists()
+        && let Some((term, tree)) = last_signed()
+        && term == state.term
+        && tree.size > head.tree.size
+    {
+        let (size, here) = (tree.size, head.tree.size);
+        let detail = format!("it signed {size} entries, and its ledger has {here}");
+        Installation::at(dir).report(Fault::HostBehind, &TreeHead { tree, ..head }, &detail);
+    }
+    check_history(dir, state)
 }
 
 #[derive(Default)]

@@ -320,6 +320,30 @@ fn a_host_recovers_from_a_backup_and_from_a_member() {
 }
 
 #[test]
+fn a_restored_host_writes_nothing_while_its_journal_knows_more() {
+    let group = group();
+    let ledger = group.one("a").home.join("althing-ledger");
+    let backup = group.dir.path().join("backup");
+    group.stop("a");
+    copy_dir(&ledger, &backup);
+    group.serve("a");
+    group.decide("revoke-model urn:m:x", &["a", "b"]);
+    group.stop("a");
+    fs::remove_dir_all(&ledger).unwrap();
+    fs::rename(backup, &ledger).unwrap();
+    group.ok("a", "verify --forget");
+    let propose = "propose authorize-model urn:m:y --title T --json";
+    let refused = group.run("a", propose);
+    assert_eq!(refused.exits(1).json()["error"]["code"], "host.behind");
+    group.run("a", CHECK).exits(1);
+
+    group.serve("a");
+    group.ok("b", "status");
+    group.run("a", CHECK).exits(3);
+    group.ok("a", propose);
+}
+
+#[test]
 fn a_renewed_certificate_is_served_and_a_private_ca_is_trusted() {
     let group = group();
     let vectors = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors");
