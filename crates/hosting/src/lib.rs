@@ -59,7 +59,9 @@ pub mod internal {
     pub use crate::copy::Synced;
     pub use crate::dropped::dismiss_lost;
     pub use crate::follower::spawn;
-    pub use crate::node::{Node, NodeError, check_history, check_journal, confirm_time};
+    pub use crate::node::{
+        Node, NodeError, check_history, check_journal, confirm_time, has_hosted,
+    };
     pub use crate::replica::{Connection, Connector, Replica, Settings};
 }
 

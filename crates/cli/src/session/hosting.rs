@@ -18,7 +18,7 @@ use althing::storage::FileStore;
 use althing::storage::LockTimeout;
 use althing::values::id::NodeId;
 use althing::{Ledger, Timestamp};
-use althing_hosting::internal::{NodeError, Replica, Settings, Synced, check_history};
+use althing_hosting::internal::{NodeError, Replica, Settings, Synced, check_history, has_hosted};
 use althing_hosting::{
     CopyError, CopyStatus, Follower, HostError, LedgerCopy, MachineKey, compare_published,
     dropped_statements, followed_host, set_followed_host,
@@ -259,7 +259,9 @@ impl CliSession {
         if self.claim_host(&self.ledger, state)? {
             return Ok(true);
         }
-        if let Some(url) = &state.host.url {
+        // On the host's own machine the keys are merely missing. It would follow itself, and nobody would write.
+        let may_be_host = self.upstream.is_none() && has_hosted(&self.ledger);
+        if let Some(url) = state.host.url.as_ref().filter(|_| !may_be_host) {
             let set = set_followed_host(&self.ledger, Some(url.as_str()));
             set.map_err(|error| CliError::file(&self.ledger, &error))?;
             return Ok(false);

@@ -39,6 +39,12 @@ pub fn confirm_time(dir: &Path, now: Timestamp) -> io::Result<()> {
     place::store(dir, CLOCK, &TrustedClock { at: now })
 }
 
+/// Returns whether `dir` has ever been the directory of a host with replicas.
+#[must_use]
+pub fn has_hosted(dir: &Path) -> bool {
+    dir.join(CLOCK).exists()
+}
+
 /// Refuses while the host in `dir` knows that it lacks entries which it signed.
 pub fn check_history(dir: &Path, state: &State) -> Result<(), NodeError> {
     let local = Installation::at(dir);
@@ -67,7 +73,7 @@ pub fn check_journal(dir: &Path, keys: &KeyStore, view: &LedgerView) -> Result<(
         let mut key = MachineKey::of(keys, key).ok()??.open().ok()?;
         key.journal.last_signed_tree(state.ledger).ok()?
     };
-    if dir.join(CLOCK).exists()
+    if has_hosted(dir)
         && let Some((term, tree)) = last_signed()
         && term == state.term
         && tree.size > head.tree.size

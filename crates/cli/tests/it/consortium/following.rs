@@ -344,6 +344,21 @@ fn a_restored_host_writes_nothing_while_its_journal_knows_more() {
 }
 
 #[test]
+fn a_host_keeps_hosting_after_a_command_without_its_machine_key() {
+    let group = group();
+    let home = &group.one("a").home;
+    let (keys, aside) = (
+        home.join(".local/share/althing/keys/machines"),
+        home.join("aside"),
+    );
+    fs::rename(&keys, &aside).unwrap();
+    let refused = group.run("a", "propose revoke-model urn:m:x --title T --json");
+    assert_eq!(refused.exits(4).json()["error"]["code"], "ledger.copy");
+    fs::rename(&aside, &keys).unwrap();
+    group.decide("revoke-model urn:m:x", &["b", "c"]);
+}
+
+#[test]
 fn a_renewed_certificate_is_served_and_a_private_ca_is_trusted() {
     let group = group();
     let vectors = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors");
