@@ -102,10 +102,10 @@ impl History {
                 self.member(&data)?.status = "active";
             }
             "byzantine_detected" => self.convict(&data)?,
-            "proposal_created" => self.open_proposal(&data, line.timestamp)?,
+            "proposal_created" => self.open_proposal(&data, line)?,
             "vote_cast" => self.count_vote(statement)?,
             "consensus_reached" => self.proposal(&data)?.decide(&data)?,
-            "proposal_withdrawn" => self.proposal(statement)?.status = "withdrawn",
+            "proposal_withdrawn" => self.signed_proposal(statement)?.status = "withdrawn",
             "proposal_superseded" => self.proposal(&data)?.status = "superseded",
             "proposal_failed" => self.proposal(&data)?.status = "failed",
             "proposal_lapsed" => self.proposal(&data)?.status = "lapsed",

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use althing::{NodeId, ProposalId, Timestamp};
+use althing::chain::line::Line;
+use althing::{Digest, NodeId, ProposalId, Timestamp};
 use serde_json::{Value, json};
 
 use crate::signatures::check_terms;
@@ -12,6 +13,8 @@ use crate::{History, LegacyError, field, text};
 pub(crate) struct Proposal {
     pub(crate) statement: Value,
     pub(crate) status: &'static str,
+    /// The hash of the entry that opened it.
+    hash: Digest,
     opened_at: Timestamp,
     deadline: Timestamp,
     total_weight: u64,
@@ -89,11 +92,32 @@ impl History {
         proposal.ok_or_else(|| LegacyError::malformed("unknown proposal"))
     }
 
-    pub(crate) fn open_proposal(&mut self, data: &Value, at: Timestamp) -> Result<(), LegacyError> {
+    /// The proposal that a ballot or withdrawal names. Its signed hash covers all earlier entries, which anyone could
+    /// otherwise edit and rehash.
+    pub(crate) fn signed_proposal(
+        &mut self,
+        statement: &Value,
+    ) -> Result<&mut Proposal, LegacyError> {
+        let proposal = self.proposal(statement)?;
+        if field::<Digest>(statement, "proposal_hash")? != proposal.hash {
+            return Err(LegacyError::new(
+                "chain.link",
+                "it was signed for another history: its proposal or an earlier entry was changed",
+            ));
+        }
+        Ok(proposal)
+    }
+
+    pub(crate) fn open_proposal(
+        &mut self,
+        data: &Value,
+        line: &Line<'_>,
+    ) -> Result<(), LegacyError> {
         let proposal = Proposal {
             statement: data["statement"].clone(),
             status: "voting",
-            opened_at: at,
+            hash: line.entry_hash,
+            opened_at: line.timestamp,
             deadline: field(data, "deadline")?,
             total_weight: field(data, "total_weight")?,
             votes: BTreeMap::new(),
@@ -108,7 +132,7 @@ impl History {
     }
 
     pub(crate) fn count_vote(&mut self, ballot: &Value) -> Result<(), LegacyError> {
-        let votes = &mut self.proposal(ballot)?.votes;
+        let votes = &mut self.signed_proposal(ballot)?.votes;
         votes.insert(field(ballot, "voter")?, field(ballot, "decision")?);
         Ok(())
     }

@@ -154,6 +154,31 @@ fn a_tampered_or_truncated_ledger_is_neither_read_nor_migrated() {
 }
 
 #[test]
+fn a_later_ballot_exposes_a_deleted_revocation() {
+    let place = installation();
+    let ledger = fs::read_to_string(place.path(OLD_SEGMENT)).unwrap();
+    // Entries 22 to 25 revoke urn:model:revoked.
+    let kept = (1_u64..)
+        .zip(ledger.lines())
+        .filter(|(seq, _)| !(22..=25).contains(seq));
+    let renumbered: String = (1_u64..)
+        .zip(kept)
+        .map(|(new, (old, line))| {
+            line.replacen(&format!(r#""seq":{old},"#), &format!(r#""seq":{new},"#), 1) + "\n"
+        })
+        .collect();
+    place.file(OLD_SEGMENT, rehash(&renumbered));
+    let refused = place.run("verify --ledger old").exits(10);
+    assert!(
+        refused
+            .stdout
+            .contains("entry 23: it was signed for another history"),
+        "{refused:#?}"
+    );
+    place.run("migrate old --out new").exits(10);
+}
+
+#[test]
 fn no_command_writes_to_it_or_says_yes() {
     let place = installation();
     let ledger = fs::read_to_string(place.path(OLD_SEGMENT)).unwrap();
