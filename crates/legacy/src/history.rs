@@ -38,7 +38,7 @@ impl History {
         let line = self
             .chain
             .read(raw)
-            .map_err(|error| LegacyError::new(error.code(), error))?;
+            .map_err(|error| LegacyError::new(error.code(), format!("entry {seq}: {error}")))?;
         self.apply(&line)
             .map_err(|error| LegacyError::new(error.code, format!("entry {seq}: {error}")))?;
         self.tree.push(&line.entry_hash);

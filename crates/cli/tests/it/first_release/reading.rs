@@ -125,6 +125,9 @@ fn a_tampered_or_truncated_ledger_is_neither_read_nor_migrated() {
     };
     let widened = edit("authorization_granted", r#"["prod"]"#, r#"["prod","test"]"#);
     place.ok("verify --ledger old --state state --checkpoint checkpoint.txt");
+    place.file(OLD_SEGMENT, &widened);
+    let refused = place.run("verify --ledger old");
+    assert!(refused.stdout.contains("entry 7: "), "{refused:#?}");
     for (forged, code) in [
         (rehash(&widened), 13),
         (widened, 10),
