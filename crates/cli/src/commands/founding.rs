@@ -172,6 +172,7 @@ impl FoundingFile {
             requirements: founding.policy.requirements.len(),
             missing: self.missing(),
             is_known: false,
+            is_migration: althing_legacy::is_migration(founding),
         }
     }
 }
@@ -189,6 +190,8 @@ pub struct FoundingReport {
     /// True once whoever reads this has been shown the terms.
     #[serde(skip)]
     is_known: bool,
+    #[serde(skip)]
+    is_migration: bool,
 }
 
 impl FoundingReport {
@@ -221,13 +224,22 @@ impl CommandReport for FoundingReport {
     const SCHEMA: &'static str = "althing.founding/1";
 
     fn text(&self) -> String {
+        let compare = if self.is_migration {
+            " --ledger OLD"
+        } else {
+            ""
+        };
         let signed = match self.missing.as_slice() {
+            // `init --from` would found it without the old ledger's predictions and tokens.
+            [] if self.is_migration => {
+                "all founders have signed: the host puts this file back and repeats `althing migrate`".to_owned()
+            }
             [] => {
                 "all founders have signed: `althing init --from FILE` founds the group".to_owned()
             }
             missing => format!(
                 "Still to sign: {}. Send them the file, and compare the ledger id over a separate channel. \
-                 Each runs `althing founding sign FILE`.",
+                 Each runs `althing founding sign FILE{compare}`.",
                 missing.join(", ")
             ),
         };

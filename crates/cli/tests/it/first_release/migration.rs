@@ -156,7 +156,11 @@ fn each_member_signs_for_itself_and_delegations_follow_in_rounds() {
     place
         .run("founding sign heavier.json --as lab-2 --ledger old")
         .exits(12);
-    place.ok(&format!("founding sign {founding} --as lab-2 --ledger old"));
+    let signed = place.ok(&format!("founding sign {founding} --as lab-2 --ledger old"));
+    assert!(
+        signed.stdout.contains("repeats `althing migrate`"),
+        "{signed:#?}"
+    );
 
     let report = migrate(&place, "--as clinic --approve");
     assert_eq!(subjects(&report, "open"), ["triage", "future", "scheduler"]);
