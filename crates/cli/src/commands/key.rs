@@ -331,7 +331,7 @@ fn own_key(name: &str, session: &CliSession) -> Result<PublicKeyExport, CliError
 /// A public key in a file, or that of a key of the user's.
 pub fn public_key(file: &str, session: &CliSession) -> Result<PublicKeyExport, CliError> {
     let path = Path::new(file);
-    if !path.exists() {
+    if !path.exists() || path.is_dir() {
         return own_key(file, session);
     }
     let opened = File::open(path).map_err(|error| CliError::file(path, &error))?;

@@ -339,3 +339,11 @@ fn whoever_signs_sees_what_it_does() {
         }
     }
 }
+
+#[test]
+fn a_directory_named_after_a_founder_does_not_hide_its_key() {
+    let place = Place::empty();
+    place.ok("key new ada");
+    std::fs::create_dir(place.path("ada")).unwrap();
+    place.ok("init --name Clinics --founder ada");
+}
