@@ -7,8 +7,8 @@ import functools
 import inspect
 import math
 import time
-from collections.abc import Callable
-from contextlib import aclosing, suppress
+from collections.abc import Callable, Coroutine
+from contextlib import aclosing, closing, suppress
 from contextvars import ContextVar
 from typing import Any, Literal, ParamSpec, TypeVar, cast
 from uuid import uuid4
@@ -49,7 +49,7 @@ class Call:
         self._kind, self._on_failure = kind, on_failure
         self._question = Question(subject, kind, context)
         self._record_as: Callable[[Any], object] | None = None
-        self._is_streaming = False
+        self._is_pending = False
         # Written now, because the function may change its arguments.
         self._members = members(timestamp=time.time(), **about)
         self._problem: Unreachable | None = None
@@ -71,7 +71,7 @@ class Call:
     def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
         if error is not None:
             self._record(members(error=type(error).__name__), error)
-        elif not self._is_streaming:
+        elif not self._is_pending:
             self._record(members(output=self._convert(self.result)), None)
 
     def _convert(self, value: object) -> object:
@@ -82,13 +82,23 @@ class Call:
             return {"record_as_error": type(error).__name__}
 
     def _returning(self, result: Any) -> Any:
-        """Takes a function's result. A stream is recorded when it ends."""
+        """Takes a function's result. A stream or coroutine is recorded when it ends."""
+        if inspect.iscoroutine(result):  # Decorators hide `async def`, as on the methods of `AsyncOpenAI`.
+            self._is_pending = True
+            return self._awaiting(result)
         if not is_stream(result):
             self.result = result
             return result
-        self._is_streaming = True
+        self._is_pending = True
         watch = Watch(self._question, math.inf if self._on_failure == "run" else TOLERANCE)
         return guarded(result, watch, Transcript(self._convert, self._record))
+
+    async def _awaiting(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
+        """Checks again, because the model runs only now, which can be long after the call."""
+        self._is_pending = False
+        with closing(coroutine):
+            async with self:
+                return self._returning(await coroutine)
 
     def _record(self, outcome: str, error: BaseException | None) -> None:
         what = "prediction" if self._kind == "model" else "action"

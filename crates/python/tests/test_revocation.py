@@ -124,6 +124,10 @@ async def async_returned(chunks, closed):
     return async_generator(chunks, closed)
 
 
+def returned_coroutine(chunks, closed):
+    return async_returned(chunks, closed)
+
+
 async def consume(stream, receive):
     stream = await stream if inspect.iscoroutine(stream) else stream
     if inspect.isasyncgen(stream):
@@ -134,7 +138,7 @@ async def consume(stream, receive):
             receive(chunk)
 
 
-@pytest.mark.parametrize("function", [generator, async_generator, returned, async_returned])
+@pytest.mark.parametrize("function", [generator, async_generator, returned, async_returned, returned_coroutine])
 def test_a_stream_is_recorded_and_cut_by_a_revocation(ledger, model, function):
     stream, received, closed = althing.audited(model, on_failure="raise")(function), [], []
     assert inspect.isgeneratorfunction(stream) == inspect.isgeneratorfunction(function)
@@ -150,6 +154,19 @@ def test_a_stream_is_recorded_and_cut_by_a_revocation(ledger, model, function):
         asyncio.run(consume(stream(range(9), closed), receive))
     assert closed
     assert outputs(ledger, model) == [["a", "b"], {"output": [0, 1], "error": "NotAllowed"}]
+
+
+def test_a_returned_coroutine_is_checked_and_recorded_when_it_is_awaited(ledger, model):
+    async def double(number):
+        return 2 * number
+
+    predict = althing.audited(model)(lambda number: double(number))
+    early, late = predict(1), predict(2)
+    assert asyncio.run(early) == 2
+    revoke(ledger, model)
+    with pytest.raises(althing.NotAllowed):
+        asyncio.run(late)
+    assert outputs(ledger, model) == [2]
 
 
 def test_a_stream_survives_only_a_short_outage(ledger, model, monkeypatch):
