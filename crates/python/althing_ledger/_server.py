@@ -3,7 +3,7 @@
 import json
 import os
 from contextlib import closing, suppress
-from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from http.client import HTTPConnection, HTTPException, HTTPSConnection, InvalidURL
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote, urlsplit
@@ -38,6 +38,10 @@ def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
     """Returns the server's answer, also where it says that the request itself is wrong."""
     try:
         status, answer = _exchange(method, target, line)
+    except Rejected:
+        raise
+    except InvalidURL as error:  # A typo would otherwise be an outage that never ends.
+        raise Rejected(f"ALTHING_URL: expected a URL such as http://127.0.0.1:8460: {error}") from error
     except (OSError, HTTPException, ValueError) as error:
         raise Unreachable(f"{address()} does not answer: {error}") from error
     # A wrong or too long request stays so. All else passes: a token that is missing, a full disk, a proxy without a server.
@@ -55,9 +59,13 @@ def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
 
 def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
     url = urlsplit(address())
+    if not url.hostname:
+        raise InvalidURL(f"found {address()!r}")
     connect = HTTPSConnection if url.scheme == "https" else HTTPConnection
     headers = {"Content-Type": "application/json"}
     if token := os.environ.get("ALTHING_TOKEN", "").strip():
+        if not (token.isascii() and token.isprintable()):  # The error of http.client would quote the token.
+            raise Rejected("ALTHING_TOKEN: expected only the token, in printable ASCII on one line")
         headers |= {"X-Althing-Token": token} if target.startswith("/v1/gate") else {"Authorization": f"Bearer {token}"}
     # A connection for each request costs 0.1 ms here, and none is ever stale or shared after a fork.
     with closing(connect(url.netloc, timeout=TIMEOUT)) as connection:

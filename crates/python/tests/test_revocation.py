@@ -90,6 +90,17 @@ def test_a_rejected_token_never_runs_the_model(ledger, model, monkeypatch):
             althing.audited(model)(pytest.fail)("it ran")
 
 
+def test_a_malformed_setting_is_not_an_outage(ledger, model, monkeypatch):
+    monkeypatch.setattr("socket.create_connection", lambda *_: pytest.fail("it connected"))
+    urls = [("ALTHING_URL", url) for url in ("", ledger.address, f"http://{ledger.address}x")]
+    for name, value in [*urls, ("ALTHING_TOKEN", "“secret”"), ("ALTHING_TOKEN", "id\nsecret")]:
+        with monkeypatch.context() as changed:
+            changed.setenv(name, value)
+            with pytest.raises(althing.Unreachable, match=name) as refused:
+                althing.audited(model)(pytest.fail)("it ran")
+            assert "secret" not in str(refused.value)
+
+
 def test_a_denial_delivers_the_spool(ledger, model):
     ledger.kill()
     althing.audited(model)(lambda: 7)()
