@@ -28,12 +28,12 @@ def test_a_proxy_forwards_only_while_the_model_is_allowed(proxy, file, clinic, p
     clinic.propose("authorize-model", "other")
     wait_until(lambda: status_of(port, "/") == 200, start(*proxy(tmp_path / file, port)))
 
-    def chat():
+    def chat(messages=MESSAGES):
         # Nothing that the client sends may change the question.
         extras = {"extra_query": {"subject": "other"}, "extra_headers": {"X-Althing-Token": "mine"}}
-        return client_for(port).chat.completions.create(model="other", messages=MESSAGES, **extras)
+        return client_for(port).chat.completions.create(model="other", messages=messages, **extras)
 
-    assert chat().choices[0].message.content == "private answer"
+    assert chat([{"role": "user", "content": "a" * 2_000_000}]).choices[0].message.content == "private answer"
     assert provider.headers[0]["Authorization"] == "Bearer sk-application"
     assert provider.headers[0]["X-Althing-Token"] in (None, "mine")
 
