@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use super::book::RecordBook;
 use super::draft::{RecordDraft, RecordDrafts, SharedMembers};
@@ -17,7 +18,7 @@ use crate::values::time::Timestamp;
 
 const MAX_DETAIL_CHARS: usize = 1_024;
 
-/// The number of stops and of denial reports that a summary keeps for each subject.
+/// The number of stops, of running processes and of denial reports that a summary keeps for each subject.
 const MAX_TIMES: usize = 256;
 
 named_enum! {
@@ -55,6 +56,8 @@ pub struct RecordEvent {
     count: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     detail: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    run: Option<Uuid>,
 }
 
 impl RecordEvent {
@@ -67,6 +70,7 @@ impl RecordEvent {
             subject: None,
             count: None,
             detail: None,
+            run: None,
         }
     }
 
@@ -88,6 +92,13 @@ impl RecordEvent {
     #[must_use]
     pub fn with_detail(mut self, detail: impl Into<String>) -> Self {
         self.detail = Some(detail.into());
+        self
+    }
+
+    /// Sets the id that pairs the start of a process with its stop.
+    #[must_use]
+    pub const fn with_run(mut self, run: Uuid) -> Self {
+        self.run = Some(run);
         self
     }
 
@@ -177,6 +188,8 @@ pub struct Enforcement {
     last: BTreeMap<EventKind, Timestamp>,
     stops: BTreeSet<Timestamp>,
     denied: BTreeMap<Timestamp, u64>,
+    /// The start times of the processes that have no stop.
+    running: BTreeMap<Uuid, Timestamp>,
 }
 
 impl Enforcement {
@@ -190,6 +203,12 @@ impl Enforcement {
     #[must_use]
     pub fn first_stop_since(&self, time: Timestamp) -> Option<Timestamp> {
         self.stops.range(time..).next().copied()
+    }
+
+    /// Returns the start times of up to 256 processes whose stop was not recorded. They are still
+    /// running, or their wrapper was killed.
+    pub fn unstopped(&self) -> impl Iterator<Item = Timestamp> {
+        self.running.values().copied()
     }
 
     /// Returns the number of attempts denied at or after `time`. Beyond 256 reports, the closest
@@ -209,8 +228,22 @@ impl Enforcement {
         {
             self.stops.pop_first();
         }
-        if event.event == EventKind::Denied {
-            self.add_denied(event.at, event.count());
+        match (event.event, event.run) {
+            (EventKind::Denied, _) => self.add_denied(event.at, event.count()),
+            (EventKind::Started, Some(run)) => self.add_running(run, event.at),
+            (EventKind::Stopped, Some(run)) => {
+                self.running.remove(&run);
+            }
+            _ => {}
+        }
+    }
+
+    fn add_running(&mut self, run: Uuid, at: Timestamp) {
+        self.running.insert(run, at);
+        if self.running.len() > MAX_TIMES
+            && let Some((&oldest, _)) = self.running.iter().min_by_key(|(_, at)| **at)
+        {
+            self.running.remove(&oldest);
         }
     }
 

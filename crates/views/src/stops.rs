@@ -22,8 +22,8 @@ pub struct StopReport {
     pub stopped_at: Option<Timestamp>,
     /// The number of recorded attempts that were denied after that.
     pub denied: u64,
-    #[serde(skip)]
-    lacks_stop: bool,
+    /// The number of supervised processes that started and have no recorded stop.
+    pub unstopped: usize,
 }
 
 impl StopReport {
@@ -33,14 +33,13 @@ impl StopReport {
         let events = uses.enforcement(subject)?;
         let (since, cause) = cause(state, uses, subject)?;
         let last_stop = events.last(EventKind::Stopped);
-        let lacks_stop = events.last(EventKind::Started) > last_stop;
         Some(Self {
             subject: subject.clone(),
             cause,
             since,
-            stopped_at: last_stop.filter(|stop| *stop >= since && !lacks_stop),
+            stopped_at: last_stop.filter(|stop| *stop >= since),
             denied: events.denied_since(since),
-            lacks_stop,
+            unstopped: events.unstopped().count(),
         })
     }
 
@@ -105,8 +104,12 @@ impl fmt::Display for StopReport {
         match self.stopped_at.map(date_and_time) {
             Some((same, time)) if same == date => write!(f, ", stopped {time}")?,
             Some((date, time)) => write!(f, ", stopped {date} {time}")?,
-            None if self.lacks_stop => f.write_str(", no stop recorded")?,
             None => {}
+        }
+        match self.unstopped {
+            0 => {}
+            1 => f.write_str(", no stop recorded for 1 process")?,
+            count => write!(f, ", no stop recorded for {count} processes")?,
         }
         let calls = if self.denied == 1 { "call" } else { "calls" };
         write!(f, ", {} {calls} denied since", self.denied)

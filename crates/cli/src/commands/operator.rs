@@ -243,6 +243,12 @@ pub fn block(
         operator.now,
     ))?;
     let recorded = changed && operator.record(EventKind::Blocked, Some(&subject), "");
+    if std::env::var_os("ALTHING_URL").is_some_and(|url| !url.is_empty()) {
+        session.warn(
+            "programs that use ALTHING_URL obey that server's blocks; if it serves another directory, \
+             run this command there or use POST /v1/blocks",
+        );
+    }
     if let Ok(LedgerView { state, .. }) = operator.view()
         && GrantKind::ALL
             .iter()

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
+use uuid::Uuid;
 use zeroize::Zeroizing;
 
 use super::denied_starts;
@@ -175,9 +176,10 @@ impl Authority {
     }
 
     /// Records a start or a stop. A failure is only a warning, so that enforcement works on a full disk.
-    pub fn record_event(&self, kind: EventKind, subject: &Subject, detail: &str) {
+    pub fn record_event(&self, kind: EventKind, run: Uuid, subject: &Subject, detail: &str) {
         self.record(
             RecordEvent::new(kind, self.now())
+                .with_run(run)
                 .with_subject(subject.clone())
                 .with_detail(detail),
         );

@@ -8,6 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use uuid::Uuid;
 
 use super::authority::{Authority, Decision, warn};
 use super::process::{Supervised, TICK};
@@ -87,9 +88,10 @@ pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError>
 
     let mut process = Supervised::start(&args.command, Stdio::inherit)?;
     let decisions = follow(Arc::clone(&authority), kind, subject.clone(), context);
+    let run = Uuid::new_v4();
     let ending = thread::scope(|scope| {
         // A slow disk or server must not delay a stop.
-        scope.spawn(|| authority.record_event(EventKind::Started, &subject, "run"));
+        scope.spawn(|| authority.record_event(EventKind::Started, run, &subject, "run"));
         let ending = supervise(&mut process, &decisions, args.tolerance);
         process.stop(args.grace).map(|()| ending)
     })?;
@@ -108,7 +110,7 @@ pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError>
             ("unavailable".to_owned(), Err(error))
         }
     };
-    authority.record_event(EventKind::Stopped, &subject, &detail);
+    authority.record_event(EventKind::Stopped, run, &subject, &detail);
     outcome
 }
 

@@ -3,7 +3,7 @@
 use std::io::{BufRead as _, BufReader, Read, Write as _};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
@@ -159,6 +159,31 @@ fn every_kind_of_stop_ends_the_command_and_leaves_evidence() {
         assert!(group.run("status").stdout.contains("1 call denied since"));
         assert_eq!(group.run("status --json").json()["unauthorized"], json!([]));
     }
+}
+
+#[test]
+fn one_stop_does_not_hide_a_process_that_still_runs() {
+    let group = Group::granting("authorize-model triage");
+    let quick = group.start("run triage -- sh -c 'echo up; exec sleep 600'");
+    let mut slow =
+        group.start("run triage --grace 600 -- sh -c 'trap \"\" TERM; echo up; read line'");
+    assert_eq!([quick.line(), slow.line()], ["up", "up"]);
+    group.decide("revoke-model triage");
+    assert_eq!(quick.exit_code(), Some(3));
+    // The wrapper records the start in the background.
+    let deadline = Instant::now() + TIMEOUT;
+    while !group
+        .run("status")
+        .stdout
+        .contains("no stop recorded for 1 process")
+    {
+        assert!(Instant::now() < deadline, "{}", group.stop_report());
+    }
+    let report = group.run("report --since 2020-01-01 --out -").stdout;
+    assert!(report.contains("no stop recorded for 1 more"));
+    slow.send("done");
+    slow.exit_code();
+    assert_eq!(group.stop_report()["unstopped"], 0);
 }
 
 #[test]

@@ -170,7 +170,8 @@ impl Report<'_> {
                 later.status == ProposalStatus::Passed && undoes(&later.content.action)
             });
             let end = undone.map_or(end, |(undone, _)| end.min(*undone));
-            let (stopped, denied) = self.enforced(|subject| target.covers(subject), at, end);
+            let (stopped, unstopped, denied) =
+                self.enforced(|subject| target.covers(subject), at, end);
             rows.push(html! {
                 tr {
                     th scope="row" { @if target == FreezeTarget::Everything { "Everything" } @else { (target) } br; small { (cause) } }
@@ -178,7 +179,10 @@ impl Report<'_> {
                     td { (time(at)) }
                     td { (elapsed(proposal.opened_at, at)) }
                     @if self.uses.is_some() {
-                        td { @match stopped { Some(stopped) => (elapsed(at, stopped)), None => "no stop recorded" } }
+                        td {
+                            @match stopped { Some(stopped) => (elapsed(at, stopped)), None => "no stop recorded" }
+                            @if stopped.is_some() && unstopped > 0 { br; small { "no stop recorded for " (unstopped) " more" } }
+                        }
                         td { (denied) }
                     } @else { td colspan="2" { "not included" } }
                 }
@@ -187,23 +191,24 @@ impl Report<'_> {
         html! { @for row in rows { (row) } }
     }
 
-    /// The last stop and the number of denied calls between two times.
+    /// Between two times: the last stop, the number of processes without a stop, and the number of denied calls.
     fn enforced(
         &self,
         covers: impl Fn(&Subject) -> bool,
         from: Timestamp,
         end: Timestamp,
-    ) -> (Option<Timestamp>, u64) {
-        let (mut stopped, mut denied) = (None, 0_u64);
+    ) -> (Option<Timestamp>, usize, u64) {
+        let (mut stopped, mut unstopped, mut denied) = (None, 0, 0_u64);
         let all = self.uses.into_iter().flat_map(|uses| uses.enforcements());
         for (_, events) in all.filter(|(subject, _)| covers(subject)) {
             let stops = std::iter::successors(events.first_stop_since(from), |stop| {
                 events.first_stop_since(stop.next())
             });
             stopped = stopped.max(stops.take_while(|stop| *stop < end).last());
+            unstopped += events.unstopped().filter(|start| *start < end).count();
             denied = denied.saturating_add(events.denied_since(from) - events.denied_since(end));
         }
-        (stopped, denied)
+        (stopped, unstopped, denied)
     }
 
     fn head(&self) -> Markup {
