@@ -93,7 +93,7 @@ impl Fault {
                 "ask the group for readmission or a read token, then run `althing join` again"
             }
             Self::HostBehind => {
-                "keep `althing serve` running: a replica that has the entries will supply them; if they are lost, run `althing host resume`"
+                "keep `althing serve` running: a replica that has the entries will supply them; if they are lost, have another member take over with `althing host stand` (`althing host resume` works only if the signing journal was lost too)"
             }
             Self::UpgradeRequired => {
                 "install a newer version of Althing; the ledger needs no repair"

@@ -22,7 +22,9 @@ use althing::{Checkpoint, Digest};
 const CHUNK: usize = 384 << 10;
 
 pub(crate) const HINT: &str = "wait for a replica to return the entries, or stop the host's server and run `althing join \
-                               MEMBER-URL` there; if they are lost for good, run `althing host resume` there";
+                               MEMBER-URL` there; if they are lost for good, have another member take over with \
+                               `althing host stand` (`althing host resume` on the host works only if its signing \
+                               journal was lost too)";
 
 /// Entries that a host once signed and no longer has, with the proof of that.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -199,6 +199,31 @@ fn a_restore_that_nobody_corrects_is_a_fork_with_a_way_out() {
 }
 
 #[test]
+fn a_host_whose_journal_outlived_its_entries_is_told_to_fail_over() {
+    let world = World::new(3);
+    world.back_up(0);
+    world.pass_at(0, &[0, 1], authorize("y"));
+    world.node(0).unwrap().checkpoint(None).unwrap();
+    world.restore(0, false);
+    assert_eq!(world.answer(0, "x"), "host.behind");
+    let refused = world.cli(0).resume_hosting(world.clock(0)).unwrap_err();
+    assert_eq!(refused.code(), "already-signed");
+    let health = world
+        .node(0)
+        .unwrap()
+        .ledger()
+        .authorizer()
+        .unwrap()
+        .health();
+    let hint = health.problem().unwrap().hint();
+    assert!(hint.contains("`althing host stand`"), "{hint}");
+    world.elect(1, &[2]);
+    world.settle();
+    world.settle();
+    assert_everyone(&world, "x", "granted");
+}
+
+#[test]
 fn a_host_that_fetched_its_ledger_from_a_member_resumes_hosting() {
     let world = World::new(3);
     // Another machine with the host's key stays a replica, and doesn't vouch for itself.
