@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::SettledState;
 use super::authorizations::{FreezeView, GrantView};
+use super::board::progress::freeze_status;
 use super::evidence::{EvidenceList, EvidenceSummary};
 use super::forms::ProposalForm;
 use super::nodes::NodeName;
@@ -17,7 +18,7 @@ use althing::records::UseCounts;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::VoteEnd;
 use althing::values::time::Seconds;
-use althing::{Digest, Grant, GrantId, GrantKind, NodeId, ProposalId, Timestamp};
+use althing::{Digest, Grant, GrantId, GrantKind, NodeId, ProposalId, State, Timestamp};
 
 /// Everything that waits for one member, or for everybody.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
@@ -257,6 +258,22 @@ impl StatusView {
             items,
         });
         sections.collect()
+    }
+
+    /// As [`sections`](Self::sections), but an open freeze says that it is not in force, and who can change that.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sections_in(&self, state: &State) -> Vec<StatusSection> {
+        let mut sections = self.sections();
+        for item in sections.iter_mut().flat_map(|section| &mut section.items) {
+            if let StatusSubject::Proposal(id) = item.subject
+                && let Some(proposal) = state.proposals.get(id)
+                && let Some(status) = freeze_status(state, proposal)
+            {
+                item.remark = status;
+            }
+        }
+        sections
     }
 }
 

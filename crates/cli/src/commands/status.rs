@@ -20,7 +20,7 @@ use althing::rules::{Command, State};
 use althing::values::id::NodeId;
 use althing::values::time::Timestamp;
 use althing_hosting::{SentStatement, dropped_statements, known_checkpoint, sent};
-use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSubject, StatusView};
+use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusSubject, StatusView};
 use althing_views::stops::StopReport;
 use althing_views::{View, text};
 
@@ -52,6 +52,8 @@ struct StatusReport {
     blocks: Vec<Block>,
     dropped: Vec<DroppedDecision>,
     stops: Vec<StopReport>,
+    #[serde(skip)]
+    sections: Vec<StatusSection>,
 }
 
 /// A head, and who has signed it.
@@ -68,6 +70,7 @@ struct SeenHead {
 impl StatusReport {
     fn of(
         status: StatusView,
+        settled: &State,
         stops: Vec<StopReport>,
         authorizer: &Authorizer,
         session: &CliSession,
@@ -85,6 +88,7 @@ impl StatusReport {
             (Vec::new(), said)
         };
         Self {
+            sections: status.sections_in(settled),
             status,
             seen: SeenHead::of(state, session.ledger_dir()),
             trouble,
@@ -209,7 +213,7 @@ impl CommandReport for StatusReport {
                 bold("Kept:")
             );
         }
-        text += &waiting(&self.status);
+        text += &waiting(&self.sections, self.status.at);
         if !self.stops.is_empty() {
             text += &format!("\n{}\n", bold("Enforcement"));
         }
@@ -224,12 +228,11 @@ impl CommandReport for StatusReport {
 }
 
 /// Everything that waits for somebody.
-fn waiting(status: &StatusView) -> String {
-    let sections: Vec<String> = status
-        .sections()
+fn waiting(sections: &[StatusSection], now: Timestamp) -> String {
+    let sections: Vec<String> = sections
         .iter()
         .map(|it| {
-            let items = it.items.iter().map(|item| self::item(item, status.at));
+            let items = it.items.iter().map(|item| self::item(item, now));
             format!("{}\n{}", bold(it.title), items.collect::<String>())
         })
         .collect();
@@ -273,6 +276,7 @@ pub fn run(
     let stops = uses.map(|uses| StopReport::all(&settled, &uses));
     output.show(&StatusReport::of(
         status,
+        &settled,
         stops.unwrap_or_default(),
         &authorizer,
         session,

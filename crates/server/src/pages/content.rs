@@ -2,7 +2,7 @@
 
 use maud::html;
 
-use super::{Content, PageContent, PageSource};
+use super::{Content, PageContent, PageSource, stop};
 use crate::error::HttpError;
 use crate::group::find_evidence;
 use crate::history::{HistoryCursor, HistoryQuery};
@@ -52,7 +52,8 @@ pub(super) fn today(source: &PageSource<'_>, _: &mut Parameters) -> Content {
             a href="/propose" { "Propose something" }
             a.stop href="/stop" { "Stop a model or agent" }
         }
-        (pages::today::page(&status, LINKS))
+        (stop::block_list(source))
+        (pages::today::page_with(&status, &status.sections_in(&source.state), LINKS))
     };
     Ok(PageContent::of(NavItem::Today, twin, body))
 }

@@ -129,6 +129,32 @@ pub(super) fn block_notice(source: &PageSource<'_>, subject: &Subject) -> Markup
     }
 }
 
+pub(super) fn block_list(source: &PageSource<'_>) -> Markup {
+    let blocks = source.asker.visible_blocks(source.authorizer);
+    html! {
+        @if !blocks.is_empty() {
+            h3.label { "Blocked on this server" }
+            ul.due.urgent {
+                @for block in &blocks {
+                    li {
+                        @if let Some(subject) = &block.subject {
+                            a href=(link("/authorizations", subject)) { (escaped(subject.as_str())) }
+                        } @else {
+                            "The subject with the SHA-256 " code { (block.digest.to_string()) }
+                        }
+                        p {
+                            "Blocked"
+                            @if !block.by.is_empty() { " by " (escaped(&block.by)) }
+                            @if let Some(at) = block.since { " since " (parts::utc(at)) }
+                            ". That does not stop it for other members. " (escaped(&block.reason))
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
 pub(super) fn unblock_button(source: &PageSource<'_>, subject: &Subject) -> Markup {
     html! {
         @if is_blocked(source, subject) && source.asker.operator().is_ok() {

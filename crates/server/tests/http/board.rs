@@ -188,7 +188,10 @@ fn a_proxy_identity_counts_only_when_configured_and_with_the_secret() {
     };
     stop("/stop/block", &[OWN_PAGE, secret, chair, board]).is(401);
     assert!(inventory().contains(",approved,"));
+    let today = || server.ask("GET", "/", &[secret, ops], "").text();
+    assert!(!today().contains("Blocked on this server"));
     stop("/stop/block", &[OWN_PAGE, secret, ops]).is(200);
+    assert!(today().contains("Blocked on this server"));
     assert!(inventory().contains(",blocked here,"));
 }
 

@@ -14,10 +14,16 @@ const MOST: usize = 20;
 /// The page.
 #[must_use]
 pub fn page(status: &StatusView, links: LinkStyle) -> Markup {
-    let sections = status.sections();
+    page_with(status, &status.sections(), links)
+}
+
+/// The page, with sections from [`StatusView::sections_in`].
+#[doc(hidden)]
+#[must_use]
+pub fn page_with(status: &StatusView, sections: &[StatusSection], links: LinkStyle) -> Markup {
     html! {
         @if sections.is_empty() { p { (NOTHING_WAITS) } }
-        @for section in &sections {
+        @for section in sections {
             h3.label { (section.title) @if [StatusSection::UNAUTHORIZED, StatusSection::DECIDED].contains(&section.title) { " (last 30 days)" } }
             @if section.title == StatusSection::UNAUTHORIZED { (uses::denied(status.at, &status.unauthorized)) }
             (list(section, status.at, links))

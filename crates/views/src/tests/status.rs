@@ -257,6 +257,20 @@ fn what_was_used_without_being_allowed_waits_until_the_group_has_seen_to_it() {
 
 /// One of everything, a title that lies, and a name that would be markup, or a line of its own in a calendar.
 #[test]
+fn an_open_freeze_says_that_it_is_not_in_force() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    let freeze = group.propose(0, actions::freeze("fast", 1));
+    approve(&mut group, &[0], freeze);
+    let state = settled(&group);
+    let status = StatusView::of(&state, None, None);
+    let sections = status.sections_in(&state);
+    let line = "Not frozen yet: 1 more approval needed, from member-1 or member-2.";
+    assert_eq!(sections[0].items[0].remark, line);
+    let page = today::page_with(&status, &sections, LinkStyle::Paths).into_string();
+    assert!(page.contains(line), "{page}");
+}
+
+#[test]
 fn every_front_says_the_same_of_the_same_things() {
     let mut group = TestGroup::of(&[1, 1, 1, 1]);
     let terms = GrantTerms {
