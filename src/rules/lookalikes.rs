@@ -67,8 +67,39 @@ impl State {
             (_, Some((_, terms))) if !terms.scope.is_unrestricted() => vec![&terms.scope],
             _ => return Vec::new(),
         };
-        warnings(&proposed, &scopes(&self.policy), &self.grants.spellings)
+        let required = scopes(&self.policy);
+        let mut found = warnings(&proposed, &required, &self.grants.spellings);
+        if action.grants().is_some() {
+            found.extend(list_warnings(&proposed, &required));
+        }
+        found
     }
+}
+
+/// A value may contain a comma, so `prod, test` is one value and escapes every requirement for `prod`.
+fn list_warnings(proposed: &[&Scope], required: &[&Scope]) -> Vec<String> {
+    let required = values(required);
+    let mut found = Vec::new();
+    for (key, value) in values(proposed) {
+        if !value.contains([',', ';']) || required.contains(&(key, value)) {
+            continue;
+        }
+        let (mut missed, mut pairs) = (None, Vec::new());
+        let parts = value.split([',', ';']).map(str::trim);
+        for part in parts.filter(|part| !part.is_empty()) {
+            let listed = required
+                .iter()
+                .find(|(other, listed)| *other == key && fold(listed) == fold(part))
+                .map(|(_, listed)| *listed);
+            missed = missed.or(listed);
+            pairs.push(format!("{key}={}", listed.unwrap_or(part)));
+        }
+        if let Some(missed) = missed {
+            let pairs = pairs.join(", ");
+            found.push(format!("The {key} {value:?} is one value, so the requirements for {missed:?} do not apply to it. If you meant a list, write: {pairs}"));
+        }
+    }
+    found
 }
 
 fn scopes(policy: &Policy) -> Vec<&Scope> {

@@ -247,3 +247,25 @@ fn a_spelling_counts_until_its_last_grant_is_revoked() {
         );
     }
 }
+
+#[test]
+fn a_list_written_as_one_value_is_flagged_if_it_escapes_a_requirement() {
+    let policy = r#"[{"kinds":["authorize-model"],"name":"doctors","roles":{"doctor":1},"scope":{"environment":["prod"]}}]"#;
+    let mut group = TestGroup::of(&[1]);
+    std::sync::Arc::make_mut(&mut group.state).policy = serde_json::from_str(policy).unwrap();
+    let warnings = |key: &str, value: &str| {
+        let proposal = Proposal::authorize_model("triage").scope(key, value);
+        group
+            .state
+            .spelling_warnings(&proposal.build().unwrap().action)
+    };
+    assert_eq!(
+        warnings("environment", "Prod, test"),
+        [
+            "The environment \"Prod, test\" is one value, so the requirements for \"prod\" do not apply to it. \
+             If you meant a list, write: environment=prod, environment=test"
+        ]
+    );
+    assert!(warnings("environment", "dev, test").is_empty());
+    assert!(warnings("site", "prod, test").is_empty());
+}
