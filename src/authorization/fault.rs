@@ -7,7 +7,7 @@ use crate::values::text::named_enum;
 named_enum! {
     /// A fault that replication [reports](super::Installation::report), the most serious first.
     ///
-    /// The last three leave grants usable. The others make them unavailable, so report those only on a verified
+    /// The last four leave grants usable. The others make them unavailable, so report those only on a verified
     /// signature or a local fact: otherwise anyone could halt the group.
     #[non_exhaustive]
     Fault, "the name of a fault",
@@ -24,6 +24,8 @@ named_enum! {
         UpgradeRequired = "upgrade-required",
         /// The host signed entries that can't be stored here.
         CannotStore = "cannot-store",
+        /// This host lacks its current machine key, so replicas can't verify what it records.
+        MissingKey = "missing-key",
         /// The host refuses this replica's login. The replica is not ready.
         LoginRefused = "login-refused",
         /// This clock differs from the host's by more than a minute or, on the host, is not confirmed yet.
@@ -37,7 +39,7 @@ impl Fault {
     pub(super) const fn makes_unavailable(self) -> bool {
         !matches!(
             self,
-            Self::LoginRefused | Self::ClockSkew | Self::Unreachable
+            Self::MissingKey | Self::LoginRefused | Self::ClockSkew | Self::Unreachable
         )
     }
 
@@ -72,6 +74,10 @@ impl Fault {
                 "replica.cannot-store",
                 "this replica can't store the host's new entries",
             ),
+            Self::MissingKey => (
+                "key.no-machine",
+                "this host can't sign checkpoints, because its current machine key is not here",
+            ),
             Self::LoginRefused => (
                 "replica.login-refused",
                 "the host refuses this replica's login",
@@ -99,6 +105,9 @@ impl Fault {
                 "install a newer version of Althing; the ledger needs no repair"
             }
             Self::CannotStore => "free disk space, or make the ledger directory writable",
+            Self::MissingKey => {
+                "copy the new key's two files from `machines` in the key directory where it was created to `machines` in this server's; if they are lost, have another member run `althing host stand`"
+            }
             Self::LoginRefused => "check this replica's machine key or read token",
             Self::ClockSkew => "synchronize the clocks of the host and its replicas",
             Self::Unreachable => {

@@ -91,10 +91,12 @@ impl Authorizer {
         let is_available =
             self.check_rollback().is_ok() && (is_overridden || self.check_following(now).is_ok());
         let (state, problem) = self.worst_problem().unzip();
-        let effect = if is_available {
-            "Recent decisions may be missing here"
-        } else {
+        let effect = if !is_available {
             "No model or agent is allowed here"
+        } else if state == Some(Fault::MissingKey.name()) {
+            "Replicas may be missing recent decisions"
+        } else {
+            "Recent decisions may be missing here"
         };
         let sentences = [
             problem

@@ -66,9 +66,13 @@ impl Snapshot {
                     size,
                     detail,
                 };
-                // A replica that became the host has no connection left to be faulty.
-                let is_relevant = self.role == Role::Replica
-                    || !matches!(fault, Fault::Unreachable | Fault::LoginRefused);
+                let is_relevant = match fault {
+                    // A replica that became the host has no connection left to be faulty.
+                    Fault::Unreachable | Fault::LoginRefused => self.role == Role::Replica,
+                    // A host that became a replica no longer signs for the group.
+                    Fault::MissingKey => self.role != Role::Replica,
+                    _ => true,
+                };
                 if is_relevant && reported.applies_to(state) {
                     self.faults.push(reported);
                 }

@@ -180,6 +180,15 @@ impl LedgerCopy {
             Err(CopyError::Host(error)) if error.is_transient() => {
                 return Err(CopyError::Kept(error));
             }
+            // The statement may have replaced the host's own key. That must not read as a refusal.
+            Err(CopyError::Host(error)) if error.code() == "key.no-member" => {
+                return Err(CopyError::coded(
+                    "host.unsigned",
+                    "the host recorded the statement, but can't sign checkpoints with the key that it has",
+                    "don't sign again. After a key rotation, copy the new key's two files from `machines` in your key \
+                     directory to `machines` in the host's; otherwise start a failover with `althing host stand`",
+                ));
+            }
             // The vote that removes this member is recorded although nothing can be fetched after it.
             Err(error) if error.code() == health::REMOVED => self.last_status().ok_or(error)?,
             synced => synced?.status,

@@ -14,6 +14,7 @@ use crate::replica::{Connection, Replica, Settings, is_same_url};
 use crate::{
     Candidacy, CopyError, HostError, SignedHeads, followed_host, lock, outbox, set_followed_host,
 };
+use althing::authorization::Fault;
 use althing::keys::JournalError;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::{JournaledKey, SignError};
@@ -204,14 +205,13 @@ impl Node {
 
     fn host_step(&self, replica: &mut Replica) -> Result<(), NodeError> {
         // A sync that was under way during the takeover may have reported the old host.
-        replica
-            .copy
-            .local()
-            .clear(althing::authorization::Fault::Unreachable);
+        replica.copy.local().clear(Fault::Unreachable);
         let view = self.ledger.view()?;
         if view.state.members.present(view.state.host.node).is_none() {
             // It goes on recording, so that the others can still decide until they have failed over.
             let _ = replica.copy.check_membership(&view);
+        } else {
+            self.check_key(replica, &view);
         }
         let open = self.check_open(&[]);
         if open.is_ok() {
@@ -232,6 +232,23 @@ impl Node {
                 Err(error)
             }
         })
+    }
+
+    /// Warns while the host can't sign, as after its key was rotated on another machine. It goes on recording and
+    /// answering, because its own ledger is current.
+    fn check_key(&self, replica: &Replica, view: &LedgerView) {
+        let (state, local) = (&view.state, replica.copy.local());
+        let signer = lock(&self.heads)
+            .key
+            .as_ref()
+            .map(|key| key.head_signer(state).ok());
+        // A server that has neither a key nor replicas needs no key.
+        let needs_key = signer.is_some() || has_hosted(self.dir());
+        if !needs_key || signer.flatten() == Some(state.host.node) || replica.has_host_key(state) {
+            local.clear(Fault::MissingKey);
+        } else if !local.has(Fault::MissingKey) {
+            local.report(Fault::MissingKey, &view.tree_head(), "");
+        }
     }
 
     /// A connection for a side question, which must not hold up the step for long.

@@ -259,6 +259,32 @@ fn a_login_with_the_hosts_time_reads_but_confirms_nothing() {
 }
 
 #[test]
+fn a_host_whose_key_was_rotated_elsewhere_warns_until_it_has_the_new_one() {
+    let group = group();
+    let keys = group.one("a").home.join(".local/share/althing/keys");
+    let laptop = group.dir.path().join("laptop");
+    copy_dir(&keys, &laptop);
+    group.ok("b", "key new a2 --keys ../laptop");
+    let rotated = group.run("b", "rotate-key a2 --as a --keys ../laptop --json");
+    let error = rotated.exits(1).json()["error"].clone();
+    assert_eq!(error["code"], "host.unsigned");
+    assert!(
+        error.to_string().contains("recorded the statement"),
+        "{error}"
+    );
+    let health = || group.json("a", "status")["health"].clone();
+    eventually(|| health()["state"] == "missing-key");
+    assert_eq!(health()["ready"], true);
+    group.ok("a", CHECK);
+
+    for file in ["machines/a2.pem", "machines/a2.pub.json"] {
+        fs::copy(laptop.join(file), keys.join(file)).unwrap();
+    }
+    eventually(|| health()["state"] == "ok");
+    assert!(group.json("c", "status")["trouble"].is_null());
+}
+
+#[test]
 fn a_server_logs_in_with_its_rotated_key_and_learns_of_its_removal() {
     let group = group();
     let token = read_token(&group, "b");
