@@ -156,7 +156,7 @@ const PARAMETERS: [(&str, &str, &str); 40] = [
     (
         "proposal",
         "3f2a",
-        "Only what is about the proposal whose id begins like this",
+        "Only entries about the proposal with this id or id prefix",
     ),
     ("seq", "1", "The entry's number, from 1"),
     ("since", "2026-05-04T09:30:00Z", "Only from this time on"),

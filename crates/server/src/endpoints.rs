@@ -52,11 +52,11 @@ fn questions() -> Vec<Endpoint> {
                  already_recorded:integer ignored:integer warnings:array",
             ),
         get("explainAuthorization", "/v1/why", group::why, Read)
-            .says("A check, and everything that its answer comes from")
+            .says("A check, with the grants, freezes and votes that explain its answer")
             .takes("subject! kind! context* at as_known_at")
             .shows::<WhyView>(check),
         get("getStatus", "/v1/status", group::status, Read)
-            .says("What waits for a member's vote, and what ended after an entry")
+            .says("Proposals awaiting a member's vote, and votes that ended after a given entry")
             .takes("node after at as_known_at")
             .shows::<StatusView>(status),
     ]
@@ -72,7 +72,7 @@ fn group() -> Vec<Endpoint> {
             .says("The policy in force")
             .gives("althing.policy/1", "requirements:array?"),
         get("listMembers", "/v1/nodes", group::nodes, Read)
-            .says("The members, and what the group should know of its weights")
+            .says("The members, with warnings about how the weight is distributed")
             .shows::<NodeList>(""),
         get("getMember", "/v1/nodes/{id}", group::node, Read)
             .says("One member")
@@ -128,11 +128,11 @@ fn proposals() -> Vec<Endpoint> {
             .takes("status at as_known_at")
             .shows::<ProposalList>(""),
         get("getProposal", "/v1/proposals/{id}", group::proposal, Read)
-            .says("One proposal with its votes, and what it lacks")
+            .says("One proposal with its votes and unmet requirements")
             .takes("id at as_known_at")
             .shows::<ProposalView>(""),
         post("previewAction", "/v1/preview", submit::preview, Read)
-            .says("What an action would do, and what its vote needs: before anybody signs")
+            .says("Previews an action's effect and voting requirements, without signing")
             .accepts(plain::<ProposalDraft>)
             .gives("althing.preview/1", "needs:strings")
             .returns(response::<Preview>),
@@ -148,11 +148,11 @@ fn history() -> Vec<Endpoint> {
                  prev_hash:string entry_hash:string";
     vec![
         get("listEntries", "/v1/log", history::list, Read)
-            .says("A part of the history, from entry `first` to `last`. There is more up to `head`")
+            .says("A page of the history, from entry `first` to `last`; `head` is the latest entry")
             .takes("after before limit operation* proposal actor since until")
             .gives("althing.log/1", list),
         get("getEntry", "/v1/log/{seq}", history::one, Read)
-            .says("One entry, as it stands in the ledger")
+            .says("One entry, exactly as stored")
             .takes("seq")
             .gives("", entry),
         get("followEntries", "/v1/events", events::follow, Read)
@@ -225,27 +225,42 @@ fn following() -> Vec<Endpoint> {
 /// Proofs for those who trust no server.
 fn proofs() -> Vec<Endpoint> {
     vec![
-        post("recordState", "/v1/state-records", proofs::record_state, Submit)
-            .says("A head for receipts, for members to sign: the last entry under it is a record of the state")
-            .gives_text("text/plain; charset=utf-8"),
+        post(
+            "recordState",
+            "/v1/state-records",
+            proofs::record_state,
+            Submit,
+        )
+        .says("A checkpoint that ends in a state record, for members to sign for receipts")
+        .gives_text("text/plain; charset=utf-8"),
         post("makeReceipt", "/v1/receipts", proofs::receipt, Read)
-            .says("A receipt for a grant, under such a checkpoint that members have signed")
+            .says("A receipt for a grant, based on a signed checkpoint that ends in a state record")
             .reads("grant:string checkpoint:string")
             .gives("", "format:string"),
-        get("proveInclusion", "/v1/proofs/inclusion", proofs::inclusion, Read)
-            .says("Proof that an entry is in the ledger's tree")
-            .takes("entry! size")
-            .gives(
-                "althing.inclusion/1",
-                "index:integer size:integer path:strings",
-            ),
-        get("proveConsistency", "/v1/proofs/consistency", proofs::consistency, Read)
-            .says("Proof that a tree continues an older one")
-            .takes("from! size")
-            .gives(
-                "althing.consistency/1",
-                "from:integer size:integer path:strings",
-            ),
+        get(
+            "proveInclusion",
+            "/v1/proofs/inclusion",
+            proofs::inclusion,
+            Read,
+        )
+        .says("Proof that an entry is in the ledger's tree")
+        .takes("entry! size")
+        .gives(
+            "althing.inclusion/1",
+            "index:integer size:integer path:strings",
+        ),
+        get(
+            "proveConsistency",
+            "/v1/proofs/consistency",
+            proofs::consistency,
+            Read,
+        )
+        .says("A consistency proof between two tree sizes")
+        .takes("from! size")
+        .gives(
+            "althing.consistency/1",
+            "from:integer size:integer path:strings",
+        ),
     ]
 }
 
@@ -253,7 +268,7 @@ fn proofs() -> Vec<Endpoint> {
 fn service() -> Vec<Endpoint> {
     vec![
         get("getFeed", "/feed.atom", feeds::feed, Read)
-            .says("What waits and what was decided, for feed readers")
+            .says("Pending items and recent decisions, for feed readers")
             .gives_text(feeds::ATOM),
         get("getCalendar", "/calendar.ics", feeds::calendar, Read)
             .says("Deadlines and expiry dates, for calendars")
@@ -269,16 +284,16 @@ fn service() -> Vec<Endpoint> {
             .says("What the member used by day, and whether the group had allowed it")
             .gives_text(feeds::CSV),
         get("isAlive", "/healthz", routes::alive, None)
-            .says("Whether the process runs")
+            .says("Liveness: whether the process is running")
             .gives("", "status:string"),
         get("isReady", "/readyz", routes::ready, None)
-            .says("Whether the ledger can be read and written to just now")
+            .says("Readiness: whether this server should receive traffic")
             .gives("", "status:string ledger:string entries:integer"),
         get("describeService", "/openapi.json", routes::openapi, None)
             .says("This description")
             .gives("", "openapi:string"),
         get("getMetrics", "/metrics", routes::metrics, Read)
-            .says("Counts and times, for Prometheus")
+            .says("Metrics in the Prometheus format")
             .gives_text(routes::METRICS),
     ]
 }

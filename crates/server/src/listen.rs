@@ -160,7 +160,7 @@ impl Front {
                 let _counted = counted;
                 tokio::select! {
                     () = served => {}
-                    () = seat.gives_way() => tracing::debug!(peer = %peer.0, "gave way to another"),
+                    () = seat.gives_way() => tracing::debug!(peer = %peer.0, "closed a connection to make room for another"),
                 }
             });
         }

@@ -139,8 +139,9 @@ pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response,
             &UncheckedSignatures,
         );
         let receipt = receipt.map_err(|error| {
-            HttpError::conflict(error.code(), error)
-                .hint("POST /v1/state-records gives one for receipts, to be signed by members")
+            HttpError::conflict(error.code(), error).hint(
+                "POST /v1/state-records returns a checkpoint that members can sign for receipts",
+            )
         })?;
         let verified = receipt.verify(&ReceiptTrust::Nobody, &MlDsaVerifier);
         verified.map_err(|error| HttpError::conflict(error.code(), error))?;

@@ -169,7 +169,7 @@ fn of_heads(found: &ContradictingHeads) -> Vec<ComparedValue> {
         pair("Ledger and term", found.origin, found.origin),
     ];
     if let Some(divergence) = &found.divergence {
-        let name = "Root over the entries of the smaller one";
+        let name = "Root at the shorter history's size";
         pairs.push(pair(name, one.root, divergence.root));
     }
     pairs

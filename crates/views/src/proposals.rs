@@ -256,9 +256,8 @@ fn changed_later(elector: &Elector) -> bool {
     late.is_some() && late != elector.vote.as_ref().map(decision)
 }
 
-const CONTRADICTED: &str = "signed two different ballots for one instant";
-const VOID: &str =
-    "counts as a rejection until it votes again: it signed two different ballots for one instant";
+const CONTRADICTED: &str = "signed two different ballots with the same timestamp";
+const VOID: &str = "counts as a rejection until it votes again: it signed two different ballots with the same timestamp";
 const LATE: &str = "came after the decision, for the record";
 const CHANGED: &str = "changed their vote after the decision";
 const LEFT: &str = "does not count: the member has left";
@@ -325,7 +324,7 @@ fn counted(
     let count =
         format!("Out of a total weight of {total}, {approve} approved and {reject} rejected.");
     let missing = decision.shortfalls.iter();
-    let missing = missing.map(|it| format!("Too little: {it}."));
+    let missing = missing.map(|it| format!("Requirement not met: {it}."));
     let mut said: Vec<String> = std::iter::once(count).chain(missing).collect();
     if decision.has_passed() {
         let held = needs(state, proposal).into_iter();

@@ -100,13 +100,13 @@ impl Draft<'_> {
             Event::RecordsAnchored(signed) => {
                 let anchor = signed.content();
                 says.text(format!(
-                    " signs its log {}, {} entries",
+                    " anchors its log \"{}\" at {} entries",
                     anchor.log, anchor.size
                 ))
             }
             Event::HostChanged(election) => {
                 let host = election.statement.content().host.node;
-                says.node(host).text(" writes the ledger from now on")
+                says.node(host).text(" becomes the host")
             }
             Event::StateRecorded(_) => says.text("for receipts"),
             _ => says,
@@ -129,7 +129,7 @@ impl Draft<'_> {
             }
             Event::ProposalSuperseded { .. } => "a later decision ended the vote: ".to_owned(),
             Event::ProposalFailed { reason, .. } => {
-                format!("{}, so that this could not be done: ", failure(reason))
+                format!("{}, so this could not be carried out: ", failure(reason))
             }
             Event::FreezeImposed { until, .. } => format!("until {} UTC: ", time(*until)),
             _ => return self.proposal(event),

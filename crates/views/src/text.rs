@@ -138,9 +138,11 @@ pub fn verdict(kind: GrantKind, subject: &Subject, verdict: &Verdict) -> String 
 #[must_use]
 pub fn contradiction(place: &EvidencePlace) -> String {
     match place {
-        EvidencePlace::Ballot { .. } => "signed two different ballots for one instant".to_owned(),
+        EvidencePlace::Ballot { .. } => {
+            "signed two different ballots with the same timestamp".to_owned()
+        }
         EvidencePlace::Consensus { height } => {
-            format!("signed two different messages for one step of consensus, height {height}")
+            format!("signed two different messages for the same consensus step at height {height}")
         }
         EvidencePlace::Head { term } => {
             format!("signed two different histories as the host, term {term}")

@@ -120,7 +120,7 @@ impl UnauthorizedUse {
             name: "records".to_owned(),
             kind: GrantKind::Model,
             sentence: format!(
-                "The records can't be read, so nobody knows what was used without being allowed: {error}."
+                "The records can't be read, so unauthorized use is unknown: {error}."
             ),
             uses: 0,
             last: at,
@@ -171,10 +171,10 @@ pub fn in_words(denied: &UsesByReason) -> String {
         let when = match why {
             CheckReason::Granted => "with a grant",
             CheckReason::NoGrant => "without any grant",
-            CheckReason::Revoked => "after its grant was ended",
-            CheckReason::Expired => "after its grant had run out",
+            CheckReason::Revoked => "after its grant was revoked",
+            CheckReason::Expired => "after its grant had expired",
             CheckReason::NotYetValid => "before its grant began",
-            CheckReason::ParentNotLive => "while the grant that it came from did not hold",
+            CheckReason::ParentNotLive => "while its parent grant was not in force",
             CheckReason::OutOfScope => "outside the limits of its grant",
             CheckReason::Frozen => "while it was frozen",
         };

@@ -23,7 +23,7 @@ use althing_views::audit::AuditLog;
 #[command(after_long_help = help!(
     "  althing export --format audit-json > audit.json
   althing export --format jsonl > ledger.jsonl
-  althing export --format html --checkpoint checkpoint.txt ./evidence
+  althing export --format html --checkpoint checkpoint.txt evidence.html
   althing export --format segments ./copy
 
 The HTML page is one file that needs no network, server or JavaScript. With JavaScript, the

@@ -124,7 +124,7 @@ impl CommandReport for HostReport {
             ),
         ]);
         let next = if self.has_begun {
-            "The failover is complete: the ledger is written there from now on.".to_owned()
+            "The failover is complete: that member is now the host.".to_owned()
         } else {
             format!(
                 "More than half is needed. Keep `althing serve` running there, and have the other members run `althing host sign {}`.",

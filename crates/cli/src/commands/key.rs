@@ -309,7 +309,7 @@ pub fn claimed(
         let message = format!("{}: expected a claimed key: {error}", path.display());
         let whom = node.map_or_else(String::new, |node| format!(" --for {node}"));
         let hint = format!(
-            "let its holder run `althing key claim NAME --group {}{whom}`",
+            "ask its owner to run `althing key claim NAME --group {}{whom}`",
             state.ledger
         );
         CliError::usage("key.claim", message).hint(hint)

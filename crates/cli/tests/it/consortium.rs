@@ -560,7 +560,7 @@ fn the_host_dies(year: &Year) {
     for name in ["delta", "clinic"] {
         let signed = year.ok(name, &format!("host sign {}", year.url("borealis")));
         assert_eq!(
-            signed.stdout.contains("written there from now on"),
+            signed.stdout.contains("that member is now the host"),
             name == "clinic"
         );
     }

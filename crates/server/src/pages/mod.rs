@@ -208,7 +208,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
 }
 
 async fn unknown() -> HttpError {
-    HttpError::not_found("request.unknown-path", "there is nothing here")
+    HttpError::not_found("request.unknown-path", "no such page or route")
         .hint("GET /openapi.json lists the routes")
 }
 

@@ -82,7 +82,7 @@ fn page(place: NavItem, document: &LedgerDocument, links: LinkStyle) -> Markup {
         }
         NavItem::Evidence => evidence::page(&document.evidence, links),
         NavItem::Verify if document.simulation.is_some() => html! {
-            p { "Signatures are stand-ins here: a simulation has nothing to verify." }
+            p { "This is a simulation with placeholder signatures, so there is nothing to verify." }
         },
         NavItem::Verify => {
             let verify = VerifyPage {

@@ -81,7 +81,7 @@ impl CheckedDraft {
         let proposers = signer
             .filter(|signer| signer.is_reader)
             .map_or(everybody, |signer| vec![signer.node]);
-        let mut found = Err("nobody can propose anything".to_owned());
+        let mut found = Err("no member can submit a proposal".to_owned());
         for proposer in proposers {
             found = proposal_by(state, &draft, proposer);
             if found.is_ok() {

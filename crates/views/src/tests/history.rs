@@ -146,7 +146,7 @@ fn events_speak_of_what_they_do() {
         ),
         (
             "byzantine_detected",
-            "member-2 signed two different ballots for one instant. The model urn:model:y may run everywhere, with \
+            "member-2 signed two different ballots with the same timestamp. The model urn:model:y may run everywhere, with \
              no expiry.",
         ),
         ("node_removed", "Remove member-2 from the group."),

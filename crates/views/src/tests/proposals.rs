@@ -64,8 +64,8 @@ fn a_vote_says_what_it_lacks_and_why_it_ended() {
         ),
         (
             "rejected",
-            "Out of a total weight of 3, 1 approved and 1 rejected.; Too little: 1 of 3 approve, more than 1/2 needed.; Too little: 1 \
-             approve and 1 reject, of whom at least 2/3 must approve.; Too little: 1 member approves, 2 needed.",
+            "Out of a total weight of 3, 1 approved and 1 rejected.; Requirement not met: 1 of 3 approve, more than 1/2 needed.; Requirement not met: 1 \
+             approve and 1 reject, of whom at least 2/3 must approve.; Requirement not met: 1 member approves, 2 needed.",
             "member-2",
         ),
         ("withdrawn", "Its proposer withdrew it.", ""),

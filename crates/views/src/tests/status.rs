@@ -124,7 +124,7 @@ fn evidence_waits_until_people_have_judged_it() {
         let members = NodeList::of(&settled(&group));
         let mut ever = members.nodes.iter().chain(&members.former);
         let convicted = ever.find(|it| it.node.id == group.id(1)).unwrap();
-        let sentence = "member-1 signed two different ballots for one instant.";
+        let sentence = "member-1 signed two different ballots with the same timestamp.";
         assert_eq!(convicted.evidence[0].sentence, sentence);
     }
 }
@@ -244,7 +244,7 @@ fn what_was_used_without_being_allowed_waits_until_the_group_has_seen_to_it() {
             false,
             vec![(Frozen, 35), (Revoked, 25)],
             sentence(
-                "60 predictions that the group had not allowed: 25 after its grant was ended, 35 while it was frozen",
+                "60 predictions that the group had not allowed: 25 after its grant was revoked, 35 while it was frozen",
             ),
         ),
         (30, false, vec![(NoGrant, 1)], None),
