@@ -10,9 +10,9 @@ use uuid::Uuid;
 
 use super::founding::FoundingFile;
 use super::key::public_key;
-use super::policy::read_policy;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
+use crate::first_release::founding_policy;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{bold, escaped, fields, plural};
@@ -157,7 +157,7 @@ fn draw_up(init: &InitArgs, session: &CliSession) -> Result<Statement<Founding>,
         nonce: nonce
             .map_err(|_| CliError::usage("founding.nonce", "could not generate a nonce"))?,
         policy: match &init.policy {
-            Some(file) => read_policy(file)?,
+            Some(file) => founding_policy(file)?,
             None => Policy::default(),
         },
     };

@@ -139,10 +139,16 @@ const fn exit(is_broken: bool) -> ExitReason {
 }
 
 fn read_scenario(path: &Path) -> Result<ScenarioFile, CliError> {
-    let scenario = read_text(path)?.parse();
+    let text = read_text(path)?;
+    let scenario = text.parse();
     scenario.map_err(|error: ScenarioError| {
         let mut failure = CliError::from(error);
         failure.message = format!("{}: {}", path.display(), failure.message);
+        if text.contains("[[nodes]]") {
+            return failure.hint(
+                "this is the first release's format; rewrite `nodes` as `members` and `proposals` as `votes`, as in examples/scenarios",
+            );
+        }
         failure
     })
 }

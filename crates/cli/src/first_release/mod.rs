@@ -17,12 +17,14 @@ use clap::Parser as _;
 use serde_json::Value;
 
 use crate::args::CliArgs;
+use crate::commands::policy::read_policy;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::CliOutput;
 use crate::session::CliSession;
 use crate::style::escaped;
 use althing::Founding;
+use althing::rules::policy::Policy;
 use althing_legacy::{LegacyError, describe_receipt, holds_first_release, is_migration};
 
 use aliases::AliasArgs;
@@ -141,6 +143,17 @@ pub fn check_founding(
         session.warn(&format!("this founding replaces an old ledger ({nonce}); add --ledger OLD to compare it with your copy"));
     }
     Ok(())
+}
+
+/// Reads the value of `init --policy`: a file or, if there is none, the name of a first-release preset.
+pub fn founding_policy(path: &Path) -> Result<Policy, CliError> {
+    match path.to_str().filter(|_| !path.exists()) {
+        Some("default") => Ok(Policy::default()),
+        Some("uniform") => Err(CliError::usage("usage", "`init --policy uniform` no longer exists").hint(
+            "leave --policy out for the built-in rules; `althing policy lint --help` shows a file that adds to them",
+        )),
+        _ => read_policy(path),
+    }
 }
 
 /// Refuses a first-release receipt, and shows what it claims.

@@ -69,6 +69,31 @@ const RETIRED: &[(&str, &str, &str)] = &[
         "record it, then use `althing evidence show --out FILE`",
     ),
     (
+        "log",
+        "--operation=prediction_recorded",
+        "predictions are records now; use `althing records find`",
+    ),
+    (
+        "log",
+        "--operation=checkpoint_recorded",
+        "use --operation state_recorded, or `althing checkpoint create`",
+    ),
+    (
+        "log",
+        "--operation=proposal_lapsed --operation=decision_overturned",
+        "decisions take effect at once; use --operation proposal_failed for those that could not",
+    ),
+    (
+        "log",
+        "--operation=node_reinstated",
+        "members are no longer suspended; use --operation key_replaced",
+    ),
+    (
+        "log",
+        "--operation=recovery_recorded",
+        "recoveries are no longer entries; use `althing verify`",
+    ),
+    (
         "node blast-radius",
         "",
         "use `althing replay --without MEMBER`",
@@ -130,6 +155,10 @@ const RETIRED: &[(&str, &str, &str)] = &[
     ),
 ];
 
+/// The options of `propose`, which could come before the kind. Each takes a value.
+const PROPOSE_OPTIONS: &str =
+    "--title --description --scope --expires --duration --not-before --param --file --as --out";
+
 const PERSONS: &str =
     "user ids are always pseudonymized; look one up with `althing records find --person ID`";
 const INPUTS: &str = "send your own keyed hash as input_digest";
@@ -161,7 +190,25 @@ impl CommandLine {
                 line.words.remove(index);
             }
         }
+        if line.matches("propose") {
+            line.put_kind_first();
+        }
         line
+    }
+
+    /// Moves a proposal's kind in front of its options, with the subject if that follows directly.
+    fn put_kind_first(&mut self) {
+        let is_own = |index: &usize| {
+            let before = &self.words[*index - 1];
+            !PROPOSE_OPTIONS.split(' ').any(|option| before == option)
+        };
+        let operands: Vec<usize> = self.operand_indices().filter(is_own).collect();
+        let (command, kind, count) = match operands[..] {
+            [command, kind, subject, ..] if subject == kind + 1 => (command, kind, 2),
+            [command, kind, ..] => (command, kind, 1),
+            _ => return,
+        };
+        self.words[command + 1..kind + count].rotate_right(count);
     }
 
     pub(super) fn words(&self) -> &[OsString] {
@@ -179,7 +226,13 @@ impl CommandLine {
             })
     }
 
+    /// Whether the line has an option; for `--name=value`, with that value.
     pub(super) fn has_option(&self, option: &str) -> bool {
+        if let Some((name, value)) = option.split_once('=') {
+            let mut pairs = self.own_words().zip(self.own_words().skip(1));
+            return self.own_words().any(|word| word == option)
+                || pairs.any(|(first, second)| first == name && second == value);
+        }
         self.own_words()
             .any(|word| word.to_string_lossy().split('=').next() == Some(option))
     }

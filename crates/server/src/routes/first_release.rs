@@ -60,6 +60,11 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             Read,
             gone("use GET /uses.csv, or `unauthorized` in GET /v1/status"),
         ),
+        (
+            "/predictions",
+            Read,
+            gone("use GET /uses.csv, or `althing records find`"),
+        ),
     ];
     routes
         .into_iter()

@@ -76,6 +76,11 @@ fn old_options_are_translated_or_name_their_replacement() {
             "weight",
             json!(3),
         ),
+        (
+            "--description delegation --duration=1h authorize-model urn:m:c".to_owned(),
+            "subject",
+            json!("urn:m:c"),
+        ),
     ] {
         assert_eq!(
             place.json(&format!("propose {old} --title T --as ada"))["action"][field],
@@ -92,7 +97,20 @@ fn old_options_are_translated_or_name_their_replacement() {
     );
     place.ok("--no-snapshot --wait 5 verify --full --invariants");
     place.ok("policy lint --file policy.json");
+    place.ok("init --name G --founder ada --policy default --ledger other");
+    place.file("old.toml", "[[nodes]]\nname = \"clinic\"\n");
     for (line, replacement) in [
+        (
+            "init --name G --founder ada --policy uniform --ledger third",
+            "built-in rules",
+        ),
+        ("log --operation prediction_recorded", "records find"),
+        (
+            "log --operation=checkpoint_recorded",
+            "--operation state_recorded",
+        ),
+        ("log --operation vote", "possible values"),
+        ("simulate run old.toml", "examples/scenarios"),
         ("node blast-radius ada", "--without"),
         ("snapshot create", "replay"),
         ("serve --rate 5", "--max-connections"),
