@@ -17,10 +17,7 @@ use althing::ledger::past::{AsOf, HistoryPoint, NoSuchPoint, PastReplay};
 use althing::replay::UncheckedSignatures;
 use althing::rules::state::ProposalState;
 use althing::storage::LedgerFiles;
-use althing::{
-    Context, Digest, Event, GrantKind, NodeId, ProposalId, ProposalStatus, State, Subject,
-    Timestamp,
-};
+use althing::{Context, Digest, Event, GrantKind, NodeId, ProposalId, State, Subject, Timestamp};
 use althing_views::answer::AnswerView;
 use althing_views::authorizations::AuthorizationList;
 use althing_views::evidence::{EvidenceList, EvidenceView};
@@ -307,7 +304,7 @@ pub(crate) async fn policy(asker: Asker, mut parameters: Parameters) -> Answer {
 
 /// Answers with the proposals.
 pub(crate) async fn proposals(asker: Asker, mut parameters: Parameters) -> Answer {
-    let status = parameters.take::<ProposalStatus>("status")?;
+    let status = parameters.proposal_status()?;
     shown(&asker, parameters, move |state| {
         Ok(ProposalList::of(state, status))
     })

@@ -14,6 +14,7 @@ use tokio::time::timeout;
 use crate::error::HttpError;
 use crate::service::{Asker, Service};
 use crate::shares::ShareGuard;
+use althing::ProposalStatus;
 
 /// Parameters behind the question mark of an address, each of which is taken by whoever knows it: what is left in the end was a mistake. One without a value
 /// is not there, as in a form that was not filled in.
@@ -87,6 +88,17 @@ impl Parameters {
         let text = self.take::<String>(name)?;
         let number = text.map(|text| text.parse().map_err(|_| bad(name, "expected a number")));
         number.transpose()
+    }
+
+    /// Takes `status`, also under the first release's names.
+    pub(crate) fn proposal_status(&mut self) -> Result<Option<ProposalStatus>, HttpError> {
+        let name = self.take::<String>("status")?;
+        let status = name.map(|name| match name.as_str() {
+            "voting" => Ok(ProposalStatus::Open),
+            "executed" => Ok(ProposalStatus::Passed),
+            other => other.parse::<ProposalStatus>(),
+        });
+        status.transpose().map_err(|error| bad("status", error))
     }
 
     /// As [`take`](Self::take), where there is no answer without it.

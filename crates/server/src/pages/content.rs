@@ -90,7 +90,7 @@ pub(super) fn timeline(source: &PageSource<'_>, parameters: &mut Parameters) -> 
 }
 
 pub(super) fn proposals(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
-    let status = parameters.take::<ProposalStatus>("status")?;
+    let status = parameters.proposal_status()?;
     let from = parameters.take::<usize>("from")?.unwrap_or(0);
     let newest = source.state.proposals.iter().rev();
     let all: Vec<_> = newest
