@@ -66,7 +66,8 @@ pub fn status_name(status: ProposalStatus) -> &'static str {
 /// The status that `close` or `execute` reports, once deadlines have been applied.
 ///
 /// # Errors
-/// With that release's code, if the proposal is still open, or `must_pass` and has not passed.
+/// With that release's code, if the proposal is still open or ended without a decision, or `must_pass` and has not
+/// passed.
 pub fn proposal_outcome(
     proposal: &ProposalState,
     must_pass: bool,
@@ -81,6 +82,11 @@ pub fn proposal_outcome(
         ProposalStatus::Open => Err(LegacyError::new(
             "close.before-deadline",
             format!("voting is open until {}", proposal.deadline),
+        )),
+        // No count ended these, so no `close` of the first release could have succeeded.
+        ProposalStatus::Withdrawn | ProposalStatus::Superseded => Err(LegacyError::new(
+            "proposal.closed",
+            format!("the proposal's status is {status}"),
         )),
         _ => Ok(status),
     }

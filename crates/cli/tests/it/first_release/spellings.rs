@@ -156,6 +156,11 @@ fn close_and_execute_apply_deadlines() {
         "executed"
     );
     place.run(&format!("close {open}")).exits(3);
+    place.ok(&format!("close {passed}"));
+    let withdrawn = place.propose("authorize-model urn:m:c");
+    place.ok(&format!("withdraw {withdrawn} --as ada"));
+    let refused = place.run(&format!("close {withdrawn} --json")).exits(3);
+    assert_eq!(refused.json()["error"]["code"], "proposal.closed");
     place.wait_days(8);
     let closed = place.json(&format!("close {open}"));
     assert_eq!(closed["status"], "rejected");
