@@ -160,7 +160,8 @@ impl CliOutput {
 
 /// A value as one line of JSON with its schema.
 fn json_line(schema: &str, value: &impl Serialize) -> String {
-    format!("{}\n", althing_views::json(schema, value))
+    let report = althing_legacy::with_old_fields(althing_views::json(schema, value));
+    format!("{report}\n")
 }
 
 fn failure_json(failure: &CliError) -> Value {

@@ -5,7 +5,7 @@ use althing::rules::state::ProposalState;
 use althing::{GrantId, ProposalId, ProposalStatus, State};
 use serde_json::{Value, json};
 
-use crate::{LegacyError, field};
+use crate::{LegacyError, field, text};
 
 /// Adds the old fields to the JSON of a check. `grants` holds the one grant that the answer rests on.
 #[must_use]
@@ -51,6 +51,72 @@ pub fn why_answer(mut answer: Value, state: &State) -> Value {
         json!({"schema": "althing.authorization-why/1"}),
     );
     answer
+}
+
+/// Adds the old fields to a report that both releases have, going by its `schema`. No field is replaced.
+#[must_use]
+pub fn with_old_fields(mut report: Value) -> Value {
+    let schema = text(&report["schema"]).to_owned();
+    match schema.as_str() {
+        "althing.key/1" => key_fields(&mut report),
+        "althing.keys/1" => items(&mut report, "keys").for_each(key_fields),
+        "althing.init/1" => {
+            let old = json!({"nodes": report["members"]});
+            fill(&mut report, old);
+        }
+        "althing.node/1" => member_fields(&mut report),
+        "althing.nodes/1" => {
+            items(&mut report, "nodes").for_each(member_fields);
+            items(&mut report, "former").for_each(member_fields);
+        }
+        "althing.proposal/1" => proposal_fields(&mut report),
+        "althing.authorizations/1" => items(&mut report, "authorizations").for_each(grant_fields),
+        _ => {}
+    }
+    report
+}
+
+fn key_fields(key: &mut Value) {
+    let old = json!({"did": key["node"], "files": key["directory"]});
+    fill(key, old);
+}
+
+fn member_fields(member: &mut Value) {
+    let status = if member["left_at"].is_null() {
+        "active"
+    } else {
+        "removed"
+    };
+    let old = json!({"did": member["id"], "status": status});
+    fill(member, old);
+}
+
+fn proposal_fields(proposal: &mut Value) {
+    // The first release took no ballots after the decision.
+    let end = proposal["ended"]["seq"].as_u64().unwrap_or(u64::MAX);
+    let votes = proposal["votes"].as_array().into_iter().flatten();
+    let ballots: Vec<Value> = votes
+        .filter(|vote| vote["seq"].as_u64().is_some_and(|seq| seq <= end))
+        .map(|vote| {
+            json!({
+                "voter": vote["voter"]["id"],
+                "name": vote["voter"]["name"],
+                "weight": vote["weight"],
+                "decision": vote["decision"],
+                "rationale": vote["rationale"],
+                "seq": vote["seq"],
+            })
+        })
+        .collect();
+    fill(proposal, json!({"ballots": ballots}));
+}
+
+fn grant_fields(grant: &mut Value) {
+    let terms = &grant["terms"];
+    let scope = terms["scope"].as_object().cloned().unwrap_or_default();
+    let old =
+        json!({"subject": terms["subject"], "scope": scope, "not_before": terms["not_before"]});
+    fill(grant, old);
 }
 
 /// The first release's name for a status.
@@ -164,5 +230,14 @@ fn items<'a>(object: &'a mut Value, name: &str) -> impl Iterator<Item = &'a mut 
 fn extend(object: &mut Value, fields: Value) {
     if let (Value::Object(object), Value::Object(fields)) = (object, fields) {
         object.extend(fields);
+    }
+}
+
+/// As [`extend`], but keeps the fields that are there.
+fn fill(object: &mut Value, fields: Value) {
+    if let (Value::Object(object), Value::Object(fields)) = (object, fields) {
+        for (name, value) in fields {
+            object.entry(name).or_insert(value);
+        }
     }
 }

@@ -23,7 +23,7 @@ use althing::storage::files;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-pub use answers::{check_answer, proposal_outcome, status_name, why_answer};
+pub use answers::{check_answer, proposal_outcome, status_name, why_answer, with_old_fields};
 pub use founding::is_migration;
 pub use history::History;
 pub use plan::GrantStep;

@@ -77,7 +77,7 @@ fn group() -> Vec<Endpoint> {
         get("getMember", "/v1/nodes/{id}", group::node, Read)
             .says("One member")
             .takes("id")
-            .shows::<NodeView>(""),
+            .shows::<NodeView>("did:string status:string"),
         get(
             "listGrants",
             "/v1/authorizations",
@@ -130,7 +130,7 @@ fn proposals() -> Vec<Endpoint> {
         get("getProposal", "/v1/proposals/{id}", group::proposal, Read)
             .says("One proposal with its votes and unmet requirements")
             .takes("id at as_known_at")
-            .shows::<ProposalView>(""),
+            .shows::<ProposalView>("ballots:array"),
         post("previewAction", "/v1/preview", submit::preview, Read)
             .says("Previews an action's effect and voting requirements, without signing")
             .accepts(plain::<ProposalDraft>)

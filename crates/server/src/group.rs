@@ -18,6 +18,7 @@ use althing::replay::UncheckedSignatures;
 use althing::rules::state::ProposalState;
 use althing::storage::LedgerFiles;
 use althing::{Context, Digest, Event, GrantKind, NodeId, ProposalId, State, Subject, Timestamp};
+use althing_legacy::with_old_fields;
 use althing_views::answer::AnswerView;
 use althing_views::authorizations::AuthorizationList;
 use althing_views::evidence::{EvidenceList, EvidenceView};
@@ -175,7 +176,7 @@ async fn shown<V: View>(
     let moment = Moment::take(asker, &mut parameters).await?;
     parameters.end()?;
     asker
-        .read(move || Ok(Json(view(&moment.settled())?.to_json())))
+        .read(move || Ok(Json(with_old_fields(view(&moment.settled())?.to_json()))))
         .await
 }
 

@@ -17,6 +17,7 @@ use althing::ledger::signing::JournaledKey;
 use althing::rules::event::Event;
 use althing::rules::{Command, State, decide};
 use althing::values::time::Timestamp;
+use althing::{Decision, Digest};
 use althing_views::SettledState;
 use althing_views::proposals::ProposalView;
 
@@ -54,6 +55,12 @@ pub struct StatementReport {
     pub proposal: Option<ProposalView>,
     /// The reason for which the signer's ballot does not count as it was given, or that there is none.
     pub remark: Option<String>,
+    /// A ballot's decision, for first-release scripts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decision: Option<Decision>,
+    /// A ballot's id, as the audit export has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    vote_id: Option<Digest>,
 }
 
 impl CommandReport for StatementReport {
@@ -96,7 +103,13 @@ impl StatementReport {
         };
         let proposal = hash.and_then(|hash| state.proposals.named(&hash));
         let proposal = proposal.map(|proposal| ProposalView::of(&state, proposal));
+        let ballot = match command {
+            Command::Vote(signed) => Some(signed),
+            _ => None,
+        };
         Ok(Self {
+            decision: ballot.map(|signed| signed.content().decision),
+            vote_id: ballot.map(|signed| Digest::of(signed.statement.as_str().as_bytes())),
             recorded: !recorded.is_empty(),
             entries,
             remark: proposal.as_ref().and_then(|view| remark(command, view)),

@@ -27,3 +27,14 @@ fn proposals_are_filtered_by_the_old_status_names() {
             .is(200);
     }
 }
+
+#[test]
+fn routes_of_both_releases_have_the_old_fields() {
+    let mut group = Group::new();
+    group.pass(actions::authorize("triage"));
+    let server = Server::start(&group, "");
+    let (members, grants) = (server.get("/v1/nodes"), server.get("/v1/authorizations"));
+    assert_eq!(members["nodes"][0]["did"], members["nodes"][0]["id"]);
+    assert_eq!(members["nodes"][0]["status"], "active");
+    assert_eq!(grants["authorizations"][0]["subject"], "urn:model:triage");
+}

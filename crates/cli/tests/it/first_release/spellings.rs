@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::installation;
+use super::{columns, installation};
 use crate::harness::{Place, TRIAGE};
 use crate::operations::{Server, decide, recent_group, run_now, token};
 
@@ -275,5 +275,33 @@ fn old_routes_answer_and_a_retried_prediction_is_recorded_once() {
             .lines()
             .count(),
         2
+    );
+}
+
+#[test]
+fn commands_of_both_releases_have_the_old_fields() {
+    let place = Place::empty();
+    let key = place.json("key new ada");
+    assert!(key["did"].is_string() && key["did"] == key["node"], "{key}");
+    assert_eq!(place.json("init --name G --founder ada")["nodes"], 1);
+    assert_eq!(
+        columns(&place.json("node list")["nodes"], &["did", "status"]),
+        json!([[key["did"], "active"]])
+    );
+    let id = place.propose("authorize-model urn:m:a --scope environment=prod");
+    let vote = place.json(&format!("vote {id} approve --as ada"));
+    assert_eq!(vote["decision"], "approve");
+    assert!(vote["vote_id"].is_string(), "{vote}");
+    let shown = place.json(&format!("proposal show {id}"));
+    assert_eq!(
+        columns(&shown["ballots"], &["voter", "decision"]),
+        json!([[key["did"], "approve"]])
+    );
+    assert_eq!(
+        columns(
+            &place.json("authorization list")["authorizations"],
+            &["subject", "scope"]
+        ),
+        json!([["urn:m:a", {"environment": ["prod"]}]])
     );
 }
