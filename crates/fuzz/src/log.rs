@@ -20,7 +20,11 @@ pub fn seeds() -> Vec<Vec<u8>> {
     ];
     let wide = texts[0].encode_utf16().flat_map(u16::to_le_bytes).collect();
     let gzip = include_bytes!("../../cli/tests/it/records/samples/pandas.csv.gz").to_vec();
-    texts.into_iter().map(Vec::from).chain([wide, gzip]).collect()
+    texts
+        .into_iter()
+        .map(Vec::from)
+        .chain([wide, gzip])
+        .collect()
 }
 
 /// Delivers a few bytes at a time, as a slow pipe does.
@@ -37,7 +41,10 @@ pub fn run(bytes: &[u8]) -> bool {
     let options = Arc::new(LogOptions::new(LogForm::new(RecordKind::Prediction, None)));
     let lines = |mut rows: Rows| -> Vec<String> {
         let text = String::from_utf8(rows.take_lines()).expect("rows are UTF-8");
-        text.split('\n').filter(|row| !row.is_empty()).map(Into::into).collect()
+        text.split('\n')
+            .filter(|row| !row.is_empty())
+            .map(Into::into)
+            .collect()
     };
     for format in [Format::JsonLines, Format::Json, Format::Csv] {
         let Ok(whole) = Rows::decode(bytes, format, &options).map(lines) else {
@@ -47,15 +54,26 @@ pub fn run(bytes: &[u8]) -> bool {
             assert_eq!(lines(pieces), whole);
         }
         let parsed: Result<Vec<Value>, _> = whole.iter().map(|row| row.parse()).collect();
-        assert!(format != Format::Csv || whole.iter().all(|row| serde_json::from_str::<serde::de::IgnoredAny>(row).is_ok()));
+        assert!(
+            format != Format::Csv
+                || whole
+                    .iter()
+                    .all(|row| serde_json::from_str::<serde::de::IgnoredAny>(row).is_ok())
+        );
         if let (Format::Json, Ok(expected)) = (format, serde_json::from_slice::<Vec<Value>>(bytes))
-            && expected.iter().all(|row| row["resourceSpans"].is_null() && row["attributes"].is_null())
+            && expected
+                .iter()
+                .all(|row| row["resourceSpans"].is_null() && row["attributes"].is_null())
         {
             assert_eq!(parsed.ok(), Some(expected));
         }
     }
     if let Ok(table) = Table::read(bytes) {
-        assert!(table.rows().all(|(_, cells)| cells.len() == table.columns().len()));
+        assert!(
+            table
+                .rows()
+                .all(|(_, cells)| cells.len() == table.columns().len())
+        );
     }
     Rows::decode(bytes, Format::Auto, &options).is_ok()
 }

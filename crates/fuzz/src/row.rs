@@ -27,8 +27,14 @@ pub fn run(bytes: &[u8]) -> bool {
         return false;
     };
     let options = || LogOptions::new(LogForm::new(RecordKind::Prediction, None));
-    let read = |options: LogOptions, row: &str| BTreeMap::from_iter(options.preview(row.as_bytes(), Timestamp::MAX));
-    for options in [options().hash_input(path), options().keep_field(path), options().drop_field(path)] {
+    let read = |options: LogOptions, row: &str| {
+        BTreeMap::from_iter(options.preview(row.as_bytes(), Timestamp::MAX))
+    };
+    for options in [
+        options().hash_input(path),
+        options().keep_field(path),
+        options().drop_field(path),
+    ] {
         let output = read(options, row)["output"].clone().unwrap_or_default();
         assert!(row.parse::<Value>().is_err() || output.parse::<Value>().is_ok());
     }
