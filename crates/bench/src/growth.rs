@@ -139,8 +139,8 @@ pub fn summaries() -> Outcome {
     };
     let (large, tenth) = (prepare(1_000_000)?, prepare(100_000)?);
     for call in ["status", "/v1/ledger"] {
-        let first = large(call)? / tenth(call)?;
-        println!("| first `{call}` with 1000000 records | 100000 | {first:.2} × as long |");
+        large(call)?;
+        tenth(call)?;
         compare(
             &mut [(&format!("`{call}` with 1000000 records"), &mut || {
                 large(call)
