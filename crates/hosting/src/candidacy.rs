@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::discarded::Discarded;
 use crate::replica::Connection;
 use crate::{CopyError, HostConnection, HostError, HttpHost, outbox, place, set_followed_host};
 use althing::keys::{JournalError, MlDsaVerifier};
@@ -62,7 +63,9 @@ impl Candidacy {
         // Whoever has signed for another one stands for the next term.
         let signature = loop {
             match sign(key, &change, dir, None) {
-                Err(SignError::Journal(JournalError::Promised { term })) if term >= change.term => {
+                Err(CopyError::Sign(SignError::Journal(JournalError::Promised { term })))
+                    if term >= change.term =>
+                {
                     change.term = term + 1;
                 }
                 signed => break signed?,
@@ -221,7 +224,7 @@ fn sign(
     change: &HostChange,
     dir: &Path,
     candidate: Option<&dyn HostConnection>,
-) -> Result<althing::values::key::Signature, SignError> {
+) -> Result<althing::values::key::Signature, CopyError> {
     let files = LedgerFiles::of_dir(dir);
     let tree = TreeRoot {
         root: change.root,
@@ -233,6 +236,13 @@ fn sign(
         own.flatten()
             .or_else(|| candidate?.consistency(from, change.size).ok())
     };
+    let discarded = Discarded::load(dir)?;
+    let required = |signed| {
+        discarded
+            .as_ref()
+            .map_or(signed, |discarded| discarded.required(signed))
+    };
     let JournaledKey { key, journal } = key;
-    Ok(journal.sign_host_change(key, change, proof)?)
+    let signature = journal.sign_host_change_with(key, change, required, proof);
+    Ok(signature.map_err(SignError::from)?)
 }

@@ -13,6 +13,7 @@
 mod candidacy;
 mod connection;
 mod copy;
+mod discarded;
 mod dropped;
 mod error;
 mod failover;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use crate::copy::{Synced, check_offset};
+use crate::discarded::Discarded;
 use crate::time::{from_seconds, seconds};
 use crate::transport::PATIENCE;
 use crate::{
@@ -193,6 +194,9 @@ impl Replica {
                 Fault::HostBehind,
             ] {
                 local.clear(fault);
+            }
+            if let Some(keys) = &self.settings.keys {
+                Discarded::note(&dir, keys, &synced.status.view)?;
             }
         }
         self.connection = Some((url.to_owned(), host));

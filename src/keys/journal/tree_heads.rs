@@ -98,6 +98,21 @@ impl SigningJournal {
         change: &HostChange,
         consistency: impl Fn(u64) -> Option<ConsistencyProof>,
     ) -> Result<Signature, JournalError> {
+        self.sign_host_change_with(key, change, |signed| signed, consistency)
+    }
+
+    /// As [`sign_host_change`](Self::sign_host_change), but the change has to continue the tree that `required` returns
+    /// for the last signed one. This is for a member whose operator has accepted the loss of a history that it signed.
+    ///
+    /// # Errors
+    /// As [`sign_tree_head`](Self::sign_tree_head).
+    pub fn sign_host_change_with(
+        &mut self,
+        key: &SigningKey,
+        change: &HostChange,
+        required: impl Fn(TreeRoot) -> TreeRoot,
+        consistency: impl Fn(u64) -> Option<ConsistencyProof>,
+    ) -> Result<Signature, JournalError> {
         self.check_key(key)?;
         self.exclusively(|journal| {
             if let Some((last, signature)) = journal.last_host_change(change.ledger)? {
@@ -116,8 +131,9 @@ impl SigningJournal {
                 if term >= change.term {
                     return Err(JournalError::Promised { term });
                 }
-                if signed != requested {
-                    check_continues(signed, requested, consistency)?;
+                let required = required(signed);
+                if required != requested {
+                    check_continues(required, requested, consistency)?;
                 }
             }
             let signed = key.sign(Statement::new(change.clone())?)?;

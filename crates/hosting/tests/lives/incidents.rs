@@ -199,6 +199,36 @@ fn a_restore_that_nobody_corrects_is_a_fork_with_a_way_out() {
 }
 
 #[test]
+fn members_that_discarded_their_history_can_still_elect_a_host() {
+    let world = World::new(3);
+    world.back_up(0);
+    world.pass_at(0, &[1, 2], revoke("x"));
+    world.settle();
+    world.restore(0, true);
+    world.wait(10);
+    let proposal = world.proposal(0, 0, authorize("z")).unwrap();
+    world.submit(0, &proposal).unwrap();
+    for member in [1, 2] {
+        world.step(member).unwrap_err();
+    }
+    // After this, the host can't resume.
+    world.stand(0).unwrap();
+    assert_eq!(world.support(1, 0).unwrap_err().code(), "already-signed");
+    for member in [1, 2] {
+        world.join(member, 0, true).unwrap();
+    }
+    world.settle();
+    world.elect(1, &[2]);
+    world.settle();
+    world.settle();
+    assert_eq!(world.view(2).state.host.node, world.ids[1]);
+    assert_eq!(
+        [0, 1, 2].map(|member| world.answer(member, "x")),
+        ["revoked"; 3]
+    );
+}
+
+#[test]
 fn a_host_whose_journal_outlived_its_entries_is_told_to_fail_over() {
     let world = World::new(3);
     world.back_up(0);

@@ -1,0 +1,62 @@
+//! A cosigned history that the operator gave up with `--discard-history`.
+//!
+//! The signing journal would go on requiring it of every candidate. Once a majority has discarded it, nobody could be
+//! elected again.
+
+use std::io;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use crate::copy::contains;
+use crate::{CopyError, MachineKey, place};
+use althing::ledger::LedgerView;
+use althing::ledger::signing::SignError;
+use althing::storage::LedgerFiles;
+use althing::values::merkle::TreeRoot;
+use althing::{Digest, KeyStore};
+
+const FILE: &str = "discarded.json";
+
+/// Two trees, as their sizes and roots.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Discarded {
+    signed: (u64, Digest),
+    accepted: (u64, Digest),
+}
+
+impl Discarded {
+    /// Notes the member's last signed tree, unless the accepted history contains it.
+    pub(crate) fn note(
+        dir: &Path,
+        keys: &KeyStore,
+        accepted: &LedgerView,
+    ) -> Result<(), CopyError> {
+        let Some(key) = MachineKey::of_member(keys, &accepted.state)? else {
+            return Ok(());
+        };
+        let last = key.open()?.journal.last_signed_tree(accepted.state.ledger);
+        if let Some((_, signed)) = last.map_err(SignError::from)?
+            && !contains(accepted, &LedgerFiles::of_dir(dir), signed)?
+        {
+            let accepted = accepted.merkle.tree_root();
+            let [signed, accepted] = [signed, accepted].map(|tree| (tree.size, tree.root));
+            place::store(dir, FILE, &Self { signed, accepted })?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn load(dir: &Path) -> io::Result<Option<Self>> {
+        place::load(dir, FILE)
+    }
+
+    /// The tree that a candidate has to continue, if this member last signed `signed`.
+    pub(crate) fn required(&self, signed: TreeRoot) -> TreeRoot {
+        let (size, root) = self.accepted;
+        if (signed.size, signed.root) == self.signed {
+            TreeRoot { size, root }
+        } else {
+            signed
+        }
+    }
+}
