@@ -81,7 +81,9 @@ pub enum CopyError {
     #[error("the host's latest signature is from {0}: it has stopped signing, or a clock is wrong")]
     Silent(Timestamp),
     /// The host dates new entries before what members have signed.
-    #[error("the host dated entry {0} before a checkpoint that it had already signed without it")]
+    #[error(
+        "the host dated entry {0} before a checkpoint that it had already signed without it; a host that was restored from a backup does this once"
+    )]
     Backdated(u64),
     /// The member's key does not sign the host's head.
     #[error(transparent)]

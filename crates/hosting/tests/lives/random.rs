@@ -115,7 +115,9 @@ impl Life {
                 .members()
                 .for_each(|member| set(member, is_on && member == who))
         };
-        let skew = [90, -90, 30 * DAY, -3_600][random.below(4)];
+        // Machines err independently. The same jump at the host and a member can't be told from a quiet month.
+        let jump = 30 * DAY + 3_600 * who as i64;
+        let skew = [90, -90, jump, -3_600][random.below(4)];
         self.log.push(format!("on: {is_on}, skew: {skew}"));
         match roll {
             0 => each(&|member, is_hit| world.skew(member, if is_hit { skew } else { 0 })),
@@ -228,7 +230,10 @@ impl Life {
             view.state.term, view.head.seq
         ));
         let is_justified = match &error {
-            Some(NodeError::Copy(CopyError::Backdated(_))) => self.happened.contains("clock step"),
+            // A restored host really does sign a head without entries that it gets back later.
+            Some(NodeError::Copy(CopyError::Backdated(_))) => {
+                self.happened.contains("clock step") || self.happened.contains("restore")
+            }
             Some(NodeError::Copy(error)) if error.is_misconduct() => {
                 self.world.has_forked.load(SeqCst)
             }
