@@ -80,7 +80,12 @@ impl Announcements {
             verifier: Arc::new(UncheckedSignatures),
             ..LedgerOptions::default()
         };
-        let (ledger, local) = (Ledger::open_with(dir, options)?, Installation::at(dir));
+        let ledger = match Ledger::open_with(dir, options) {
+            // An engine can run without a ledger, and then answers no checks.
+            Err(error) if error.code() == "ledger.not-found" => return Ok(()),
+            opened => opened?,
+        };
+        let local = Installation::at(dir);
         let announcements = Arc::downgrade(self);
         thread::Builder::new()
             .name("quorum".into())
