@@ -193,10 +193,9 @@ impl<S: Storage> WriterThread<S> {
     }
 
     fn now(&mut self) -> Timestamp {
-        let is_confirmed = self.live.time.take_confirmation();
         let now = (self.live.options.clock)();
-        if is_confirmed {
-            self.writer.reset_clock(now);
+        if let Some(confirmed) = self.live.time.take_confirmation(now) {
+            self.writer.reset_clock(confirmed);
         }
         now
     }

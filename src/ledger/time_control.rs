@@ -1,21 +1,34 @@
 //! Telling the writer how far to trust its clock.
 
+#![allow(clippy::disallowed_types, reason = "the writer's thread reads this")]
+
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::Ledger;
+use super::dating::FirstBelieved;
 use crate::storage::backend::Storage;
+use crate::values::time::Timestamp;
 
 #[derive(Debug, Default)]
 pub(super) struct TimeControl {
     is_trusted: AtomicBool,
-    is_confirmed: AtomicBool,
+    confirmed: Mutex<FirstBelieved>,
     is_paused: AtomicBool,
 }
 
 impl TimeControl {
-    /// Returns whether the clock's next reading is right, however far it has moved.
-    pub(super) fn take_confirmation(&self) -> bool {
-        self.is_confirmed.swap(false, SeqCst) || self.is_trusted.load(SeqCst)
+    /// What a clock that reads `now` should say, if it is trusted or was confirmed since the last call. A confirmation
+    /// covers the reading at that time, and no jump after it.
+    pub(super) fn take_confirmation(&self, now: Timestamp) -> Option<Timestamp> {
+        let confirmed = std::mem::take(&mut *self.confirmed()).expected();
+        self.is_trusted.load(SeqCst).then_some(now).or(confirmed)
+    }
+
+    fn confirmed(&self) -> MutexGuard<'_, FirstBelieved> {
+        self.confirmed
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn is_paused(&self) -> bool {
@@ -32,7 +45,9 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
 
     /// Confirms that the clock is right, after a jump or a long silence. Later jumps are detected again.
     pub fn confirm_time(&self) {
-        self.live().time.is_confirmed.store(true, SeqCst);
+        let confirmed = FirstBelieved::default();
+        confirmed.note(self.now());
+        *self.live().time.confirmed() = confirmed;
     }
 
     /// Stops or resumes recording deadlines in the background. A submission still records what is due before it.
