@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::copy::{Synced, check_offset, contains};
 use crate::place::{self, SETTLED};
 use crate::replica::Replica;
-use crate::restore::read_batches;
+use crate::restore::{self, read_batches};
 use crate::{Candidacy, CopyError, followed_host, node, set_followed_host};
 use althing::authorization::Fault;
 use althing::ledger::LedgerView;
@@ -202,6 +202,11 @@ impl Replica {
     pub fn resume_hosting(&mut self, now: Timestamp) -> Result<LedgerView, CopyError> {
         let view = self.copy.current()?;
         self.check_can_host(now)?;
+        let keys = self.settings.keys.as_ref();
+        if let Some((_, detail)) = keys.and_then(|keys| node::signed_beyond(keys, &view)) {
+            let detail = format!("the host lacks entries: {detail}");
+            return Err(CopyError::coded("host.behind", detail, restore::HINT));
+        }
         self.stop_following()?;
         node::confirm_time(&self.settings.dir, now)?;
         set_followed_host(&self.settings.dir, None)?;

@@ -20,6 +20,7 @@ use althing::ledger::LedgerView;
 use althing::ledger::signing::{JournaledKey, SignError};
 use althing::{Command, Entry, Ledger, LedgerError, Timestamp};
 
+pub(crate) use gate::signed_beyond;
 pub use gate::{check_history, check_journal, confirm_time, has_hosted};
 
 /// Bytes of lines in one reply, unless a single batch is longer.

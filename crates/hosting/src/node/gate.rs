@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Node, NodeError};
 use crate::time::{agree, from_seconds, seconds};
-use crate::{Candidacy, CopyError, MachineKey, known_checkpoint, lock, place, restore};
+use crate::{Candidacy, CopyError, keyring, known_checkpoint, lock, place, restore};
 use althing::authorization::{Fault, Installation, host_signature};
 use althing::keys::{JournalError, MlDsaVerifier};
 use althing::ledger::LedgerView;
@@ -66,23 +66,37 @@ pub fn check_history(dir: &Path, state: &State) -> Result<(), NodeError> {
 /// As [`check_history`], for a command that writes without a server. After a restore, only the journal may know that
 /// the host signed more. Call it under the write lock.
 pub fn check_journal(dir: &Path, keys: &KeyStore, view: &LedgerView) -> Result<(), NodeError> {
-    let (state, head) = (&view.state, view.tree_head());
-    let last_signed = || {
-        let key = state.members.get(state.host.node)?.head_key()?;
-        // A journal that can't be read proves nothing, and must not stop a revocation.
-        let mut key = MachineKey::of(keys, key).ok()??.open().ok()?;
-        key.journal.last_signed_tree(state.ledger).ok()?
-    };
     if has_hosted(dir)
-        && let Some((term, tree)) = last_signed()
-        && term == state.term
-        && tree.size > head.tree.size
+        && let Some((signed, detail)) = signed_beyond(keys, view)
     {
-        let (size, here) = (tree.size, head.tree.size);
-        let detail = format!("it signed {size} entries, and its ledger has {here}");
-        Installation::at(dir).report(Fault::HostBehind, &TreeHead { tree, ..head }, &detail);
+        Installation::at(dir).report(Fault::HostBehind, &signed, &detail);
     }
-    check_history(dir, state)
+    check_history(dir, &view.state)
+}
+
+/// The furthest head after `view` that any of these keys has signed, with a description. A backup can predate a key
+/// rotation, so the journal of the key that the ledger names is not enough.
+pub(crate) fn signed_beyond(keys: &KeyStore, view: &LedgerView) -> Option<(TreeHead, String)> {
+    let mut head = view.tree_head();
+    let (ledger, here) = (head.origin.ledger, head.tree.size);
+    // A journal that can't be read proves nothing, and must not stop a revocation.
+    let last_signed = |key| {
+        keys.open_journal(&key)
+            .ok()?
+            .last_signed_tree(ledger)
+            .ok()?
+    };
+    let signed = keyring::public_keys(keys)
+        .into_iter()
+        .filter_map(last_signed);
+    let (term, tree) = signed.max_by_key(|(term, tree)| (*term, tree.size))?;
+    if (term, tree.size) <= (head.origin.term, here) {
+        return None;
+    }
+    (head.origin.term, head.tree) = (term, tree);
+    let size = tree.size;
+    let detail = format!("it signed {size} entries in term {term}, and its ledger has {here}");
+    Some((head, detail))
 }
 
 #[derive(Default)]
@@ -131,7 +145,11 @@ impl Node {
         };
         drop(gate);
         if trusted_at.is_some() {
-            // Signing shows whether the journal knows a longer history.
+            if let Some(keys) = &self.settings.keys {
+                // This only reports the fault, which `check_open` then finds.
+                let _ = check_journal(self.dir(), keys, view);
+            }
+            // Signing shows whether the journal knows a fork or an election.
             if let Err(NodeError::Copy(CopyError::Sign(SignError::Journal(
                 JournalError::Promised { term },
             )))) = self.sign_head(None)

@@ -229,6 +229,21 @@ fn members_that_discarded_their_history_can_still_elect_a_host() {
 }
 
 #[test]
+fn a_host_restored_to_before_its_key_rotation_knows_that_it_is_behind() {
+    let world = World::new(3);
+    world.back_up(0);
+    world.submit(0, &world.rotation(0).unwrap()).unwrap();
+    world.pass_at(0, &[1, 2], revoke("x"));
+    world.settle();
+    world.restore(0, false);
+    assert_eq!(world.answer(0, "x"), "host.behind");
+    let refused = world.cli(0).resume_hosting(world.clock(0)).unwrap_err();
+    assert_eq!(refused.code(), "host.behind");
+    world.settle();
+    assert_everyone(&world, "x", "revoked");
+}
+
+#[test]
 fn a_host_whose_journal_outlived_its_entries_is_told_to_fail_over() {
     let world = World::new(3);
     world.back_up(0);

@@ -234,6 +234,8 @@ impl Life {
             Some(NodeError::Copy(CopyError::Backdated(_))) => {
                 self.happened.contains("clock step") || self.happened.contains("restore")
             }
+            // The election conflicts with a cosignature of one of its signers, who forgot it in the restore.
+            Some(NodeError::Copy(CopyError::LostSettled(_))) => self.happened.contains("restore"),
             Some(NodeError::Copy(error)) if error.is_misconduct() => {
                 self.world.has_forked.load(SeqCst)
             }
@@ -419,16 +421,37 @@ impl Life {
                 if members.iter().all(|member| is_allowed(self, *member)) {
                     return host;
                 }
-            } else if round > 1 {
+            }
+            if round > 1 {
                 // "If the host stays down, start a failover."
-                let candidate = members[round % members.len()];
-                self.note("stand", candidate, self.world.stand(candidate));
-                for member in self.world.members().filter(|member| *member != candidate) {
-                    self.note("support", member, self.world.support(member, candidate));
-                }
+                self.campaign(members[round % members.len()]);
             }
         }
         panic!("invariant 5: the group can't decide");
+    }
+
+    /// Stands for election, and again for the next term while a member has endorsed another host for this one.
+    fn campaign(&mut self, candidate: usize) {
+        let term = self.world.view(candidate).state.term;
+        for _ in 0..32 {
+            if self
+                .note("stand", candidate, self.world.stand(candidate))
+                .is_some()
+            {
+                return;
+            }
+            let mut is_too_low = false;
+            for member in self.world.members().filter(|member| *member != candidate) {
+                let outcome = self.world.support(member, candidate);
+                is_too_low |= outcome
+                    .as_ref()
+                    .is_err_and(|error| error.code() == "host.promised");
+                self.note("support", member, outcome);
+            }
+            if !is_too_low || self.world.view(candidate).state.term > term {
+                return;
+            }
+        }
     }
 
     fn check_statements(&self, host: usize) {
