@@ -129,6 +129,21 @@ fn g15_nothing_is_recorded_by_a_clock_that_jumps() {
 }
 
 #[test]
+fn a_confirmation_does_not_cover_a_later_jump() {
+    let dir = tempfile::tempdir().unwrap();
+    let group = almost_decided();
+    let clock = Clock::at(group.now);
+    let ledger = Ledger::with_writer(group.writer_in(dir.path()), clock.options()).unwrap();
+    ledger.pause_deadlines(true);
+    ledger.confirm_time();
+    clock.shift(24 * 30);
+    let refused = ledger.submit(Command::RecordState).unwrap_err();
+    assert_eq!(refused.code(), "clock.jumped");
+    ledger.confirm_time();
+    ledger.submit(Command::RecordState).unwrap();
+}
+
+#[test]
 fn a_trusted_clock_can_pass_a_deadline_and_a_paused_writer_leaves_it_unrecorded() {
     let dir = tempfile::tempdir().unwrap();
     let group = almost_decided();

@@ -51,7 +51,7 @@ pub enum JournalError {
     /// The key has signed for a host of this term.
     #[error(
         "this key has endorsed the host of term {term}, so it cannot sign for another host in that term or an \
-         earlier one"
+         earlier one; a candidate reaches a later term by running `althing host stand` again"
     )]
     Promised {
         /// The term.
