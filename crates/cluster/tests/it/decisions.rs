@@ -22,6 +22,8 @@ fn four_nodes_have_one_ledger() {
         (0, &"recorded".into()),
         "{ordered}"
     );
+    // A node that has yet to apply that height would report the command as just recorded.
+    cluster.wait_until_equal(&[2, 3], 1);
     let again = cluster.submit(3, command.clone()).unwrap();
     assert!(
         matches!(again, CommandOutcome::Unchanged { .. }),
