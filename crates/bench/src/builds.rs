@@ -20,8 +20,8 @@ pub fn measure() -> Outcome {
 
 fn checks(build: &Path) -> Outcome {
     let (their_dir, our_dir) = (with_grant()?, with_grant()?);
-    let serve_theirs = command(their_dir.path(), "serve --log error --listen")?;
-    let theirs = listening(&mut with_build(build, &serve_theirs))?;
+    let serve_theirs = command(their_dir.path(), "serve --log error")?;
+    let theirs = listening(with_build(build, &serve_theirs).arg("--listen"))?;
     let ours = serve(our_dir.path())?;
     let request = |_| {
         "GET /v1/check?kind=model&subject=did:example:x&context=environment=prod HTTP/1.1\r\nhost: localhost\r\n\r\n".to_owned()
