@@ -29,19 +29,10 @@ const SEARCHED_ROWS: u64 = 8;
 /// Inputs have no default; their usual names only cause a warning.
 #[inline]
 pub(super) fn default_role(name: &str) -> Option<(LogMember, u8)> {
-    // A table and no branch for separators, because this runs for every field of every row.
-    const FOLDED: [Option<u8>; 256] = {
-        let (mut table, mut byte) = ([None; 256], 0);
-        while byte < 256 {
-            table[byte] = fold(byte as u8);
-            byte += 1;
-        }
-        table
-    };
-    let (mut folded, mut length) = ([0; 13], 0);
-    for byte in name.bytes().map(|byte| FOLDED[usize::from(byte)]) {
-        *folded.get_mut(length)? = byte.unwrap_or_default();
-        length += usize::from(byte.is_some());
+    let (mut folded, mut length) = ([0; 12], 0);
+    for byte in name.bytes().filter_map(fold) {
+        *folded.get_mut(length)? = byte;
+        length += 1;
     }
     Some(match &folded[..length] {
         b"about" => (About, 0),

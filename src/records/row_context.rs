@@ -76,13 +76,7 @@ impl<'a> ContextReader<'a> {
             .get(LogMember::Model)
             .filter(|_| form.subject.is_none())
             .unwrap_or_default();
-        let known = if form.subject.is_some() {
-            // The only entry. Looking it up costs 4 % of an import.
-            self.subjects.first().map(|_| 0)
-        } else {
-            self.subjects.get_index_of(model)
-        };
-        let index = known.unwrap_or_else(|| {
+        let index = self.subjects.get_index_of(model).unwrap_or_else(|| {
             let keys = SubjectKeys::new(self.options, self.state, &unquoted(model));
             self.subjects.insert_full(model.to_owned(), keys).0
         });
