@@ -44,10 +44,17 @@ use session::CliSession;
 /// Runs the command that the process was started with.
 #[must_use]
 pub fn main() -> ExitCode {
+    main_with_version(env!("CARGO_PKG_VERSION"))
+}
+
+/// Like [`main`], with the text that `--version` prints.
+#[doc(hidden)]
+#[must_use]
+pub fn main_with_version(version: &'static str) -> ExitCode {
     if let Some(code) = enforcement::helpers::main() {
         return code;
     }
-    let matches = overview::command().try_get_matches();
+    let matches = overview::command().version(version).try_get_matches();
     let arguments = match matches.and_then(|matches| CliArgs::from_arg_matches(&matches)) {
         Ok(arguments) => arguments,
         Err(rejection) => match first_release::retry(rejection) {

@@ -6,6 +6,15 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+/// The version, with the commit if this is built from a Git checkout. It is read here rather than in a build script,
+/// so that a new commit recompiles only this file.
+const VERSION: &str = git_version::git_version!(
+    args = ["--always", "--abbrev=7", "--exclude=*"],
+    prefix = concat!(env!("CARGO_PKG_VERSION"), " ("),
+    suffix = ")",
+    fallback = env!("CARGO_PKG_VERSION"),
+);
+
 fn main() -> ExitCode {
-    althing_cli::main()
+    althing_cli::main_with_version(VERSION)
 }
