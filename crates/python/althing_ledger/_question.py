@@ -21,6 +21,10 @@ _unsaved: dict[Path, int] = {}
 """The times of denials that could not be written to disk."""
 
 
+class UnknownSubject(NotAllowed):
+    """A denial only because the group never decided on this name."""
+
+
 class Question:
     """Whether a subject may act in a context."""
 
@@ -48,7 +52,10 @@ class Question:
         deliver_meanwhile()
         if answer.get("allowed") is not True:
             self._remember(for_all_contexts=answer.get("reason") not in (None, "out-of-scope"))
-            raise NotAllowed(answer.get("sentence") or answer.get("detail"))
+            sentence = answer.get("sentence") or answer.get("detail")
+            # Without a grant, only the sentence tells of a freeze.
+            is_stopped = answer.get("local_denial") or " is frozen until " in str(sentence)
+            raise (UnknownSubject if answer.get("reason") == "no-grant" and not is_stopped else NotAllowed)(sentence)
         self._forget(asked_at)
         return dict(answer["obligations"])
 

@@ -2,6 +2,8 @@
 
 import json
 import os
+import socket
+import ssl
 from contextlib import closing, suppress
 from http.client import HTTPConnection, HTTPException, HTTPSConnection, InvalidURL
 from pathlib import Path
@@ -10,6 +12,9 @@ from urllib.parse import quote, urlsplit
 
 TIMEOUT = 2.0
 """The longest wait for the server, in seconds."""
+
+_answered: set[str] = set()
+"""The addresses at which this process has reached an Althing server."""
 
 
 class NotAllowed(PermissionError):
@@ -42,10 +47,21 @@ def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
         raise
     except InvalidURL as error:  # A typo would otherwise be an outage that never ends.
         raise Rejected(f"ALTHING_URL: expected a URL such as http://127.0.0.1:8460: {error}") from error
-    except (OSError, HTTPException, ValueError) as error:
+    except (ConnectionResetError, BrokenPipeError, ssl.SSLEOFError, socket.gaierror) as error:
+        raise _ambiguous(f"{address()} does not answer: {error}") from error
+    except ssl.SSLCertVerificationError as error:
+        advice = "check the host name in ALTHING_URL, or set SSL_CERT_FILE to the certificate's issuer"
+        raise Rejected(f"the certificate of {address()} is not trusted: {error.verify_message}; {advice}") from error
+    except (ssl.SSLError, HTTPException, ValueError) as error:
+        advice = "check the port in ALTHING_URL, and whether it needs http or https"
+        raise Rejected(f"{address()} uses another protocol: {error!r}; {advice}") from error
+    except OSError as error:
         raise Unreachable(f"{address()} does not answer: {error}") from error
+    if status == 200 and ("allowed" in answer or "recorded" in answer):
+        _answered.add(address())
+        return answer
     # A wrong or too long request stays so. All else passes: a token that is missing, a full disk, a proxy without a server.
-    if (status == 200 and ("allowed" in answer or "recorded" in answer)) or status in (400, 413):
+    if status in (400, 413):
         return answer
     if answer.get("code") == "record.kind":  # An older server takes no events, and they must not block the spool.
         return answer
@@ -53,13 +69,23 @@ def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
     # A server that is up and declines to decide may know that it has missed a revocation.
     kind = str(answer.get("type"))
     declines = kind.startswith("urn:althing:problem:") and not kind.startswith("urn:althing:problem:limit.")
-    failure = Rejected if declines or status in (401, 403) else Unreachable
-    raise failure(f"{address()} answers with status {status}: {problem}")
+    message = f"{address()} answers with status {status}: {problem}"
+    if status == 200:
+        raise _ambiguous(message)
+    is_outage = not declines and status in (408, 429, 500, 502, 503, 504)
+    raise Unreachable(message) if is_outage else Rejected(message)
+
+
+def _ambiguous(message: str) -> Unreachable:
+    """A crash and a wrong address can look alike, so this is an outage only if the address has worked before."""
+    if address() in _answered:
+        return Unreachable(message)
+    return Rejected(f"{message}; check ALTHING_URL, and whether it needs http or https")
 
 
 def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
     url = urlsplit(address())
-    if not url.hostname:
+    if not url.hostname or url.scheme not in ("http", "https"):
         raise InvalidURL(f"found {address()!r}")
     connect = HTTPSConnection if url.scheme == "https" else HTTPConnection
     headers = {"Content-Type": "application/json"}

@@ -38,9 +38,9 @@ class Ledger:
     def records(self, *which: str) -> list[dict]:
         return [json.loads(line) for line in self.run("records", "find", *which).splitlines()]
 
-    def start(self) -> None:
+    def start(self, *options: str) -> None:
         places = [f"--{name}={self.directory / name}" for name in ("ledger", "keys")]
-        command = [os.environ.get("ALTHING", "althing"), "serve", *places]
+        command = [os.environ.get("ALTHING", "althing"), "serve", *places, *options]
         self.server = subprocess.Popen(
             [*command, "--listen", self.address, "--log", "error"], stdout=subprocess.DEVNULL
         )

@@ -1,0 +1,91 @@
+"""A misconfigured connection is not an outage, so it never runs the model."""
+
+import socket
+import subprocess
+import threading
+from contextlib import contextmanager
+from socketserver import StreamRequestHandler, TCPServer
+
+import pytest
+from conftest import MODEL
+
+import althing_ledger as althing
+from althing_ledger import _server
+
+
+@pytest.fixture
+def runs(monkeypatch, tmp_path_factory):
+    """Whether the model runs in a new process that has this URL and no remembered denial."""
+
+    def call(url):
+        monkeypatch.setenv("ALTHING_URL", url)
+        monkeypatch.setenv("ALTHING_STATE", str(tmp_path_factory.mktemp("state")))
+        monkeypatch.setattr(_server, "_answered", set())
+        try:
+            return althing.audited(MODEL, version="4.0", environment="prod")(lambda: True)()
+        except althing.Unreachable:
+            return False
+
+    return call
+
+
+@contextmanager
+def replying(reply):
+    class Handler(StreamRequestHandler):
+        def handle(self):
+            while self.rfile.readline().strip():
+                pass
+            self.wfile.write(reply)
+
+    with TCPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_address[1]}"
+        server.shutdown()
+
+
+def test_a_wrong_scheme_or_path_never_runs_the_model(ledger, runs):
+    assert runs(f"http://{ledger.address}")
+    for url in (f"https://{ledger.address}", f"htps://{ledger.address}", f"http://{ledger.address}/v1"):
+        assert not runs(url), url
+
+
+def test_an_untrusted_certificate_never_runs_the_model(founded, runs, monkeypatch, tmp_path):
+    certificate, key = str(tmp_path / "certificate.pem"), str(tmp_path / "key.pem")
+    names = ["-subj", "/CN=test", "-addext", "subjectAltName=IP:127.0.0.1"]
+    create = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate, *names]
+    subprocess.run(create, check=True, capture_output=True)
+    founded.start("--tls-cert", certificate, "--tls-key", key)
+    try:
+        assert not runs(f"https://{founded.address}")
+        assert not runs(f"http://{founded.address}")
+        monkeypatch.setenv("SSL_CERT_FILE", certificate)
+        assert runs(f"https://{founded.address}")
+        assert not runs(f"https://{founded.address.replace('127.0.0.1', 'localhost')}")
+    finally:
+        founded.kill()
+
+
+@pytest.mark.parametrize(
+    ("reply", "is_outage"),
+    [
+        (b"HTTP/1.0 301 Moved\r\n\r\n", False),
+        (b"HTTP/1.0 404 Not Found\r\n\r\n", False),
+        (b"HTTP/1.0 200 OK\r\n\r\n<html>", False),
+        (b"SSH-2.0\r\n", False),
+        (b"", False),
+        (b"HTTP/1.0 502 Bad Gateway\r\n\r\n", True),
+    ],
+)
+def test_another_program_at_the_address_is_not_an_outage(runs, reply, is_outage):
+    with replying(reply) as url:
+        assert runs(url) == is_outage
+
+
+def test_an_unknown_host_is_an_outage_only_after_an_answer(ledger, runs, monkeypatch):
+    def unknown(*_):
+        raise socket.gaierror(socket.EAI_NONAME, "unknown")
+
+    assert runs(f"http://{ledger.address}")
+    monkeypatch.setattr(socket, "getaddrinfo", unknown)
+    assert althing.audited(MODEL)(lambda: True)()
+    assert not runs(f"http://{ledger.address}")
