@@ -4,13 +4,23 @@ use std::fmt;
 use std::str::FromStr;
 
 use crate::rules::action::FreezeTarget;
+use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
 use crate::rules::state::State;
 use crate::values::id::Subject;
+use crate::values::scope::Context;
 use crate::values::text::serde_as_text;
 
 /// Bounds the search for a near match, which runs on every check of an unknown subject.
 const MAX_CANDIDATES: usize = 2_000;
+
+/// The prefixes with which gateways such as LiteLLM choose a provider or an API. Some are also publishers' names.
+const PROVIDERS: &str = "ai21 anthropic azure azure_ai azure_text baseten bedrock cerebras cloudflare codestral cohere \
+    cohere_chat custom_openai dashscope databricks deepinfra deepseek docker_model_runner fireworks_ai gemini github \
+    github_copilot groq hosted_vllm huggingface litellm_proxy llamafile lm_studio meta_llama minimax mistral moonshot \
+    nebius novita nscale nvidia_nim oci ollama ollama_chat openai openai_like openrouter ovhcloud perplexity replicate \
+    responses sagemaker sagemaker_chat sambanova scaleway snowflake text-completion-openai together_ai triton \
+    vercel_ai_gateway vertex_ai vertex_ai_beta vllm voyage watsonx xai xinference zai";
 
 /// A DID, a URN, or a bare name such as `gpt-4o`, which stands for `urn:model:NAME` or `urn:agent:NAME`.
 ///
@@ -150,6 +160,36 @@ impl fmt::Display for SubjectName {
 }
 
 serde_as_text!(SubjectName, "a name, DID or URN");
+
+/// The model that a log names, such as `hosted_vllm/openai/gpt-oss-20b`, if the group has decided on it.
+///
+/// The group may have spelled it with any number of the provider prefixes removed. If it used several spellings, one
+/// that is stopped comes first, so that a grant for another does not hide a revocation.
+pub(crate) fn logged_model(state: &State, name: &str) -> Option<Subject> {
+    let spellings = std::iter::successors(Some(name), |name| {
+        let (prefix, rest) = name.split_once('/')?;
+        PROVIDERS
+            .split(' ')
+            .any(|provider| provider == prefix)
+            .then_some(rest)
+    });
+    // Bounds the work for a name that only repeats prefixes.
+    let names = spellings
+        .take(8)
+        .filter_map(|name| name.parse::<SubjectName>().ok());
+    let known = names.map(|name| name.as_model).filter(|subject| {
+        !state.grants.of(GrantKind::Model, subject).is_empty() || has_own_freeze(state, subject)
+    });
+    known.min_by_key(|subject| {
+        let verdict = state
+            .grants
+            .check(GrantKind::Model, subject, &Context::default(), state.now);
+        matches!(
+            verdict.reason,
+            CheckReason::Granted | CheckReason::OutOfScope
+        )
+    })
+}
 
 fn is_granted_or_proposed(state: &State, kind: GrantKind, subject: &Subject) -> bool {
     let open = state.proposals.open();

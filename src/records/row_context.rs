@@ -11,6 +11,8 @@ use super::paths::select;
 use super::report::{Problem, excerpt};
 use super::row::Row;
 use super::{LogMember, LogOptions, LogReport, RecordMark};
+use crate::names::logged_model;
+use crate::rules::kind::GrantKind;
 use crate::rules::state::State;
 use crate::values::id::Subject;
 use crate::values::scope::{Context, ScopeKey};
@@ -169,7 +171,10 @@ impl SubjectKeys {
         let kinds = grant_kinds(form.kind);
         // A log may name subjects as the group does.
         let named = form.subject.as_ref().or_else(|| form.subjects.get(model));
-        let subject = named.cloned().or_else(|| model.parse().ok());
+        let subject = named
+            .cloned()
+            .or_else(|| model.parse().ok())
+            .or_else(|| logged_model(state, model).filter(|_| kinds.contains(&GrantKind::Model)));
         let ids = kinds
             .iter()
             .filter_map(|kind| Some(grants.of(*kind, subject.as_ref()?)))
