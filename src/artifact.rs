@@ -28,6 +28,9 @@ const IGNORED: [&str; 5] = [
 /// Holds download timestamps, which differ between two downloads of one revision.
 const DOWNLOAD_CACHE: &str = ".cache/huggingface/";
 
+/// Belongs to the file system at the top of a volume, and only root can read it.
+const LOST_AND_FOUND: &str = "lost+found/";
+
 /// The identity of a model's file or folder.
 ///
 /// ```no_run
@@ -43,6 +46,7 @@ pub struct Artifact {
     digest: Digest,
     layout: Option<String>,
     with_cache: Option<Digest>,
+    files: BTreeMap<String, Digest>,
 }
 
 impl From<Digest> for Artifact {
@@ -51,6 +55,7 @@ impl From<Digest> for Artifact {
             digest,
             layout: None,
             with_cache: None,
+            files: BTreeMap::new(),
         }
     }
 }
@@ -75,16 +80,21 @@ impl Artifact {
         let files = list_files(path.as_ref())?;
         let (mut done, total) = (0, files.values().map(|(_, bytes)| bytes).sum());
         let (mut contents, mut with_cache, mut layout) = (Vec::new(), Vec::new(), Vec::new());
+        let mut hashes = BTreeMap::new();
         for (name, (path, _)) in &files {
             let hash = hash_file(path, |bytes| {
                 done += bytes;
                 progress(done, total);
             });
-            let hash = hash.map_err(|error| about(path, &error))?;
+            let hash = match hash {
+                Err(error) if is_dispensable(name, &error) => continue,
+                hash => hash.map_err(|error| about(path, &error))?,
+            };
             with_cache.extend(hash);
             if !name.starts_with(DOWNLOAD_CACHE) {
                 contents.extend(hash);
                 layout.extend(name.bytes().chain([0]).chain(hash));
+                hashes.insert(name.clone(), Digest::from_bytes(hash));
             }
         }
         if contents.is_empty() {
@@ -97,6 +107,7 @@ impl Artifact {
             digest,
             layout: is_folder.then(|| format!("{prefix}{}", Digest::of(&layout))),
             with_cache: (with_cache != contents).then(|| Digest::of(&with_cache)),
+            files: if is_folder { hashes } else { BTreeMap::new() },
         })
     }
 
@@ -110,6 +121,11 @@ impl Artifact {
     #[must_use]
     pub fn layout(&self) -> Option<&str> {
         self.layout.as_deref()
+    }
+
+    /// The relative path and SHA-256 of each file in a folder's digest, in order.
+    pub fn files(&self) -> impl Iterator<Item = (&str, Digest)> {
+        self.files.iter().map(|(name, hash)| (name.as_str(), *hash))
     }
 
     /// Allows these files in a grant's scope.
@@ -138,6 +154,23 @@ impl Artifact {
     }
 }
 
+/// The relative paths of the files that a folder's digest covers, without hashing them.
+///
+/// # Errors
+/// If the folder can't be read, or holds anything but folders, files and symlinks to files.
+pub fn file_names(folder: impl AsRef<Path>) -> io::Result<Vec<String>> {
+    let names = list_files(folder.as_ref())?.into_keys();
+    Ok(names
+        .filter(|name| !name.is_empty() && !name.starts_with(DOWNLOAD_CACHE))
+        .collect())
+}
+
+/// Whether an entry that a service user cannot read is no part of the model.
+fn is_dispensable(name: &str, error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::PermissionDenied
+        && (name == LOST_AND_FOUND || name.starts_with(DOWNLOAD_CACHE))
+}
+
 /// Paths and sizes by relative name. A single file has the empty name.
 fn list_files(root: &Path) -> io::Result<BTreeMap<String, (PathBuf, u64)>> {
     let (mut files, metadata) = (BTreeMap::new(), fs::metadata(root)?);
@@ -147,7 +180,11 @@ fn list_files(root: &Path) -> io::Result<BTreeMap<String, (PathBuf, u64)>> {
     }
     let mut folders = vec![(String::new(), root.to_owned())];
     while let Some((parent, folder)) = folders.pop() {
-        for entry in fs::read_dir(&folder).map_err(|error| about(&folder, &error))? {
+        let entries = match fs::read_dir(&folder) {
+            Err(error) if is_dispensable(&parent, &error) => continue,
+            entries => entries.map_err(|error| about(&folder, &error))?,
+        };
+        for entry in entries {
             let entry = entry?;
             let (name, path) = (entry.file_name(), entry.path());
             let refuse = |problem: &str| about(&path, &io::Error::other(problem));

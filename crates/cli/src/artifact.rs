@@ -1,5 +1,8 @@
 //! `althing artifact`, and the `--artifact` option of other commands.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::fs;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -10,13 +13,15 @@ use serde::Serialize;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
-use althing::artifact::Artifact;
+use crate::style::escaped;
+use althing::artifact::{Artifact, file_names};
 use althing::values::digest::Digest;
 
 /// Arguments of `artifact`.
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
     "  althing artifact ./triage-1.2
+  althing artifact ./triage-1.2 --json | jq .files     # each file's SHA-256, to compare two copies
 
 Prints the OpenSSF Model Signing digest of the files' contents. For a folder, the layout value,
 which also covers file names, goes to standard error. Compare both with a proposal before you vote."
@@ -30,6 +35,7 @@ pub struct ArtifactArgs {
 struct ArtifactReport<'a> {
     sha256: Digest,
     layout: Option<&'a str>,
+    files: BTreeMap<&'a str, Digest>,
 }
 
 impl CommandReport for ArtifactReport<'_> {
@@ -44,12 +50,36 @@ impl CommandReport for ArtifactReport<'_> {
 pub fn run(args: &ArtifactArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
     let artifact = read(&args.path)?;
     let (sha256, layout) = (artifact.digest(), artifact.layout());
-    output.show(&ArtifactReport { sha256, layout })?;
+    let files = artifact.files().collect();
+    output.show(&ArtifactReport {
+        sha256,
+        layout,
+        files,
+    })?;
     // Scripts capture standard output as the digest.
     if let Some(layout) = layout {
         output.note(layout);
     }
     Ok(ExitReason::Ok)
+}
+
+/// Helps to find why a folder is not the approved one. A grant holds only digests, so the newest files are the best lead.
+pub fn mismatch_hint(folder: &str) -> Option<String> {
+    let mut names = file_names(folder).ok().filter(|names| !names.is_empty())?;
+    names.sort_by_cached_key(|name| {
+        let metadata = fs::metadata(Path::new(folder).join(name));
+        Reverse(metadata.and_then(|metadata| metadata.modified()).ok())
+    });
+    let newest: Vec<_> = names
+        .iter()
+        .take(3)
+        .map(|name| escaped(name).to_string())
+        .collect();
+    Some(format!(
+        "every file in the folder counts, and the most recently changed are {}; \
+         `althing artifact FOLDER --json` lists each file's SHA-256, to compare with an approved copy",
+        newest.join(", ")
+    ))
 }
 
 /// Parses a digest, or hashes a path, with progress on a terminal.

@@ -196,6 +196,11 @@ pub fn run(
     let question = Question::new(asked.kind, &subject, &context);
     let (answer, found) = ask_ledger(question, asked.past, asked.group, session)?;
     let exit = exit(answer.allowed);
+    if answer.outside.iter().any(|key| key.as_str() == "artifact")
+        && let Some(hint) = asked.artifact.as_deref().and_then(artifact::mismatch_hint)
+    {
+        output.note(&format!("hint: {hint}"));
+    }
     if asked.why {
         output.report(&answer.why(&found.settled()));
     } else {

@@ -1,5 +1,6 @@
 //! Where a wrapper gets decisions and leaves evidence: a local ledger, or the server in `ALTHING_URL`.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::io::{self, Write as _};
 use std::path::Path;
@@ -31,6 +32,8 @@ pub struct Decision {
     pub allowed: bool,
     pub sentence: String,
     pub grant: Option<GrantId>,
+    pub obligations: BTreeMap<String, u64>,
+    pub outside: BTreeSet<String>,
     kind: GrantKind,
     subject: Subject,
     reason: CheckReason,

@@ -49,7 +49,14 @@ fn launch(mut args: impl Iterator<Item = OsString>) -> Option<ExitCode> {
     if getppid() != wrapper {
         return Some(ExitCode::FAILURE);
     }
-    let error = Command::new(&program).args(args).exec();
+    let mut command = Command::new(&program);
+    // systemd addresses its sockets and its watchdog to one process id, which is the wrapper's.
+    for variable in ["LISTEN_PID", "WATCHDOG_PID"] {
+        if env::var(variable).is_ok_and(|pid| parse_pid(&pid) == wrapper) {
+            command.env(variable, std::process::id().to_string());
+        }
+    }
+    let error = command.args(args).exec();
     let _ = writeln!(io::stderr(), "error: cannot start {program:?}: {error}");
     // The exit codes that shells use.
     let is_missing = error.kind() == io::ErrorKind::NotFound;

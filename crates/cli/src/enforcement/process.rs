@@ -25,11 +25,21 @@ pub const TICK: Duration = Duration::from_millis(20);
 /// How long to wait after SIGKILL. A process that is stuck in a driver may never exit.
 const KILL_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The time that a command's other processes get to end by themselves, or to finish detaching.
+const SETTLING: Duration = Duration::from_millis(300);
+
 /// Signals that a terminal sends to the whole job.
 const FOR_GROUP: [Signal; 4] = [Signal::INT, Signal::QUIT, Signal::WINCH, Signal::TSTP];
 
 /// Signals that a server handles itself and passes to its workers as it sees fit.
 const FOR_LEADER: [Signal; 4] = [Signal::TERM, Signal::USR1, Signal::USR2, Signal::ALARM];
+
+/// What still runs after the command has ended.
+pub enum Leftovers {
+    InGroup,
+    /// A process that left the group, as a daemon does.
+    Detached,
+}
 
 /// A running command. Dropping it without [`stop`](Self::stop) kills its group.
 pub struct Supervised {
@@ -55,6 +65,8 @@ impl Supervised {
         // Descendants that leave the group come back to us as orphans.
         #[cfg(target_os = "linux")]
         let _ = rustix::process::set_child_subreaper(Some(getpid()));
+        // If the parent left SIGCHLD ignored, the kernel would discard the exit status. A handler undoes that.
+        listen_for(Signal::CHILD)?;
         let mut watchdog = watchdog()?;
         let unrelated = children();
         let signals = FOR_GROUP.into_iter().chain(FOR_LEADER).map(listen_for);
@@ -136,6 +148,36 @@ impl Supervised {
         let _ = kill_process_group(self.leader, signal);
     }
 
+    /// Call this after the command has ended.
+    pub fn leftovers(&mut self) -> Option<Leftovers> {
+        let started = Instant::now();
+        while started.elapsed() < SETTLING && !self.is_gone() {
+            thread::sleep(TICK);
+        }
+        if self.is_gone() {
+            return None;
+        }
+        let mut groups = self.adopted().into_iter().filter_map(group_of);
+        let is_detached = groups.any(|group| group != self.leader);
+        Some(if is_detached {
+            Leftovers::Detached
+        } else {
+            Leftovers::InGroup
+        })
+    }
+
+    fn adopted(&self) -> Vec<Pid> {
+        let mut adopted = children();
+        adopted.retain(|pid| !self.unrelated.contains(pid));
+        adopted
+    }
+
+    fn is_gone(&mut self) -> bool {
+        self.reap();
+        test_kill_process_group(self.leader) == Err(rustix::io::Errno::SRCH)
+            && self.adopted().is_empty()
+    }
+
     /// Ends whatever is left of the command: SIGTERM, then SIGKILL after `grace`.
     pub fn stop(mut self, grace: Duration) -> Result<(), CliError> {
         let is_gone = self.signal_and_wait(Signal::TERM, grace)
@@ -162,17 +204,13 @@ impl Supervised {
         self.signal_group(signal);
         self.signal_group(Signal::CONT);
         loop {
-            self.reap();
-            let mut adopted = children();
-            adopted.retain(|pid| !self.unrelated.contains(pid));
-            for group in adopted.iter().copied().filter_map(group_of) {
+            for group in self.adopted().into_iter().filter_map(group_of) {
                 if !signaled.contains(&group) && !group.is_init() {
                     let _ = kill_process_group(group, signal);
                     signaled.push(group);
                 }
             }
-            let is_empty = test_kill_process_group(self.leader) == Err(rustix::io::Errno::SRCH);
-            if is_empty && adopted.is_empty() {
+            if self.is_gone() {
                 return true;
             }
             if started.elapsed() >= timeout {

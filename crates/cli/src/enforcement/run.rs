@@ -11,7 +11,8 @@ use clap::Args;
 use uuid::Uuid;
 
 use super::authority::{Authority, Decision, warn};
-use super::process::{Supervised, TICK};
+use super::process::{Leftovers, Supervised, TICK};
+use crate::artifact;
 use crate::commands::check::context_of;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
@@ -21,6 +22,9 @@ use althing::{Context, GrantKind, Subject, SubjectName};
 
 /// The time after which a check that has not returned counts as unavailable.
 const HUNG: Duration = Duration::from_secs(5);
+
+/// A command that succeeds within this time and leaves a detached process behind is taken for a daemon's launcher.
+const STARTUP: Duration = Duration::from_secs(30);
 
 /// Arguments of `run`.
 #[derive(Debug, Args)]
@@ -63,6 +67,7 @@ fn seconds(text: &str) -> Result<Duration, &'static str> {
 
 enum Ending {
     Exited(u8),
+    Daemonized,
     Denied(Decision),
     Unavailable(CliError),
 }
@@ -79,11 +84,11 @@ pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError>
     let decision = authority.decide(kind, &subject, &context)?;
     if !decision.allowed {
         authority.count_denied_start(session.ledger_dir(), &decision, &context);
-        return Err(CliError::new(
-            ExitReason::Refused,
-            "run.denied",
-            decision.sentence,
-        ));
+        let mut error = CliError::new(ExitReason::Refused, "run.denied", decision.sentence);
+        if decision.outside.contains("artifact") {
+            error.hint = args.artifact.as_deref().and_then(artifact::mismatch_hint);
+        }
+        return Err(error);
     }
 
     let mut process = Supervised::start(&args.command, Stdio::inherit)?;
@@ -97,6 +102,12 @@ pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError>
     })?;
     let (detail, outcome) = match ending {
         Ending::Exited(code) => (format!("exit code {code}"), Ok(ExitReason::Command(code))),
+        Ending::Daemonized => {
+            let message = "the command put itself in the background, so it was stopped";
+            let error = CliError::new(ExitReason::Failure, "run.daemonized", message)
+                .hint("keep it in the foreground, with an option such as --foreground or nginx's -g 'daemon off;'");
+            ("daemonized".to_owned(), Err(error))
+        }
         Ending::Denied(decision) => {
             let message = format!("stopped the command. {}", decision.sentence);
             let error = CliError::new(ExitReason::Refused, "run.stopped", message);
@@ -159,6 +170,18 @@ fn follow(
     receiver
 }
 
+fn after_exit(process: &mut Supervised, code: u8, lifetime: Duration) -> Ending {
+    match process.leftovers() {
+        Some(Leftovers::Detached) if code == 0 && lifetime < STARTUP => return Ending::Daemonized,
+        Some(_) => warn(
+            "stopping the processes that the command left behind",
+            "a server must stay in the foreground",
+        ),
+        None => {}
+    }
+    Ending::Exited(code)
+}
+
 fn supervise(
     process: &mut Supervised,
     decisions: &Receiver<Result<Decision, CliError>>,
@@ -166,9 +189,10 @@ fn supervise(
 ) -> Ending {
     // Counted in ticks, so that the time of a suspended job is no outage.
     let (mut silence, mut outage_since) = (Duration::ZERO, None);
+    let started = Instant::now();
     loop {
         if let Some(code) = process.poll() {
-            return Ending::Exited(code);
+            return after_exit(process, code, started.elapsed());
         }
         let error = match decisions.try_recv() {
             Ok(Ok(decision)) if decision.allowed => {

@@ -1,5 +1,7 @@
 //! `althing run` and `althing mcp` around real processes, on the machine's clock.
 
+mod mcp;
+
 use std::io::{BufRead as _, BufReader, Read, Write as _};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
@@ -289,96 +291,48 @@ fn an_outage_prevents_a_start_but_stops_a_command_only_after_the_tolerance() {
     assert!(group.stop_report()["stopped_at"].is_string());
 }
 
-fn call(params: &str) -> String {
-    format!(r#"{{"jsonrpc":"2.0","id":7,"method":"tools/call","params":{params}}}"#)
-}
-
-fn pay(arguments: &str) -> String {
-    call(&format!(r#"{{"name":"pay","arguments":{arguments}}}"#))
-}
-
-/// With `cat` as the server, whatever is forwarded comes back unchanged.
+#[cfg(target_os = "linux")]
 #[test]
-fn tool_calls_are_checked_and_recorded() {
-    const SCOPE: &str = "--scope tool=pay --scope tool=resources/read --scope max_amount=100";
-    for is_remote in [false, true] {
-        let group = Group::granting("authorize-model other");
-        let parent = group.decide("authorize-agent booker");
-        group.decide(&format!("delegation helper --parent {parent} {SCOPE}"));
-        let (line, server) = (
-            "mcp helper --map amount=total -- cat",
-            is_remote.then(|| group.serve()),
-        );
-        let mut mcp = server.as_ref().map_or_else(
-            || group.start(line),
-            |(_, url)| group.start_remote(url, line),
-        );
-        let allowed = pay(r#"{"total":19.99,"account":123456789012345678901234567890}"#);
-        let (read, list) = (
-            r#"{"id":1,"method":"resources/read"}"#,
-            r#"{"id":1,"method":"tools/list"}"#,
-        );
-        for message in [&allowed, read, list] {
-            assert_eq!(mcp.send(message).line(), message);
-        }
-        for message in [
-            call(r#"{"name":"delete"}"#),
-            pay(r#"{"total":100.000000000000000001}"#),
-            pay(r#"{"total":"5000"}"#),
-            pay(r#"{"total":[5000]}"#),
-            pay(r#"{"Total":5000}"#),
-        ] {
-            let response = mcp.send(&message).json();
-            assert_eq!(
-                (&response["id"], &response["result"]["isError"]),
-                (&json!(7), &json!(true)),
-                "{message}"
-            );
-        }
-        group.decide("emergency-freeze helper");
-        assert!(mcp.send(&allowed).line().contains("frozen"));
-        assert_eq!(mcp.send(read).json()["error"]["code"], 403);
-        assert_eq!(mcp.send(list).line(), list);
-        mcp.child.stdin.take();
-        assert_eq!(mcp.exit_code(), Some(0));
-        if let Some((server, _)) = server {
-            server.signal(Signal::TERM);
-            assert_eq!(server.exit_code(), Some(0));
-        }
-        assert_eq!(group.stop_report()["denied"], 2);
-        let records = group.run("records find").stdout;
-        assert_eq!(
-            records.matches(r#""reason":"granted""#).count(),
-            2,
-            "{records}"
-        );
-        assert!(!records.contains("account"));
-    }
+fn the_exit_code_passes_through_although_the_parent_ignores_sigchld() {
+    let group = Group::granting("authorize-model triage");
+    let parent = "bash -c 'trap \"\" CHLD; exec \"$0\" run triage -- sh -c \"exit 7\"'";
+    let line = format!("run triage -- {parent} {}", env!("CARGO_BIN_EXE_althing"));
+    assert_eq!(group.start(&line).exit_code(), Some(7));
 }
 
 #[test]
-fn messages_that_a_server_could_read_differently_are_not_forwarded() {
-    let group = Group::granting("authorize-agent booker");
-    let mut mcp = group.start("mcp booker -- cat");
-    for message in [
-        format!("[{}]", pay("{}")),
-        pay("{}").repeat(2),
-        pay("{}").replace("method", "Method"),
-        pay("{}").replace("arguments", "argumentſ"),
-        pay(r#"{"to":[{"a":1,"A":2}]}"#),
-        pay(r#""{}""#),
-        call(r#"{"name":"delete","n\u0061me":"pay"}"#),
-        call("{}"),
-        "not JSON".to_owned(),
-        " ".repeat(32 << 20) + &pay("{}"),
-    ] {
-        assert_eq!(
-            mcp.send(&message).json()["error"]["code"],
-            -32600,
-            "{}",
-            message.trim()
-        );
-    }
-    let nested = format!("{{\"method\":\"ping\",\"params\":\r{}\r}}", pay("{}"));
-    assert_eq!(mcp.send(&nested).line(), nested.replace('\r', " "));
+fn socket_activation_reaches_the_command() {
+    let group = Group::granting("authorize-model triage");
+    group.0.file("socket", "activated\n");
+    group
+        .0
+        .file("server.sh", "test $LISTEN_PID = $$ && cat <&3");
+    let systemd =
+        "sh -c 'LISTEN_PID=$$ LISTEN_FDS=1 exec \"$0\" run triage -- sh server.sh 3<socket'";
+    let line = format!("run triage -- {systemd} {}", env!("CARGO_BIN_EXE_althing"));
+    assert_eq!(group.run(&line).exits(0).stdout, "activated\n");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_server_that_goes_into_the_background_is_stopped_with_a_reason() {
+    let group = Group::granting("authorize-model triage");
+    group.0.file(
+        "daemon.sh",
+        "setsid sh -c 'touch up; exec sleep 600' &\nuntil test -e up; do sleep 0.1; done",
+    );
+    let daemon = group.run("run triage -- sh daemon.sh").exits(1);
+    assert!(
+        daemon.stderr.contains("run.daemonized"),
+        "{}",
+        daemon.stderr
+    );
+    let job = group.run("run triage -- sh -c 'sleep 600 &'").exits(0);
+    assert!(job.stderr.contains("left behind"), "{}", job.stderr);
+    assert!(
+        !group
+            .run("run triage -- true")
+            .stderr
+            .contains("left behind")
+    );
 }

@@ -1,6 +1,10 @@
 //! The question that deploy scripts ask of a ledger or a receipt.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
+use std::time::UNIX_EPOCH;
 
 use althing::{Context, Digest, Scope};
 
@@ -247,4 +251,101 @@ fn voters_are_told_that_limits_are_not_counted() {
         shown.contains("does not count or add up max_uses"),
         "{shown}"
     );
+}
+
+#[test]
+fn a_service_user_gets_the_same_digest_without_the_files_that_only_root_reads() {
+    let place = Place::empty();
+    let tree = ".cache/huggingface/trees/1.json";
+    write_folder(&place, "model", &[("a.bin", "weights"), (tree, "{}")]);
+    fs::create_dir(place.path("model/lost+found")).unwrap();
+    let set_mode = |name: &str, mode| {
+        fs::set_permissions(place.path(name), fs::Permissions::from_mode(mode)).unwrap();
+    };
+    // Root reads everything, and another user may not reach the build directory.
+    let (built, program) = (env!("CARGO_BIN_EXE_althing"), place.path("althing"));
+    assert!(
+        Command::new("cp")
+            .arg(built)
+            .arg(&program)
+            .status()
+            .unwrap()
+            .success()
+    );
+    set_mode("", 0o755);
+    let digest = || {
+        let mut command = Command::new(&program);
+        command
+            .args(["artifact", "model"])
+            .current_dir(place.path(""));
+        if rustix::process::geteuid().is_root() {
+            command.uid(65534);
+        }
+        String::from_utf8(command.output().unwrap().stdout).unwrap()
+    };
+    set_mode(&format!("model/{tree}"), 0);
+    set_mode("model/lost+found", 0);
+    assert_eq!(digest().trim(), content_digest(&["weights"]).to_string());
+    set_mode("model/lost+found", 0o700);
+    set_mode("model/a.bin", 0);
+    assert_eq!(digest(), "");
+}
+
+#[test]
+fn a_digest_mismatch_points_to_the_newest_file() {
+    let place = Place::founded();
+    let files = ["a.py", "b.bin", "c.bin", "d.bin"].map(|name| (name, name));
+    write_folder(&place, "model", &files);
+    for (name, _) in files {
+        let file = fs::File::open(place.path("model").join(name)).unwrap();
+        file.set_modified(UNIX_EPOCH).unwrap();
+    }
+    place.pass("authorize-model triage --artifact model");
+    write_folder(&place, "model", &[("z/__pycache__/a.pyc", "code")]);
+    for line in [
+        "check triage --kind model --artifact model",
+        "run triage --artifact model -- true",
+    ] {
+        let stderr = place.run(line).exits(3).stderr;
+        assert!(
+            stderr.contains("changed are z/__pycache__/a.pyc"),
+            "{stderr}"
+        );
+    }
+    let listed = &place.json("artifact model")["files"];
+    assert_eq!(
+        listed["z/__pycache__/a.pyc"],
+        Digest::of(b"code").to_string()
+    );
+}
+
+#[test]
+fn a_logged_model_is_found_in_any_spelling_and_no_spelling_evades_a_revocation() {
+    let place = Place::founded();
+    for model in [
+        "openai/oss",
+        "short",
+        "openai/banned",
+        "banned",
+        "groq/old",
+        "old",
+    ] {
+        place.pass(&format!("authorize-model {model}"));
+    }
+    place.pass("revoke-model openai/banned");
+    place.pass("revoke-model old");
+    let cases = [
+        ("hosted_vllm/openai/oss", "granted"),
+        ("hosted_vllm/openai/short", "granted"),
+        ("stranger/short", "no-grant"),
+        ("hosted_vllm/openai/banned", "revoked"),
+        ("groq/old", "revoked"),
+    ];
+    let rows = cases.map(|(model, _)| format!("{{\"model\":\"{model}\"}}\n"));
+    place.file("log.jsonl", rows.concat());
+    place.file("none.json", "{}");
+    place.run("record prediction log.jsonl --subjects none.json");
+    let records = place.json_lines("records find");
+    let reasons = records.iter().map(|record| &record["judgement"]["reason"]);
+    assert_eq!(reasons.collect::<Vec<_>>(), cases.map(|(_, reason)| reason));
 }

@@ -29,11 +29,7 @@ impl<'a> Object<'a> {
         {
             return Err(format!("expected the key {name:?}, found {key:?}"));
         }
-        Ok(self
-            .0
-            .get(name)
-            .copied()
-            .filter(|value| value.get() != "null"))
+        Ok(self.exact(name))
     }
 
     pub fn object(&self, name: &str) -> Result<Self, String> {
@@ -45,20 +41,42 @@ impl<'a> Object<'a> {
 
     /// A string, number or boolean as text.
     pub fn scalar(&self, name: &str) -> Result<Option<String>, String> {
-        match self.get(name)?.map(RawValue::get) {
-            Some(text) if text.starts_with(['[', '{']) => {
-                Err(format!("{name} must be a single value"))
-            }
-            Some(text) if text.starts_with('"') => {
-                serde_json::from_str(text).map_err(|error| error.to_string())
-            }
-            text => Ok(text.map(str::to_owned)),
+        self.get(name)?.map(|value| scalar(name, value)).transpose()
+    }
+
+    /// A field as the client will read it from the server, whatever other keys there are.
+    pub fn exact(&self, name: &str) -> Option<&'a RawValue> {
+        self.0
+            .get(name)
+            .copied()
+            .filter(|value| value.get() != "null")
+    }
+
+    /// Like [`exact`](Self::exact), for a string.
+    pub fn text(&self, name: &str) -> Option<String> {
+        serde_json::from_str(self.exact(name)?.get()).ok()
+    }
+
+    /// The fields that are not null.
+    pub fn fields(&self) -> impl Iterator<Item = (&str, &'a RawValue)> {
+        let names = self.0.keys();
+        names.filter_map(|name| Some((name.as_str(), self.exact(name)?)))
+    }
+}
+
+/// A string, number or boolean as text. `name` is for the error.
+pub fn scalar(name: &str, value: &RawValue) -> Result<String, String> {
+    match value.get() {
+        text if text.starts_with(['[', '{']) => Err(format!("{name} must be a single value")),
+        text if text.starts_with('"') => {
+            serde_json::from_str(text).map_err(|error| error.to_string())
         }
+        text => Ok(text.to_owned()),
     }
 }
 
 /// Through upper case, so that `ſ` matches `s` as it does in Go. C parsers end a key at NUL.
-fn folded(key: &str) -> String {
+pub fn folded(key: &str) -> String {
     let key = key.split('\0').next().unwrap_or_default();
     key.to_uppercase().to_lowercase()
 }

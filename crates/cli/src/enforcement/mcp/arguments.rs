@@ -1,0 +1,237 @@
+//! Finds the values of context keys and limits in a call's arguments.
+
+use std::collections::BTreeSet;
+
+use serde_json::value::RawValue;
+
+use super::catalog::{ArgumentPath, Declared};
+use super::message::{Object, folded, scalar};
+use crate::error::CliError;
+use althing::{Context, Scope};
+
+/// Stands for an amount that the server would choose. Like any text, it exceeds every limit.
+const OMITTED: &str = "(omitted)";
+
+/// The `--map` options: pairs of a context key and a path. Several tools may supply one key at different paths.
+pub struct Mappings(Vec<(String, String)>);
+
+/// What a request says.
+#[derive(Default)]
+pub struct Input<'a> {
+    pub arguments: Option<&'a RawValue>,
+    /// The answers to the server's questions, which can state an amount too.
+    pub answers: Option<&'a RawValue>,
+    /// `None` if the server has not listed the tool.
+    pub declared: Option<Declared>,
+}
+
+impl Mappings {
+    pub fn parse(options: &[String], fixed: &Context) -> Result<Self, CliError> {
+        let mut taken = fixed.clone();
+        taken.set("tool", "-").map_err(|_| {
+            let message = "leave tool out of --context: each call sets it";
+            CliError::usage("check.context", message)
+        })?;
+        let parse = |option: &String| {
+            let (key, path) = option.split_once('=').unwrap_or((option, option));
+            let valid = taken.clone().set(key, path);
+            valid
+                .map_err(|error| CliError::usage("mcp.map", format!("--map {option}: {error}")))?;
+            Ok((key.to_owned(), path.replace(".*.", ".")))
+        };
+        options
+            .iter()
+            .map(parse)
+            .collect::<Result<_, _>>()
+            .map(Self)
+    }
+
+    /// Adds a call's values to `base`. Also returns advice, if the call leaves a limited argument to the server.
+    pub fn context(
+        &self,
+        base: &Context,
+        input: &Input<'_>,
+        limits: &BTreeSet<String>,
+    ) -> Result<(Context, Option<String>), String> {
+        let (mut context, mut advice) = (base.clone(), None);
+        let mut set = |key: &str, value: &str| {
+            let set = context.set(key, value);
+            set.map_err(|error| error.to_string())
+        };
+        for key in self.0.iter().map(|(key, _)| key).collect::<BTreeSet<_>>() {
+            let values = self.mapped(input, |mapped| mapped == key)?;
+            // With several values the key stays unset, which no list of allowed values admits.
+            if let (Some(value), 1) = (values.first(), values.len())
+                && !limits.iter().any(|limit| is_for(limit, key))
+            {
+                set(key, value)?;
+            }
+        }
+        for limit in limits {
+            let name = limited(limit);
+            // Both spellings count, so a fixed value does not hide the call's.
+            let is_taken = base.keys().any(|key| key.as_str() == name);
+            let key = if is_taken { limit } else { name };
+            let values = self.amounts(input, limit)?;
+            let is_stated =
+                !values.is_empty() || base.keys().any(|key| is_for(limit, key.as_str()));
+            if let Some(omission) = self.omission(input, limit, is_stated)? {
+                set(key, OMITTED)?;
+                advice = Some(omission);
+            } else if let Some(value) = largest(values) {
+                set(key, &value)?;
+            }
+        }
+        Ok((context, advice))
+    }
+
+    /// The declared arguments that a limit applies to: those of its `--map`, or else those with its name.
+    pub fn reached<'a>(&self, declared: &'a Declared, limit: &str) -> Vec<&'a ArgumentPath> {
+        let mapped = declared.iter().filter(|path| self.maps(limit, path));
+        let mapped: Vec<_> = mapped.collect();
+        if !mapped.is_empty() {
+            return mapped;
+        }
+        let is_named = |path: &&ArgumentPath| path.last().is_some_and(|key| is_for(limit, key));
+        declared.iter().filter(is_named).collect()
+    }
+
+    fn maps(&self, limit: &str, path: &[String]) -> bool {
+        let mut mappings = self.0.iter();
+        mappings.any(|(key, mapped)| is_for(limit, key) && *mapped == path.join("."))
+    }
+
+    fn mapped(
+        &self,
+        input: &Input<'_>,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<BTreeSet<String>, String> {
+        let mut values = BTreeSet::new();
+        for (_, path) in self.0.iter().filter(|(key, _)| is_wanted(key)) {
+            let nested: Vec<_> = path.split('.').map(str::to_owned).collect();
+            collect_at(input.arguments, &nested, &mut values)?;
+            // An argument's own name may have dots.
+            collect_at(input.arguments, std::slice::from_ref(path), &mut values)?;
+        }
+        Ok(values)
+    }
+
+    fn amounts(&self, input: &Input<'_>, limit: &str) -> Result<BTreeSet<String>, String> {
+        let mut values = self.mapped(input, |key| is_for(limit, key))?;
+        let declared = input.declared.iter().flatten();
+        let mapped: Vec<_> = declared.filter(|path| self.maps(limit, path)).collect();
+        for path in &mapped {
+            collect_at(input.arguments, path, &mut values)?;
+        }
+        if let Some(arguments) = input.arguments.filter(|_| mapped.is_empty()) {
+            collect_named(arguments, limit, &mut values)?;
+        }
+        if let Some(answers) = input.answers {
+            collect_named(answers, limit, &mut values)?;
+        }
+        Ok(values)
+    }
+
+    fn omission(
+        &self,
+        input: &Input<'_>,
+        limit: &str,
+        is_stated: bool,
+    ) -> Result<Option<String>, String> {
+        let Some(declared) = &input.declared else {
+            let name = limited(limit);
+            let advice =
+                format!("The server does not list this tool, so a call must state {name}.");
+            return Ok((!is_stated).then_some(advice));
+        };
+        for path in self.reached(declared, limit) {
+            if !collect_at(input.arguments, path, &mut BTreeSet::new())? {
+                let path = path.join(".");
+                return Ok(Some(format!("State the argument {path} in the call.")));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// `amount` for `max_amount`.
+pub fn limited(limit: &str) -> &str {
+    limit.strip_prefix("max_").unwrap_or(limit)
+}
+
+fn is_for(limit: &str, name: &str) -> bool {
+    [limit, limited(limit)].contains(&folded(name).as_str())
+}
+
+fn items(array: &RawValue) -> Result<Vec<&RawValue>, String> {
+    serde_json::from_str(array.get()).map_err(|error| error.to_string())
+}
+
+/// Adds the values at a path. Returns false if one is missing, in any item of an array on the way.
+fn collect_at(
+    value: Option<&RawValue>,
+    path: &[String],
+    values: &mut BTreeSet<String>,
+) -> Result<bool, String> {
+    let (Some(value), Some((key, rest))) = (value, path.split_first()) else {
+        return Ok(false);
+    };
+    if value.get().starts_with('[') {
+        let mut items = items(value)?.into_iter();
+        return items.try_fold(true, |is_complete, item| {
+            Ok(collect_at(Some(item), path, values)? && is_complete)
+        });
+    }
+    if !value.get().starts_with('{') {
+        // The official Python server parses a string where it expects an object.
+        let text = scalar(key, value)?;
+        if text.trim_start().starts_with(['{', '[']) {
+            return Err(format!("{key} must be in an object, not in a string"));
+        }
+        return Ok(false);
+    }
+    match Object::parse(value.get())?.get(key)? {
+        Some(found) if rest.is_empty() => {
+            values.insert(scalar(key, found)?);
+            Ok(true)
+        }
+        inner => collect_at(inner, rest, values),
+    }
+}
+
+/// Adds the values of all fields that have a limit's name, at any depth.
+fn collect_named(
+    value: &RawValue,
+    limit: &str,
+    values: &mut BTreeSet<String>,
+) -> Result<(), String> {
+    if value.get().starts_with('[') {
+        for item in items(value)? {
+            collect_named(item, limit, values)?;
+        }
+    } else if value.get().starts_with('{') {
+        for (key, field) in Object::parse(value.get())?.fields() {
+            if is_for(limit, key) {
+                values.insert(scalar(key, field)?);
+            } else {
+                collect_named(field, limit, values)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// A limit applies to each value, so the largest decides. One that is not a number exceeds them all.
+fn largest(values: BTreeSet<String>) -> Option<String> {
+    let size = |value: &str| {
+        let size = value.parse().ok().filter(|size: &f64| *size >= 0.0);
+        let size = size.unwrap_or(f64::INFINITY);
+        // A float cannot tell 100 from 100.000000000000000001, but a scope can.
+        let (mut scope, mut context) = (Scope::unrestricted(), Context::default());
+        let is_whole = scope.allow("max_n", &size.to_string()).is_ok()
+            && context.set("n", value).is_ok()
+            && scope.admits(&context);
+        (size.abs().to_bits(), !is_whole)
+    };
+    values.into_iter().max_by_key(|value| size(value))
+}

@@ -1,0 +1,92 @@
+//! Links responses, retries and tasks to the call that started them.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use serde_json::value::RawValue;
+
+use althing::{Context, Digest};
+
+/// The most tasks, and the most expected retries, that are remembered. An older one counts as a new call.
+const MAX_REMEMBERED: usize = 10_000;
+
+/// A request that was allowed.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Call {
+    pub method: String,
+    pub context: Context,
+    /// Covers the tool or resource and the arguments, which a retry repeats.
+    pub identity: Digest,
+}
+
+/// The requests with one id that await a response. A client that reuses an id gets each response judged by all.
+#[derive(Clone, Default)]
+pub struct Pending {
+    pub calls: Vec<Call>,
+    pub is_listing: bool,
+    unanswered: usize,
+}
+
+#[derive(Default)]
+pub struct Calls {
+    pending: BTreeMap<String, Pending>,
+    tasks: VecDeque<(String, Call)>,
+    /// Calls that the server asked for more input, with the `requestState` that it gave.
+    retries: VecDeque<(Option<String>, Call)>,
+}
+
+impl Calls {
+    pub fn sent(&mut self, id: &RawValue, method: &str, call: Option<Call>) {
+        let pending = self.pending.entry(key(id)).or_default();
+        pending.unanswered += 1;
+        pending.is_listing |= method == "tools/list";
+        let call = call.filter(|call| pending.calls.last() != Some(call));
+        pending.calls.extend(call);
+    }
+
+    pub fn answered(&mut self, id: &RawValue) -> Option<Pending> {
+        let key = key(id);
+        let pending = self.pending.get_mut(&key)?;
+        pending.unanswered -= 1;
+        if pending.unanswered > 0 {
+            return Some(pending.clone());
+        }
+        self.pending.remove(&key)
+    }
+
+    pub fn add_task(&mut self, task: String, call: Call) {
+        remember(&mut self.tasks, (task, call));
+    }
+
+    /// The call that created a task. For a task from an earlier connection, the first request with this method.
+    pub fn origin(&self, task: &str, method: &str) -> Option<Call> {
+        let mut calls = self.tasks.iter().rev().filter(|(id, _)| id == task);
+        let found =
+            calls.find(|(_, call)| call.method == method || !call.method.starts_with("tasks/"));
+        found.map(|(_, call)| call.clone())
+    }
+
+    pub fn expect_retry(&mut self, state: Option<String>, call: Call) {
+        remember(&mut self.retries, (state, call));
+    }
+
+    /// Each request for input pays for one retry, so that a replay is recorded as a new call.
+    pub fn take_retry(&mut self, state: Option<&str>, call: &Call) -> bool {
+        let mut retries = self.retries.iter();
+        let found = retries.rposition(|(given, first)| given.as_deref() == state && first == call);
+        found.and_then(|index| self.retries.remove(index)).is_some()
+    }
+}
+
+fn remember<T>(recent: &mut VecDeque<T>, item: T) {
+    if recent.len() == MAX_REMEMBERED {
+        recent.pop_front();
+    }
+    recent.push_back(item);
+}
+
+/// Servers parse an id and print it again, which can change its escapes, its precision or its type.
+fn key(id: &RawValue) -> String {
+    let text = serde_json::from_str(id.get()).unwrap_or_else(|_| id.get().to_owned());
+    let number = text.parse::<f64>();
+    number.map_or(text, |number| (number + 0.0).to_string())
+}

@@ -1,0 +1,82 @@
+//! The arguments that the server's tools declare. The server may give any of them a default.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+/// Bounds the walk of one schema, whose references can multiply.
+const MAX_NODES: usize = 20_000;
+const MAX_DEPTH: usize = 64;
+
+/// The keys that lead to an argument. An array adds no key: a path continues in each of its items.
+pub type ArgumentPath = Vec<String>;
+
+pub type Declared = BTreeSet<ArgumentPath>;
+
+/// The tools in one page of a listing. Those whose schema is too large to walk are left out.
+pub fn tools(listing: &Value) -> BTreeMap<String, Declared> {
+    let tools = listing["tools"].as_array().into_iter().flatten();
+    let read = |tool: &Value| {
+        let root = &tool["inputSchema"];
+        let mut walk = Walk {
+            root,
+            references: Vec::new(),
+            nodes: 0,
+            declared: Declared::new(),
+        };
+        walk.visit(root, &[], 0)?;
+        Some((tool["name"].as_str()?.to_owned(), walk.declared))
+    };
+    tools.filter_map(read).collect()
+}
+
+struct Walk<'a> {
+    root: &'a Value,
+    /// The references that are being followed, so that a recursive type ends.
+    references: Vec<&'a str>,
+    nodes: usize,
+    declared: Declared,
+}
+
+impl<'a> Walk<'a> {
+    fn visit(&mut self, schema: &'a Value, path: &[String], depth: usize) -> Option<()> {
+        self.nodes += 1;
+        if self.nodes > MAX_NODES || depth > MAX_DEPTH {
+            return None;
+        }
+        for (name, property) in schema["properties"].as_object().into_iter().flatten() {
+            let path = [path, std::slice::from_ref(name)].concat();
+            self.visit(property, &path, depth + 1)?;
+            self.declared.insert(path);
+        }
+        for keyword in [
+            "items",
+            "prefixItems",
+            "allOf",
+            "anyOf",
+            "oneOf",
+            "then",
+            "else",
+        ] {
+            let parts = match schema.get(keyword) {
+                Some(Value::Array(parts)) => parts.as_slice(),
+                Some(part) => std::slice::from_ref(part),
+                None => &[],
+            };
+            for part in parts {
+                self.visit(part, path, depth + 1)?;
+            }
+        }
+        if let Some(pointer) = schema["$ref"]
+            .as_str()
+            .and_then(|uri| uri.strip_prefix('#'))
+            && let Some(target) = self.root.pointer(pointer)
+            && !self.references.contains(&pointer)
+        {
+            self.references.push(pointer);
+            self.visit(target, path, depth + 1)?;
+            self.references.pop();
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,101 @@
+//! Judges calls, and holds what the two directions of a connection share.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use super::arguments::{Input, Mappings, limited};
+use super::calls::Calls;
+use super::catalog::Declared;
+use crate::enforcement::authority::{Authority, Decision, warn};
+use crate::error::CliError;
+use althing::{Context, GrantKind, Subject};
+
+pub struct Guard {
+    pub authority: Authority,
+    pub agent: Subject,
+    pub context: Context,
+    pub mappings: Mappings,
+    /// Starts the ids of the guard's own requests, whose responses the client must not see.
+    pub own_id: String,
+    pub calls: Mutex<Calls>,
+    pub tools: Mutex<BTreeMap<String, Declared>>,
+}
+
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub fn failed(verb: &str, problem: &str) -> String {
+    format!("Nothing was done, because Althing could not {verb} this call: {problem}")
+}
+
+impl Guard {
+    pub fn decide(&self, context: &Context) -> Result<Decision, CliError> {
+        self.authority
+            .decide(GrantKind::Agent, &self.agent, context)
+    }
+
+    pub fn context_for(&self, tool: &str) -> Result<Context, String> {
+        let mut context = self.context.clone();
+        let set = context.set("tool", tool);
+        set.map_err(|error| failed("check", &error.to_string()))?;
+        Ok(context)
+    }
+
+    /// Returns the context in which a request is allowed, or the text of its denial.
+    ///
+    /// Only a decision tells which limits apply, and an amount can select another grant with other limits, so this
+    /// asks until no new limit appears. `declared` is called only if there is one.
+    pub fn judge(
+        &self,
+        base: &Context,
+        mut input: Input<'_>,
+        mut declared: impl FnMut() -> Option<Declared>,
+    ) -> Result<Context, String> {
+        let (mut limits, mut allowed) = (BTreeSet::new(), None);
+        loop {
+            let found = self.mappings.context(base, &input, &limits);
+            let (context, advice) = found.map_err(|problem| failed("check", &problem))?;
+            if allowed.as_ref() == Some(&context) {
+                return Ok(context);
+            }
+            let decision = self.decide(&context);
+            let decision = decision.map_err(|error| failed("check", &error.message))?;
+            if !decision.allowed {
+                self.authority.count_denial(&decision, &context);
+                let sentences: Vec<_> = [decision.sentence].into_iter().chain(advice).collect();
+                return Err(sentences.join(" "));
+            }
+            if limits.is_empty() && !decision.obligations.is_empty() {
+                input.declared = declared();
+            }
+            limits.extend(decision.obligations.into_keys());
+            allowed = Some(context);
+        }
+    }
+
+    /// Warns about each limit that applies to some tool, and that none of those tools has an argument for.
+    pub fn warn_of_unreached_limits(&self) {
+        let tools = lock(&self.tools).clone();
+        let mut is_reached = BTreeMap::<String, bool>::new();
+        for (tool, declared) in &tools {
+            let Ok(context) = self.context_for(tool) else {
+                continue;
+            };
+            let Ok(decision) = self.decide(&context) else {
+                return;
+            };
+            for limit in decision.obligations.into_keys() {
+                let reaches = !self.mappings.reached(declared, &limit).is_empty();
+                *is_reached.entry(limit).or_default() |= reaches;
+            }
+        }
+        for (limit, _) in is_reached.iter().filter(|(_, is_reached)| !**is_reached) {
+            let name = limited(limit);
+            let cause = format!(
+                "no tool declares an argument for it; if one holds {name}, add --map {name}=PATH"
+            );
+            warn(&format!("the limit {limit} is not enforced"), &cause);
+        }
+    }
+}

@@ -1,0 +1,295 @@
+//! From the client to the server: each request is checked, recorded once, and only then forwarded.
+
+use std::io::{self, BufRead, BufReader, Read, Write as _};
+use std::process::ChildStdin;
+use std::sync::Arc;
+use std::sync::mpsc::Receiver;
+use std::time::Duration;
+
+use serde_json::value::RawValue;
+use serde_json::{Map, Value, json};
+
+use super::arguments::Input;
+use super::calls::Call;
+use super::catalog::Declared;
+use super::guard::{Guard, failed, lock};
+use super::message::{Object, check_keys, single_line};
+use super::reply::Refusal;
+use althing::{Context, Digest};
+
+const MAX_MESSAGE_BYTES: usize = 32 << 20;
+
+/// The longest wait for one page of the server's tools, and the most pages.
+const LISTING_TIMEOUT: Duration = Duration::from_secs(5);
+const MAX_PAGES: usize = 100;
+
+/// Methods that neither act nor read content. All others are checked, including ones that don't exist yet.
+const UNCHECKED: [&str; 10] = [
+    "initialize",
+    "server/discover",
+    "ping",
+    "logging/setLevel",
+    "tools/list",
+    "prompts/list",
+    "resources/list",
+    "resources/templates/list",
+    "resources/unsubscribe",
+    "tasks/cancel",
+];
+
+pub struct Requests {
+    guard: Arc<Guard>,
+    server: ChildStdin,
+    /// The next cursor of each page that the guard asked for itself.
+    pages: Receiver<Option<Value>>,
+    own_requests: u64,
+    is_awaiting_page: bool,
+}
+
+impl Requests {
+    pub const fn new(
+        guard: Arc<Guard>,
+        server: ChildStdin,
+        pages: Receiver<Option<Value>>,
+    ) -> Self {
+        Self {
+            guard,
+            server,
+            pages,
+            own_requests: 0,
+            is_awaiting_page: false,
+        }
+    }
+
+    pub fn relay(mut self) -> io::Result<()> {
+        let mut client = io::stdin().lock();
+        loop {
+            let mut line = Vec::new();
+            let mut limited = (&mut client).take(MAX_MESSAGE_BYTES as u64);
+            let read = limited.read_until(b'\n', &mut line)?;
+            if read == 0 {
+                return Ok(());
+            }
+            if read == MAX_MESSAGE_BYTES && !line.ends_with(b"\n") {
+                // The TypeScript client writes the id last.
+                let mut rest = RestOfLine(Some(&mut client));
+                let message = BufReader::new(line.as_slice().chain(&mut rest));
+                Refusal::Invalid("it is larger than 32 MiB".to_owned()).answer(message)?;
+                io::copy(&mut rest, &mut io::sink())?;
+            } else if !line.trim_ascii().is_empty() {
+                match self.admit(&line) {
+                    Ok(text) => self.server.write_all(single_line(text).as_bytes())?,
+                    Err(refusal) => refusal.answer(String::from_utf8_lossy(&line).as_bytes())?,
+                }
+            }
+        }
+    }
+
+    fn admit<'a>(&mut self, line: &'a [u8]) -> Result<&'a str, Refusal> {
+        let text = str::from_utf8(line).map_err(|error| error.to_string())?;
+        let message = Object::parse(text)?;
+        check_keys(text)?;
+        // Without a method, it responds to a request of the server.
+        let Some(method) = message.scalar("method")? else {
+            return Ok(text);
+        };
+        let id = message.get("id")?;
+        let is_unchecked =
+            UNCHECKED.contains(&method.as_str()) || method.starts_with("notifications/");
+        let call = match method.as_str() {
+            _ if is_unchecked => None,
+            "tools/call" => Some(self.call_tool(&message.object("params")?)?),
+            "subscriptions/listen" => {
+                self.listen(&message)?;
+                None
+            }
+            "tasks/get" | "tasks/result" | "tasks/update" => {
+                let task = message.object("params")?.scalar("taskId")?;
+                Some(self.follow_task(&method, task.unwrap_or_default(), &message)?)
+            }
+            _ => Some(self.call_method(&method, &message)?),
+        };
+        if let Some(id) = id {
+            lock(&self.guard.calls).sent(id, &method, call);
+        }
+        Ok(text)
+    }
+
+    fn call_tool(&mut self, params: &Object<'_>) -> Result<Call, Refusal> {
+        let tool = params.scalar("name")?;
+        let tool = tool.ok_or_else(|| "it names no tool".to_owned())?;
+        params.object("arguments")?;
+        let arguments = params.get("arguments")?;
+        let input = Input {
+            arguments,
+            answers: params.get("inputResponses")?,
+            declared: None,
+        };
+        let guard = Arc::clone(&self.guard);
+        let base = guard.context_for(&tool).map_err(Refusal::DeniedTool)?;
+        let judged = guard.judge(&base, input, || self.declared(&tool, params));
+        let (call, is_retry) =
+            self.identify("tools/call", judged.map_err(Refusal::DeniedTool)?, params)?;
+        if !is_retry {
+            self.record(&tool, &call, arguments)
+                .map_err(Refusal::DeniedTool)?;
+        }
+        Ok(call)
+    }
+
+    fn call_method(&self, method: &str, message: &Object<'_>) -> Result<Call, Refusal> {
+        let base = self.guard.context_for(method).map_err(Refusal::Denied)?;
+        let context = self.judge_answers(&base, None)?;
+        // An unknown method may take an array.
+        let params = message.object("params").unwrap_or_default();
+        let (call, is_retry) = self.identify(method, context, &params)?;
+        if !is_retry {
+            self.record(method, &call, message.get("params")?)
+                .map_err(Refusal::Denied)?;
+        }
+        Ok(call)
+    }
+
+    /// Judges a request about a task by the call that started it, if that came through this connection.
+    fn follow_task(
+        &self,
+        method: &str,
+        task: String,
+        message: &Object<'_>,
+    ) -> Result<Call, Refusal> {
+        let origin = lock(&self.guard.calls).origin(&task, method);
+        let origin = match origin {
+            Some(origin) => origin,
+            None => {
+                let call = self.call_method(method, message)?;
+                lock(&self.guard.calls).add_task(task, call.clone());
+                call
+            }
+        };
+        let answers = message.object("params")?.get("inputResponses")?;
+        let call = Call {
+            method: method.to_owned(),
+            context: self.judge_answers(&origin.context, answers)?,
+            identity: origin.identity,
+        };
+        // The first record does not show an amount that is stated only now.
+        if call.context != origin.context {
+            self.record(method, &call, answers)
+                .map_err(Refusal::Denied)?;
+        }
+        Ok(call)
+    }
+
+    /// A subscription to a task delivers what `tasks/get` would.
+    fn listen(&self, message: &Object<'_>) -> Result<(), Refusal> {
+        let filter = message.object("params")?.object("notifications")?;
+        let tasks = filter.get("taskIds")?.map_or("[]", RawValue::get);
+        let tasks: Vec<String> = serde_json::from_str(tasks)
+            .map_err(|_| "taskIds must be an array of strings".to_owned())?;
+        for task in tasks {
+            self.follow_task("tasks/get", task, message)?;
+        }
+        Ok(())
+    }
+
+    fn judge_answers(
+        &self,
+        base: &Context,
+        answers: Option<&RawValue>,
+    ) -> Result<Context, Refusal> {
+        let input = Input {
+            answers,
+            ..Input::default()
+        };
+        let judged = self.guard.judge(base, input, || Some(Declared::new()));
+        judged.map_err(Refusal::Denied)
+    }
+
+    /// Also returns whether the request is a retry that the server asked for.
+    fn identify(
+        &self,
+        method: &str,
+        context: Context,
+        params: &Object<'_>,
+    ) -> Result<(Call, bool), String> {
+        let repeated = [
+            params.get("name")?,
+            params.get("uri")?,
+            params.get("arguments")?,
+        ];
+        let repeated = repeated.map(|value| value.map_or("", RawValue::get));
+        let call = Call {
+            method: method.to_owned(),
+            context,
+            identity: Digest::of(repeated.join("\n").as_bytes()),
+        };
+        let state = params.scalar("requestState")?;
+        let is_retry = (state.is_some() || params.get("inputResponses")?.is_some())
+            && lock(&self.guard.calls).take_retry(state.as_deref(), &call);
+        Ok((call, is_retry))
+    }
+
+    /// Recorded before it is forwarded, so that no crash leaves an action without a record.
+    fn record(&self, tool: &str, call: &Call, input: Option<&RawValue>) -> Result<(), String> {
+        let Guard {
+            authority, agent, ..
+        } = &*self.guard;
+        let digest = input.map(|input| Digest::of(input.get().as_bytes()));
+        let recorded = authority.record_action(agent, call.context.clone(), tool, digest);
+        recorded.map_err(|error| failed("record", &error.message))
+    }
+
+    /// A client need not list the tools before it calls one, so the guard does if necessary.
+    fn declared(&mut self, tool: &str, params: &Object<'_>) -> Option<Declared> {
+        if !lock(&self.guard.tools).contains_key(tool) {
+            self.list_tools(params);
+        }
+        lock(&self.guard.tools).get(tool).cloned()
+    }
+
+    fn list_tools(&mut self, params: &Object<'_>) -> Option<()> {
+        // A server that ignores listings delays only the first call.
+        if self.is_awaiting_page {
+            self.pages.try_recv().ok()?;
+        }
+        // Since 2026-07-28, each request carries the protocol version and the client's capabilities.
+        let meta = params.get("_meta").ok().flatten();
+        let meta = meta.and_then(|meta| serde_json::from_str::<Map<_, _>>(meta.get()).ok());
+        let mut meta = meta.unwrap_or_default();
+        meta.remove("progressToken");
+        let mut params = json!({"_meta": meta});
+        for _ in 0..MAX_PAGES {
+            self.own_requests += 1;
+            let id = format!("{}{}", self.guard.own_id, self.own_requests);
+            let request =
+                json!({"jsonrpc": "2.0", "id": id, "method": "tools/list", "params": params});
+            self.server
+                .write_all(single_line(&request.to_string()).as_bytes())
+                .ok()?;
+            let page = self.pages.recv_timeout(LISTING_TIMEOUT);
+            self.is_awaiting_page = page.is_err();
+            params["cursor"] = page.ok()??;
+        }
+        None
+    }
+}
+
+/// Reads up to the next line break, and never past it.
+struct RestOfLine<R>(Option<R>);
+
+impl<R: BufRead> Read for RestOfLine<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let Some(source) = &mut self.0 else {
+            return Ok(0);
+        };
+        let mut part = Vec::new();
+        source
+            .by_ref()
+            .take(buffer.len() as u64)
+            .read_until(b'\n', &mut part)?;
+        if part.ends_with(b"\n") {
+            self.0 = None;
+        }
+        part.as_slice().read(buffer)
+    }
+}

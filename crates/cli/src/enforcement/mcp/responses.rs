@@ -1,0 +1,162 @@
+//! From the server to the client: a result is delivered only if its call is still allowed.
+
+use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::process::ChildStdout;
+use std::sync::Arc;
+use std::sync::mpsc::Sender;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+use super::calls::Call;
+use super::catalog;
+use super::guard::{Guard, lock};
+use super::message::Object;
+use super::reply::Refusal;
+use althing::Context;
+
+/// How long results wait for a decision, so that a restart of the Althing server does not lose them.
+const TOLERANCE: Duration = Duration::from_secs(10);
+
+pub struct Responses {
+    guard: Arc<Guard>,
+    pages: Sender<Option<Value>>,
+    has_listed: bool,
+    outage_since: Option<Instant>,
+}
+
+impl Responses {
+    pub const fn new(guard: Arc<Guard>, pages: Sender<Option<Value>>) -> Self {
+        Self {
+            guard,
+            pages,
+            has_listed: false,
+            outage_since: None,
+        }
+    }
+
+    /// Whole lines only, so that a denial never lands inside a response.
+    pub fn relay(mut self, server: ChildStdout) -> io::Result<()> {
+        let (mut server, mut line) = (BufReader::new(server), Vec::new());
+        while server.read_until(b'\n', &mut line)? > 0 {
+            let text = String::from_utf8_lossy(&line);
+            if self.passes(&Object::parse(&text).unwrap_or_default())? {
+                io::stdout().write_all(&line)?;
+            }
+            line.clear();
+        }
+        Ok(())
+    }
+
+    fn passes(&mut self, message: &Object<'_>) -> io::Result<bool> {
+        if message
+            .text("id")
+            .is_some_and(|id| id.starts_with(&self.guard.own_id))
+        {
+            let cursor = self.read_listing(message);
+            let _ = self.pages.send(cursor);
+            return Ok(false);
+        }
+        match (message.text("method").as_deref(), message.exact("id")) {
+            (None, Some(id)) => self.response_passes(id, message),
+            (Some("notifications/tasks" | "notifications/tasks/status"), _) => {
+                self.task_status_passes(&message.object("params").unwrap_or_default())
+            }
+            (Some("notifications/tools/list_changed"), _) => {
+                lock(&self.guard.tools).clear();
+                Ok(true)
+            }
+            _ => Ok(true),
+        }
+    }
+
+    fn response_passes(&mut self, id: &RawValue, message: &Object<'_>) -> io::Result<bool> {
+        let pending = lock(&self.guard.calls).answered(id).unwrap_or_default();
+        if pending.is_listing {
+            self.read_listing(message);
+        }
+        for call in &pending.calls {
+            if let Some(text) = self.objection(&call.context) {
+                let refusal = match call.method.as_str() {
+                    "tools/call" => Refusal::DeniedTool(text),
+                    _ => Refusal::Denied(text),
+                };
+                return refusal.send(id).map(|()| false);
+            }
+        }
+        if let Some(call) = pending.calls.into_iter().next_back() {
+            self.expect_follow_ups(call, &message.object("result").unwrap_or_default());
+        }
+        Ok(true)
+    }
+
+    fn expect_follow_ups(&self, call: Call, result: &Object<'_>) {
+        if call.method.starts_with("tasks/") {
+            return;
+        }
+        let mut calls = lock(&self.guard.calls);
+        let task = match result.text("resultType").as_deref() {
+            Some("input_required") => return calls.expect_retry(result.text("requestState"), call),
+            Some("task") => result.text("taskId"),
+            // The form of 2025-11-25.
+            _ => result.object("task").unwrap_or_default().text("taskId"),
+        };
+        if let Some(task) = task {
+            calls.add_task(task, call);
+        }
+    }
+
+    fn task_status_passes(&mut self, params: &Object<'_>) -> io::Result<bool> {
+        let task = params.text("taskId").unwrap_or_default();
+        let origin = lock(&self.guard.calls).origin(&task, "tasks/get");
+        let context = origin.map_or_else(
+            || self.guard.context_for("tasks/get"),
+            |call| Ok(call.context),
+        );
+        let Some(text) = context.map_or_else(Some, |context| self.objection(&context)) else {
+            return Ok(true);
+        };
+        // Ends the subscription, whose client would otherwise wait forever.
+        let meta = params.object("_meta").unwrap_or_default();
+        if let Some(id) = meta.exact("io.modelcontextprotocol/subscriptionId")
+            && lock(&self.guard.calls).answered(id).is_some()
+        {
+            Refusal::Denied(text).send(id)?;
+        }
+        Ok(false)
+    }
+
+    /// Why a result must be withheld, if it must.
+    fn objection(&mut self, context: &Context) -> Option<String> {
+        let reason = loop {
+            match self.guard.decide(context) {
+                Ok(decision) => {
+                    self.outage_since = None;
+                    break (!decision.allowed).then_some(decision.sentence)?;
+                }
+                Err(error)
+                    if self.outage_since.get_or_insert_with(Instant::now).elapsed() > TOLERANCE =>
+                {
+                    break format!("No decision is available: {}", error.message);
+                }
+                Err(_) => thread::sleep(self.guard.authority.poll_interval()),
+            }
+        };
+        Some(format!(
+            "The call may have been carried out, but Althing withheld its result. {reason}"
+        ))
+    }
+
+    /// Returns the cursor of the next page.
+    fn read_listing(&mut self, message: &Object<'_>) -> Option<Value> {
+        let listing: Value = serde_json::from_str(message.exact("result")?.get()).ok()?;
+        lock(&self.guard.tools).extend(catalog::tools(&listing));
+        let cursor = listing.get("nextCursor").filter(|cursor| !cursor.is_null());
+        if cursor.is_none() && !std::mem::replace(&mut self.has_listed, true) {
+            self.guard.warn_of_unreached_limits();
+        }
+        cursor.cloned()
+    }
+}

@@ -1,0 +1,364 @@
+//! `althing mcp` between a test that plays the client and a simple server.
+
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use super::{Group, Running, TIMEOUT};
+
+fn call(params: &str) -> String {
+    format!(r#"{{"jsonrpc":"2.0","id":7,"method":"tools/call","params":{params}}}"#)
+}
+
+fn pay(arguments: &str) -> String {
+    call(&format!(r#"{{"name":"pay","arguments":{arguments}}}"#))
+}
+
+/// With `cat` as the server, whatever is forwarded comes back unchanged.
+#[test]
+fn tool_calls_are_checked_and_recorded() {
+    const SCOPE: &str = "--scope tool=pay --scope tool=resources/read --scope max_amount=100";
+    for is_remote in [false, true] {
+        let group = Group::granting("authorize-model other");
+        let parent = group.decide("authorize-agent booker");
+        group.decide(&format!("delegation helper --parent {parent} {SCOPE}"));
+        let (line, server) = (
+            "mcp helper --map amount=total -- cat",
+            is_remote.then(|| group.serve()),
+        );
+        let mut mcp = server.as_ref().map_or_else(
+            || group.start(line),
+            |(_, url)| group.start_remote(url, line),
+        );
+        let allowed = pay(r#"{"total":19.99,"account":123456789012345678901234567890}"#);
+        let (read, list) = (
+            r#"{"id":1,"method":"resources/read"}"#,
+            r#"{"id":1,"method":"tools/list"}"#,
+        );
+        for message in [&allowed, read, list] {
+            assert_eq!(mcp.send(message).line(), message);
+        }
+        for message in [
+            call(r#"{"name":"delete"}"#),
+            pay(r#"{"total":100.000000000000000001}"#),
+            pay(r#"{"total":"5000"}"#),
+            pay(r#"{"total":[5000]}"#),
+            pay(r#"{"Total":5000}"#),
+        ] {
+            let response = mcp.send(&message).json();
+            assert_eq!(
+                (&response["id"], &response["result"]["isError"]),
+                (&json!(7), &json!(true)),
+                "{message}"
+            );
+        }
+        group.decide("emergency-freeze helper");
+        assert!(mcp.send(&allowed).line().contains("frozen"));
+        assert_eq!(mcp.send(read).json()["error"]["code"], 403);
+        assert_eq!(mcp.send(list).line(), list);
+        mcp.child.stdin.take();
+        assert_eq!(mcp.exit_code(), Some(0));
+        if let Some((server, _)) = server {
+            server.signal(Signal::TERM);
+            assert_eq!(server.exit_code(), Some(0));
+        }
+        assert_eq!(group.stop_report()["denied"], 2);
+        let records = group.run("records find").stdout;
+        assert_eq!(
+            records.matches(r#""reason":"granted""#).count(),
+            2,
+            "{records}"
+        );
+        assert!(!records.contains("account"));
+    }
+}
+
+#[test]
+fn messages_that_a_server_could_read_differently_are_not_forwarded() {
+    let group = Group::granting("authorize-agent booker");
+    let mut mcp = group.start("mcp booker -- cat");
+    for message in [
+        format!("[{}]", pay("{}")),
+        pay("{}").repeat(2),
+        pay("{}").replace("method", "Method"),
+        pay("{}").replace("arguments", "argumentſ"),
+        pay(r#"{"to":[{"a":1,"A":2}]}"#),
+        pay(r#""{}""#),
+        call(r#"{"name":"delete","n\u0061me":"pay"}"#),
+        call("{}"),
+        " ".repeat(32 << 20) + &pay("{}"),
+    ] {
+        let response = mcp.send(&message).json();
+        assert_eq!(
+            (&response["id"], &response["error"]["code"]),
+            (&json!(7), &json!(-32600)),
+            "{}",
+            message.trim()
+        );
+    }
+    // No error without a request's id is valid for both official clients.
+    for message in [
+        "not JSON",
+        r#"{"id":null,"Method":"x"}"#,
+        r#"{"id":7,"result":{"a":1,"a":2}}"#,
+    ] {
+        mcp.send(message);
+    }
+    let nested = format!("{{\"method\":\"ping\",\"params\":\r{}\r}}", pay("{}"));
+    assert_eq!(mcp.send(&nested).line(), nested.replace('\r', " "));
+}
+
+/// Lists the tools in `tools.json` over two pages. Answers other requests with the messages in their `_meta`.
+const SERVER: &str = r#"
+import json, sys
+for line in sys.stdin:
+    request = json.loads(line)
+    params = request["params"]
+    if request["method"] == "tools/list":
+        page = {"tools": json.load(open("tools.json"))} if "cursor" in params else {"tools": [], "nextCursor": "2"}
+        messages = [{"id": request["id"], "result": page}]
+    else:
+        messages = params.get("_meta", {}).get("say", [{"id": request["id"], "result": {"content": "done"}}])
+    for message in messages:
+        print(json.dumps(message), flush=True)
+"#;
+
+fn connect(group: &Group, options: &str) -> Running {
+    let order =
+        json!({"properties": {"amount": {}, "total": {}, "parent": {"$ref": "#/$defs/Order"}}});
+    let nested = json!({"anyOf": [{"$ref": "#/$defs/Order"}, {"type": "null"}]});
+    let line = json!({"properties": {"amount": {}}});
+    let tools = json!([
+        {"name": "pay", "inputSchema": {"properties": {"amount": {"default": 5000}}}},
+        {"name": "order", "inputSchema": {"properties": {"order": nested}, "$defs": {"Order": order}}},
+        {"name": "cart", "inputSchema": {"properties": {"lines": {"items": line}}}},
+        {"name": "search", "inputSchema": {}},
+    ]);
+    group.0.file("tools.json", tools.to_string());
+    group.0.file("server.py", SERVER);
+    group.start(&format!("mcp booker {options} -- python3 server.py"))
+}
+
+/// Sends a request, and returns the first message that comes back when the server says `say`.
+fn ask(mcp: &mut Running, id: u32, method: &str, mut params: Value, say: &[&Value]) -> Value {
+    params["_meta"] = json!({"say": say});
+    mcp.send(&json!({"id": id, "method": method, "params": params}).to_string())
+        .json()
+}
+
+fn actions(group: &Group) -> usize {
+    group
+        .run("records find")
+        .stdout
+        .matches(r#""reason":"granted""#)
+        .count()
+}
+
+#[test]
+fn a_limit_applies_wherever_the_amount_is() {
+    const MAP: &str = "--map amount=order.total";
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
+    let cases = [
+        ("", "pay", r#"{"amount":100}"#, true),
+        ("", "pay", r#"{"amount":5000}"#, false),
+        ("", "pay", "{}", false),
+        ("", "pay", r#"{"amount":null}"#, false),
+        ("", "search", "{}", true),
+        ("", "search", r#"{"free":[{"Amount":5000}]}"#, false),
+        ("", "unlisted", "{}", false),
+        ("", "order", r#"{"order":{"amount":50}}"#, true),
+        ("", "order", r#"{"order":{"amount":5000}}"#, false),
+        (
+            "",
+            "order",
+            r#"{"order":{},"amount":1,"order.amount":1}"#,
+            false,
+        ),
+        (
+            "",
+            "order",
+            r#"{"order":"{\"amount\":5000}","amount":1}"#,
+            false,
+        ),
+        (
+            "",
+            "cart",
+            r#"{"lines":[{"amount":9},{"amount":100}]}"#,
+            true,
+        ),
+        (
+            "",
+            "cart",
+            r#"{"lines":[{"amount":9},{"amount":101}]}"#,
+            false,
+        ),
+        (
+            "",
+            "cart",
+            r#"{"lines":[{"amount":9},{"amount":-1}]}"#,
+            false,
+        ),
+        ("", "cart", r#"{"lines":[{"amount":9},{}]}"#, false),
+        (
+            "",
+            "cart",
+            r#"{"lines":[{"amount":1e2},{"amount":100.00000000000000001}]}"#,
+            false,
+        ),
+        (
+            MAP,
+            "order",
+            r#"{"order":{"total":50,"amount":5000}}"#,
+            true,
+        ),
+        (
+            MAP,
+            "order",
+            r#"{"order":{"total":5000,"amount":1}}"#,
+            false,
+        ),
+        (MAP, "order", r#"{"order":{"amount":1}}"#, false),
+        (MAP, "pay", r#"{"amount":5000,"order":{"total":1}}"#, false),
+        ("--context amount=1", "pay", r#"{"amount":5000}"#, false),
+    ];
+    for cases in cases.chunk_by(|one, other| one.0 == other.0) {
+        let mut mcp = connect(&group, cases[0].0);
+        for (options, tool, arguments, is_forwarded) in cases {
+            let response = mcp
+                .send(&call(&format!(
+                    r#"{{"name":"{tool}","arguments":{arguments}}}"#
+                )))
+                .json();
+            let is_done = response["result"]["content"] == "done";
+            assert_eq!(
+                is_done, *is_forwarded,
+                "{options} {tool} {arguments}: {response}"
+            );
+        }
+    }
+    assert_eq!(actions(&group), cases.iter().filter(|case| case.3).count());
+}
+
+#[test]
+fn a_limit_that_no_argument_reaches_gets_a_warning() {
+    let group =
+        Group::granting("authorize-agent booker --scope max_amount=100 --scope max_nights=3");
+    let mut mcp = connect(&group, "");
+    ask(&mut mcp, 1, "tools/list", json!({"cursor": "2"}), &[]);
+    let warning = mcp.stderr.recv_timeout(TIMEOUT).unwrap();
+    assert!(warning.contains("max_nights is not enforced"), "{warning}");
+}
+
+#[test]
+fn a_task_is_judged_by_its_call_and_recorded_once() {
+    let created = [
+        json!({"resultType": "task", "taskId": "t"}),
+        json!({"task": {"taskId": "t"}}),
+    ];
+    for created in created {
+        let group =
+            Group::granting("authorize-agent booker --scope tool=pay --scope max_amount=100");
+        let mcp = &mut connect(&group, "");
+        let payment = json!({"name": "pay", "arguments": {"amount": 5}});
+        ask(
+            mcp,
+            1,
+            "tools/call",
+            payment,
+            &[&json!({"id": 1, "result": created})],
+        );
+        let (task, receipt) = (
+            json!({"taskId": "t"}),
+            json!({"id": 2, "result": {"content": "receipt"}}),
+        );
+        for method in ["tasks/get", "tasks/get", "tasks/update", "tasks/result"] {
+            assert_eq!(ask(mcp, 2, method, task.clone(), &[&receipt]), receipt);
+        }
+        let raise = json!({"taskId": "t", "inputResponses": {"a": {"content": {"amount": 5000}}}});
+        assert_eq!(
+            ask(mcp, 2, "tasks/update", raise, &[&receipt])["error"]["code"],
+            403
+        );
+        let other = json!({"taskId": "other"});
+        assert_eq!(
+            ask(mcp, 2, "tasks/get", other, &[&receipt])["error"]["code"],
+            403
+        );
+
+        let listen = json!({"notifications": {"taskIds": ["t"]}});
+        let meta = json!({"io.modelcontextprotocol/subscriptionId": 3});
+        let pushed =
+            json!({"method": "notifications/tasks", "params": {"taskId": "t", "_meta": meta}});
+        assert_eq!(
+            ask(mcp, 3, "subscriptions/listen", listen.clone(), &[&pushed]),
+            pushed
+        );
+
+        group.decide("revoke-agent booker");
+        for (id, method, params, say, refused) in [
+            (2, "tasks/get", task, &receipt, 2),
+            (4, "subscriptions/listen", listen, &receipt, 4),
+            (5, "ping", json!({}), &pushed, 3),
+        ] {
+            let response = ask(mcp, id, method, params, &[say]);
+            assert_eq!(
+                (&response["id"], &response["error"]["code"]),
+                (&json!(refused), &json!(403))
+            );
+        }
+        assert_eq!(actions(&group), 1);
+    }
+}
+
+#[test]
+fn a_retry_that_the_server_asked_for_is_checked_but_not_recorded_again() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
+    let mcp = &mut connect(&group, "");
+    let question =
+        json!({"id": 1, "result": {"resultType": "input_required", "requestState": "s"}});
+    let done = json!({"id": 1, "result": {}});
+    ask(
+        mcp,
+        1,
+        "tools/call",
+        json!({"name": "pay", "arguments": {"amount": 5}}),
+        &[&question],
+    );
+    for (amount, answer, is_forwarded, recorded) in [
+        (5, json!({"amount": 5000}), false, 1),
+        (6, json!({}), true, 2),
+        (5, json!({}), true, 2),
+        (5, json!({}), true, 3),
+    ] {
+        let answers = json!({"a": {"content": answer}});
+        let retry = json!({"name": "pay", "arguments": {"amount": amount}, "requestState": "s", "inputResponses": answers});
+        let response = ask(mcp, 1, "tools/call", retry, &[&done]);
+        assert_eq!(
+            (response == done, actions(&group)),
+            (is_forwarded, recorded),
+            "{response}"
+        );
+    }
+}
+
+#[test]
+fn a_result_that_arrives_after_a_stop_is_withheld() {
+    let group = Group::granting("authorize-agent booker");
+    let mcp = &mut connect(&group, "");
+    let started = json!({"method": "notifications/progress"});
+    assert_eq!(
+        ask(mcp, 1, "tools/call", json!({"name": "pay"}), &[&started]),
+        started
+    );
+    group.decide("emergency-freeze booker");
+    // A second request with the same id must not clear the way for the first one's result.
+    let (pong, receipt) = (
+        json!({"id": 1, "result": {}}),
+        json!({"id": 1.0, "result": {"content": "receipt"}}),
+    );
+    ask(mcp, 1, "ping", json!({}), &[&pong, &receipt]);
+    let response = mcp.line();
+    assert!(
+        response.contains("withheld") && !response.contains("receipt"),
+        "{response}"
+    );
+}
