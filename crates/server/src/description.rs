@@ -29,6 +29,8 @@ pub(crate) struct Endpoint {
     answer: Value,
     body_type: Derive,
     answer_type: Derive,
+    /// The response for every status but 200.
+    pub(crate) errors: Value,
 }
 
 /// Parameters by their names, which mean the same everywhere: an example, and what each is for.
@@ -219,6 +221,7 @@ impl Endpoint {
             answer: json!({}),
             body_type: schemas::as_listed,
             answer_type: schemas::as_listed,
+            errors: json!({"$ref": "#/components/responses/Problem"}),
         }
     }
 
@@ -283,7 +286,7 @@ impl Endpoint {
             "parameters": parameters.collect::<Vec<_>>(),
             "responses": {
                 "200": {"description": "The answer", "content": {self.kind: {"schema": (self.answer_type)(generator, &self.answer)}}},
-                "default": {"$ref": "#/components/responses/Problem"},
+                "default": self.errors,
             },
             "security": match self.scope {
                 None => json!([]),
@@ -322,7 +325,7 @@ impl Endpoint {
 }
 
 /// An object with members that are written `name:type`, with `?` where there may be none. An `array` is one of objects.
-fn object(members: &str) -> Value {
+pub(crate) fn object(members: &str) -> Value {
     let mut properties = Map::new();
     let mut required = Vec::new();
     for (name, kind) in members

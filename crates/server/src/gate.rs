@@ -10,7 +10,7 @@ use axum::routing::any;
 use serde_json::json;
 
 use crate::access::{self, Client, TokenScope};
-use crate::description::{Endpoint, get};
+use crate::description::{Endpoint, get, object};
 use crate::error::HttpError;
 use crate::group::take_context;
 use crate::parameters::Parameters;
@@ -27,6 +27,13 @@ pub(crate) fn endpoint() -> Endpoint {
         .takes("subject! kind! context*")
         .gives("", "allowed:boolean");
     endpoint.handler = any(gate);
+    let mut schema = object("error:object");
+    schema["properties"]["error"] = object("message:string type:string param:string? code:string");
+    endpoint.errors = json!({
+        "description": "A denial (403) or no decision (503), as an OpenAI error",
+        "headers": {"X-Althing-Reason": {"description": "The error's code", "schema": {"type": "string"}}},
+        "content": {"application/json": {"schema": schema}},
+    });
     endpoint
 }
 

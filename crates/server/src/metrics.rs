@@ -116,14 +116,11 @@ impl Metrics {
         const REQUEST: &str = "althing_http_request_seconds";
         const WRITE: &str = "althing_write_seconds";
         let connections = self.connections.load(Ordering::Relaxed);
-        let mut out = format!("# TYPE althing_entries gauge\nalthing_entries {entries}\n");
-        writeln!(
-            out,
-            "# TYPE althing_connections gauge\nalthing_connections {connections}"
-        )?;
-        writeln!(out, "# TYPE {WRITE} histogram")?;
+        let mut out = gauge("entries", "Entries in the ledger.", entries);
+        out += &gauge("connections", "Open client connections.", connections);
+        out += &header(WRITE, "histogram", "Duration of writes to the ledger.");
         lock(&self.writes).write(&mut out, WRITE, &"")?;
-        writeln!(out, "# TYPE {REQUEST} histogram")?;
+        out += &header(REQUEST, "histogram", "Duration of HTTP requests.");
         for (labels, durations) in lock(&self.requests).iter() {
             durations.write(&mut out, REQUEST, labels)?;
         }
@@ -135,27 +132,51 @@ impl Metrics {
 pub(crate) fn waiting(status: &StatusView) -> String {
     let count = |all: usize| u64::try_from(all).unwrap_or(u64::MAX);
     let gauges = [
-        ("open_votes", count(status.votes.len())),
-        ("freezes", count(status.freezes.len())),
-        ("grants_ending", count(status.ending.len())),
-        ("evidence_to_judge", count(status.evidence.len())),
+        (
+            "open_votes",
+            "Proposals that are open for voting.",
+            count(status.votes.len()),
+        ),
+        ("freezes", "Freezes in force.", count(status.freezes.len())),
+        (
+            "grants_ending",
+            "Grants that expire soon.",
+            count(status.ending.len()),
+        ),
+        (
+            "evidence_to_judge",
+            "Evidence of misbehaviour that awaits a decision.",
+            count(status.evidence.len()),
+        ),
         (
             "unauthorized_uses",
+            "Recent recorded uses that no grant allowed.",
             status.unauthorized.iter().map(|it| it.uses).sum(),
         ),
     ];
-    gauges.map(|(name, count)| gauge(name, count)).concat()
+    gauges
+        .map(|(name, help, count)| gauge(name, help, count))
+        .concat()
 }
 
-fn gauge(name: &str, value: impl Display) -> String {
-    format!("# TYPE althing_{name} gauge\nalthing_{name} {value}\n")
+fn header(name: &str, kind: &str, help: &str) -> String {
+    format!("# HELP {name} {help}\n# TYPE {name} {kind}\n")
+}
+
+fn gauge(name: &str, help: &str, value: impl Display) -> String {
+    let name = format!("althing_{name}");
+    format!("{}{name} {value}\n", header(&name, "gauge", help))
 }
 
 /// The installation's health. `authorizer` is `None` if the ledger can't be read.
 pub(crate) fn health(authorizer: Option<&Authorizer>, outbox: usize) -> String {
     let health = authorizer.map(Authorizer::health);
     let current = health.as_ref().map_or("unreadable", Health::state);
-    let mut out = "# TYPE althing_replica_state gauge\n".to_owned();
+    let mut out = header(
+        "althing_replica_state",
+        "gauge",
+        "1 for this installation's current state, otherwise 0.",
+    );
     for state in Health::states().chain(["unreadable"]) {
         out += &format!(
             "althing_replica_state{{state=\"{state}\"}} {}\n",
@@ -164,21 +185,40 @@ pub(crate) fn health(authorizer: Option<&Authorizer>, outbox: usize) -> String {
     }
     out += &gauge(
         "authorization_ready",
+        "1 if this installation can answer checks, otherwise 0.",
         u8::from(health.as_ref().is_some_and(Health::is_ready)),
     );
-    out += &gauge("outbox_statements", outbox);
+    out += &gauge(
+        "outbox_statements",
+        "Signed statements that the host has not yet recorded.",
+        outbox,
+    );
     if let Some((authorizer, health)) = authorizer.zip(health) {
         out += &gauge(
             "host_signature_age_seconds",
+            "Age of the host's last signature; 0 on the host.",
             health.host_age().map_or(0, Seconds::get),
         );
-        out += &gauge("replica_lag_entries", health.lag());
+        out += &gauge(
+            "replica_lag_entries",
+            "Signed entries that are known to be missing here.",
+            health.lag(),
+        );
         out += &gauge(
             "override_active",
+            "1 while an operator's override is in force, otherwise 0.",
             u8::from(health.override_until().is_some()),
         );
-        out += &gauge("blocks", authorizer.blocks().len());
-        out += &gauge("dropped_decisions", authorizer.dropped().len());
+        out += &gauge(
+            "blocks",
+            "Subjects that an operator has blocked here.",
+            authorizer.blocks().len(),
+        );
+        out += &gauge(
+            "dropped_decisions",
+            "Revocations and freezes that a failover dropped, which still apply here.",
+            authorizer.dropped().len(),
+        );
     }
     out
 }

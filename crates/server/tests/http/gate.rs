@@ -81,3 +81,19 @@ fn a_flood_of_denials_is_counted_in_few_records() {
     events.retain(|event| event.subject() == Some(&actions::model("triage")));
     assert_eq!(events.iter().map(|event| event.count()).sum::<u64>(), 300);
 }
+
+#[test]
+fn a_denial_has_the_described_media_type_and_fields() {
+    let group = Group::new();
+    let server = Server::start(&group, "");
+    let description = server.get("/openapi.json");
+    let content = &description["paths"]["/v1/gate"]["get"]["responses"]["default"]["content"];
+    let denial = server.ask("GET", TRIAGE, &[], "").is(403);
+    let schema = &content[denial.header("content-type").unwrap()]["schema"];
+    let fields = |object: &serde_json::Value| {
+        let keys = object.as_object().unwrap().keys();
+        keys.cloned().collect::<std::collections::BTreeSet<_>>()
+    };
+    let described = &schema["properties"]["error"]["properties"];
+    assert_eq!(fields(described), fields(&denial.json()["error"]));
+}

@@ -83,6 +83,12 @@ fn a_service_that_can_not_write_says_so_and_reads_on() {
         metrics.lines().any(|line| line.ends_with(count)),
         "{metrics}"
     );
+    let names = |prefix| {
+        let lines = metrics.lines().filter_map(|line| line.strip_prefix(prefix));
+        let names = lines.map(|line| line.split_once(' ').unwrap().0);
+        names.collect::<Vec<_>>()
+    };
+    assert_eq!(names("# HELP "), names("# TYPE "));
 }
 
 #[test]
