@@ -7,12 +7,11 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+import local_files
 import surface
 import tour
 from database import database, tool
-from machine import RELEASES, RESUMED, Machine, clock_at, free_port, restore, wait_for
-
-WRITTEN = "2025-02-01T01:00:00Z"
+from machine import RELEASES, RESUMED, WRITTEN, Machine, clock_at, free_port, restore, wait_for
 
 
 def is_prose(value):
@@ -45,6 +44,12 @@ def files(args, work, out):
         for line, code in tour.QUESTIONS.items()
     ]
     write(out / "answers.jsonl", map(json.dumps, answers))
+
+
+def local(args: argparse.Namespace, work: Path, out: Path) -> None:
+    for scenario in (local_files.operator, local_files.faults, local_files.migration):
+        scenario(args.althing, args.source, work, work / "saved")
+    shutil.copytree(work / "saved", out / "local")
 
 
 def postgres(args, work, out):
@@ -83,7 +88,7 @@ def authorize_in_cluster(node, member, model):
 
 
 if __name__ == "__main__":
-    parts = {part.__name__: part for part in (files, postgres, cluster)}
+    parts = {part.__name__: part for part in (files, local, postgres, cluster)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("commit")
     parser.add_argument("parts", nargs="+", choices=parts)

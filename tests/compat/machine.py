@@ -19,7 +19,8 @@ RELEASES = ROOT / "tests/golden/releases"
 CURRENT = Path(os.environ.get("ALTHING", ROOT / "target/debug/althing")).absolute()
 TIMEOUT = 180
 
-# Fixtures are written shortly before this time and read from it on, so their votes and grants never expire.
+# Fixtures are written and read at fixed times, so their votes and grants never expire.
+WRITTEN = "2025-02-01T01:00:00Z"
 RESUMED = "2025-02-01T03:00:00Z"
 
 
@@ -68,7 +69,7 @@ class Machine:
         return {"cwd": self.home, "env": {"HOME": str(self.home), **self.env, **env}, "text": True}
 
     def attempt(self, line, stdin=""):
-        command = [self.program, *shlex.split(line), "--json"]
+        command = [self.program, "--json", *shlex.split(line)]
         return subprocess.run(command, input=stdin, capture_output=True, timeout=TIMEOUT, **self._options())
 
     def lines(self, line, code=0, stdin=""):

@@ -10,7 +10,14 @@ import tomllib
 
 
 def of(program, source, transcript):
-    return {*commands(program), *error_codes(source), *answers(transcript), *python_api(source), *features(source)}
+    facts = {*commands(program), *error_codes(source), *answers(transcript), *python_api(source), *features(source)}
+    return facts | passkey_salts(source)
+
+
+def passkey_salts(source: Path) -> set[str]:
+    """A member's voting key is derived from this input, so it is stored data although no file holds it."""
+    script = (source / "crates/views/src/pages/assets/keys.js").read_text()
+    return {f"passkey salt {salt}" for salt in re.findall(r"`(althing/passkey/[^`]*)`", script)}
 
 
 def features(source):
@@ -20,7 +27,7 @@ def features(source):
 
 
 def commands(program, path=()):
-    text = subprocess.check_output([program, *path, "--help"], env={}, text=True)
+    text = subprocess.check_output([program, *path, "--help" if path else "help"], env={}, text=True)
     name = " ".join(["command", *path])
     yield name
     if not path:
@@ -38,7 +45,7 @@ def commands(program, path=()):
         for listed in re.findall(r"\[possible\s+values:([^]]*)", description):
             values += listed.replace(",", " ").split()
         yield from (f"{name} {flag}={value}" for value in values)
-    for command in re.findall(r"^  ([a-z][\w-]*)  ", text, re.M):
+    for command in re.findall(r"^  ([a-z][\w-]*)  ", text, re.M) + re.findall(r"\[alias: ([\w-]+)]", text):
         if command == "cluster":  # A program of its own, with its own snapshot.
             yield "command cluster"
         elif command != "help":

@@ -1,4 +1,4 @@
-"""Members upgrade at different times: real processes of the last release beside those of this tree."""
+"""Members upgrade at different times: real processes of a release beside those of this tree."""
 
 import os
 from pathlib import Path

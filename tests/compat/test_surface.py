@@ -1,10 +1,15 @@
+import pytest
 import surface
 import tour
 from machine import CURRENT, ROOT
 
 
-def test_nothing_released_is_removed(release, tmp_path):
-    current = surface.of(CURRENT, ROOT, tour.run(CURRENT, ROOT, tmp_path))
+@pytest.fixture(scope="module")
+def current(tmp_path_factory):
+    return surface.of(CURRENT, ROOT, tour.run(CURRENT, ROOT, tmp_path_factory.mktemp("tour")))
+
+
+def test_nothing_released_is_removed(release, current):
     removed = surface.missing((release / "surface.txt").read_text().splitlines(), current)
     assert not removed, "removed or changed:\n" + "\n".join(removed)
 

@@ -7,7 +7,7 @@ JSON fields that the version returns. User data has no spaces here, which is how
 import json
 import shutil
 
-from machine import Machine, clock_at, free_port
+from machine import Machine, Server, clock_at, free_port
 
 MODEL = "did:example:triage"
 CHECK = f"check {MODEL} --kind model --context environment=prod"
@@ -96,6 +96,7 @@ def run(program, source, work):
         )["secret"]
         routes(host, server, grant)
         replica.run("status")
+        local_controls(host, server)
     tools(host, source)
     failures(host)
 
@@ -174,6 +175,33 @@ def routes(host, server, grant):
         /authorizations /evidence /verify /login"""
     for path in paths.split():
         server.ask(path)
+
+
+def local_controls(host: Machine, server: Server) -> None:
+    server.token = host.run("token create on-call --scope read --scope check --scope record --operator")["secret"]
+    block = {"subject": MODEL, "reason": "Incident"}
+    server.ask("/v1/blocks", block)
+    host.run("override --for 1h --reason Failover")
+    host.run(CHECK, 3)
+    host.run("status --as ada")
+    for path in (f"/v1/check?{QUERY}", f"/v1/why?{QUERY}", "/v1/status", "/v1/instance", "/inventory.csv", "/metrics"):
+        server.ask(path)
+    server.ask(f"/v1/gate?{QUERY}", status=403)
+    server.ask("/v1/blocks/remove", block)
+    (host.home / "systems.csv").write_text("name,owner,purpose,risk\nSepsis,Ward,Warning,high\n")
+    for line in [
+        "override --end",
+        f"block {MODEL}",
+        f"unblock {MODEL}",
+        "invite eve",
+        "inventory import systems.csv --as ada",
+        "proposal show urn:model:Sepsis",
+        "report --since 2025-01-01 --out report.html",
+        "token list",
+        "host confirm-time",
+        "checkpoint vkey",
+    ]:
+        host.run(line)
 
 
 def tools(host, source):

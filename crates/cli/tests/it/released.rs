@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::harness::{Place, Ran, TRIAGE};
 
-const RELEASES: [&str; 1] = ["6b16a9d"];
+const RELEASES: [&str; 2] = ["6b16a9d", "71ecadd"];
 
 /// Two hours after the fixtures were written.
 const NOW: &str = "2025-02-01T03:00:00Z";
@@ -46,7 +46,7 @@ fn run(host: &Place, line: &str) -> Ran {
     host.run(&format!("{line} --json --now {NOW}"))
 }
 
-/// Objects may have gained fields; everything else must be equal.
+/// Objects may have gained fields, and previews may have gained warnings. Everything else must be equal.
 fn assert_contains(found: &Value, expected: &Value, path: &str) {
     match (found, expected) {
         (Value::Object(found), Value::Object(expected)) => {
@@ -60,6 +60,7 @@ fn assert_contains(found: &Value, expected: &Value, path: &str) {
                 assert_contains(found, expected, &format!("{path}[{index}]"));
             }
         }
+        (Value::Array(_), _) if path.ends_with(".preview.warnings") => {}
         _ => assert_eq!(found, expected, "{path}"),
     }
 }
@@ -145,6 +146,8 @@ fn the_journal_still_prevents_two_ballots_for_one_instant() {
 #[test]
 fn new_records_keep_pseudonyms_except_for_the_forgotten() {
     for host in RELEASES.map(host) {
+        let count = |field: &str| run(&host, "records verify").exits(0).json()[field].as_u64();
+        let before = count("records").unwrap();
         let record = format!("record prediction --subject {TRIAGE} --person patient --now {NOW}");
         for (person, records) in [("kept", 3), ("forgotten", 1)] {
             let line = format!("{{\"patient\":\"{person}\"}}\n");
@@ -153,7 +156,7 @@ fn new_records_keep_pseudonyms_except_for_the_forgotten() {
             assert_eq!(found.stdout.lines().count(), records, "{person}");
         }
         run(&host, "records anchor --as ada").exits(0);
-        assert_eq!(run(&host, "records verify").exits(0).json()["anchored"], 8);
+        assert_eq!(count("anchored"), Some(before + 2));
     }
 }
 

@@ -1,0 +1,151 @@
+"""The files that `local_files.py` had a release write still have their effect."""
+
+import json
+import re
+from urllib.parse import unquote
+
+import pytest
+import tour
+from local_files import AGENT, BLOCKED, DENIED, IMPORT, MIGRATE
+from machine import CURRENT, RELEASES, RESUMED, ROOT, Machine, clock_at, restore
+
+
+@pytest.fixture(params=sorted(path.parent.name for path in RELEASES.glob("*/local")))
+def restored(request, tmp_path):
+    clock, fixtures = clock_at(RESUMED), RELEASES / request.param / "local"
+    return lambda name: Machine(CURRENT, restore(fixtures / name, tmp_path / name), clock)
+
+
+def secrets(host):
+    return json.loads((host.home / "secrets.json").read_text())
+
+
+def port_in(machine, file):
+    return re.search(r"127\.0\.0\.1:(\d+)", (machine.home / tour.LEDGER / file).read_text())[1]
+
+
+def test_a_block_and_an_override_stay_in_force(restored):
+    host = restored("operator")
+    host.run(tour.CHECK)
+    host.run(f"check {BLOCKED} --kind model", 3)
+    with host.serve() as server:
+        assert "\nalthing_override_active 1\n" in server.ask("/metrics")
+    assert host.run(f"unblock {BLOCKED}")["changed"]
+    host.run(f"check {BLOCKED} --kind model")
+
+
+def test_tokens_keep_their_member_and_the_operator_permission(restored):
+    host = restored("operator")
+    block = {"subject": BLOCKED, "reason": "Over"}
+    with host.serve() as server:
+        server.token = secrets(host)["read"]
+        server.ask("/v1/blocks/remove", block, status=403)
+        server.token = secrets(host)["operator"]
+        server.ask("/v1/blocks/remove", block)
+    assert [token["name"] for token in host.run("token list")["tokens"] if token.get("member")] == ["chair"]
+
+
+def test_an_invitation_and_the_signing_log_are_read(restored):
+    host = restored("operator")
+    with host.serve("--sign-as ada") as server:
+        assert "eve" in server.ask(secrets(host)["link"])
+        server.token = secrets(host)["sign"]
+        assert "chair" in server.ask(f"/proposals/{secrets(host)['proposal']}")
+
+
+def test_erasable_records_are_decrypted_counted_and_continued(restored):
+    host = restored("operator")
+    with host.serve() as server:
+        uses = server.ask("/uses.csv")
+    assert re.search(rf"2025-02-01.*{tour.MODEL}.*,2\b", uses), uses
+    (record,) = host.lines("records find --person kept")
+    assert json.loads(record["output"]) == {"score": 0.25}
+    assert "0.75" not in json.dumps(host.lines("records find --request second"))
+
+    with (host.home / "uses.csv").open("a") as log:
+        log.write("third,kept,0.8125\n")
+    host.run(IMPORT)
+    assert [record["request"] for record in host.lines("records find --person kept")] == ["first", "third"]
+    assert not any("0.8125" in path.read_text() for path in host.home.glob(f"{tour.LEDGER}/records/ledger/*.jsonl"))
+    host.run("records anchor --as ada")
+    host.run("records verify")
+    assert host.lines("log")[-1]["data"]["statement"]["log"] == "ward"
+
+
+def test_a_receipt_discloses_an_erasable_record(restored):
+    host = restored("operator")
+    ledger = host.run("verify")["ledger"]
+    assert "0.25" in json.dumps(host.run(f"receipt show disclosure.json --group {ledger}"))
+
+
+def test_denied_starts_are_carried_over(restored):
+    host = restored("operator")
+    assert host.attempt(f"run {DENIED} --kind model -- /bin/true").returncode == 3
+    events = [record for record in host.lines("records export") if record.get("subject") == DENIED]
+    assert json.loads(events[-1]["output"])["count"] == 2, events
+
+
+def test_python_remembers_a_denial_during_an_outage(restored):
+    host = restored("operator")
+    (server,) = (host.home / ".local/state/althing/denied-v1").iterdir()
+    script = f"""
+assert althing.audited("{tour.MODEL}")(lambda: 7)() == 7
+try:
+    althing.audited("{DENIED}")(lambda: exit("ran although it was denied"))()
+except althing.NotAllowed:
+    pass
+"""
+    host.python(ROOT, script, ALTHING_URL=unquote(server.name))
+
+
+def test_a_replica_logs_in_with_its_stored_token(restored):
+    host, auditor = restored("operator"), restored("auditor")
+    tour.decide(host, f"revoke-model {tour.MODEL}")
+    with host.serve("--access tokens", port_in(auditor, "host.json")):
+        assert auditor.run(tour.CHECK, 3)["reason"] == "revoked"
+
+
+@pytest.mark.parametrize("copy", ["exported", "imported"])
+def test_a_copy_does_not_answer_as_the_host(restored, copy):
+    auditor = restored("auditor")
+    auditor.run(f"{tour.CHECK} --ledger {copy}")
+    assert auditor.run(f"{tour.CHECK} --ledger {copy} --max-staleness 1m", 1)["error"]["code"] == "host.silent"
+
+
+def test_a_fork_keeps_a_replica_unavailable(restored):
+    assert restored("forked").attempt("check did:example:lost --kind agent").returncode not in (0, 3)
+
+
+def test_decisions_that_a_failover_dropped_keep_denying(restored):
+    replica = restored("dropped")
+    assert replica.run(tour.CHECK, 3)["reason"] == "revoked"
+    assert replica.run(f"check {AGENT} --kind agent", 3)["reason"] == "frozen"
+    assert "did:example:lost" in json.dumps(replica.run("status"))
+
+
+def test_a_member_follows_the_candidate_that_it_signed_for(restored):
+    candidate, voter, former = restored("candidate"), restored("voter"), restored("undecided")
+    with candidate.serve(port=port_in(voter, "election.json")) as server:
+        former.run(f"host sign {server.url} --as ada")
+        tour.decide(former, f"revoke-model {tour.MODEL}")
+        assert voter.run(tour.CHECK, 3)["reason"] == "revoked"
+
+
+def test_a_member_that_discarded_its_history_can_stand_as_host(restored):
+    restored("discarded").run("host stand --url https://ledger.example")
+
+
+def test_a_host_remembers_when_it_last_trusted_its_clock(restored):
+    host = restored("undecided")
+    host.env = clock_at("2025-02-05T00:00:00Z")
+    host.run("propose authorize-agent did:example:late --title Late --as ada --out late.json")
+    with host.serve() as server:
+        status, answer = server.attempt("/v1/statements", json.loads((host.home / "late.json").read_text()))
+    assert (status, answer["code"]) == (503, "clock.unconfirmed")
+
+
+def test_a_migration_is_resumed(restored):
+    machine = restored("migration")
+    machine.run(f"{MIGRATE} --approve")
+    machine.run("check urn:model:future --kind model --ledger new")
+    assert len(machine.lines("records export --ledger new")) >= 3
