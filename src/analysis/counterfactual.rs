@@ -1,7 +1,6 @@
-//! Replaying a history as if something in it had not happened.
+//! Replays a history as if some statements had never been made.
 //!
-//! Every cause is decided again on a state that lacks what was left out; what the rules then refuse
-//! falls away.
+//! Every remaining command is decided again without them, and dropped if the rules then refuse it.
 
 use std::io::Read;
 use std::sync::Arc;
@@ -17,16 +16,16 @@ use crate::values::id::NodeId;
 use crate::values::key::SignatureVerifier;
 use crate::values::time::Timestamp;
 
-/// The cause that is left out.
+/// What to leave out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OmittedCause {
-    /// One entry, which must be a cause.
+    /// One entry, which must record a signed statement.
     Entry(u64),
-    /// Everything that a member signed. Its seat and its weight stay.
+    /// Everything that a member signed. It keeps its membership and weight.
     Node(NodeId),
 }
 
-/// The way the history would differ.
+/// How the history would differ.
 #[derive(Debug, Clone, Serialize)]
 pub struct Counterfactual {
     /// The entries that were left out.
@@ -38,7 +37,7 @@ pub struct Counterfactual {
     pub states: StateDifferences,
 }
 
-/// An entry that the rules refuse in the other history.
+/// An entry that the rules refuse in the counterfactual history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct FallenAway {
     /// The entry.
@@ -49,13 +48,13 @@ pub struct FallenAway {
     pub code: &'static str,
 }
 
-/// Why there is no answer.
+/// The reason why the counterfactual can't be computed.
 #[derive(Debug, thiserror::Error)]
 pub enum CounterfactualError {
-    /// The history itself is refused.
+    /// The real history does not replay.
     #[error(transparent)]
     Replay(#[from] ReplayError),
-    /// There is no such entry, or it followed from others.
+    /// The entry does not exist, or was derived from other entries.
     #[error(
         "entry {0} is a derived event; only signed statements such as proposals and ballots can be left out"
     )]
@@ -73,10 +72,10 @@ impl CounterfactualError {
     }
 }
 
-/// Replays a history strictly, and beside it the one that lacks `without`.
+/// Replays a history strictly, together with the one that lacks `without`.
 ///
 /// # Errors
-/// [`CounterfactualError`] where the history is refused, or `without` names nothing that could be
+/// [`CounterfactualError`] if the history is refused, or `without` names nothing that could be
 /// left out.
 pub fn counterfactual(
     source: impl Read,

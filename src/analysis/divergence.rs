@@ -1,9 +1,8 @@
-//! The point where two histories part. What that means for their states says
-//! [`state_differences`](super::state_differences).
+//! Finds the point where two histories fork. [`state_differences`](super::state_differences) compares the resulting
+//! states.
 //!
-//! Each line's hash covers the one before it, so two histories that have the same hash at an entry
-//! are the same up to there, and once they part they never meet again. The comparison is one pass
-//! over both: time linear in their bytes, memory for one line of each.
+//! Each line's hash covers the previous line, so equal hashes imply equal prefixes, and forked histories never
+//! converge. The comparison takes one pass over both, and holds one line of each in memory.
 
 use std::collections::BTreeSet;
 use std::io::Read;
@@ -19,19 +18,19 @@ use crate::values::digest::Digest;
 use crate::values::id::LedgerId;
 use crate::values::time::Timestamp;
 
-/// The way two histories relate.
+/// How two histories are related.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HistoryRelation {
     /// They are the same.
     Equal,
-    /// The first goes on where the second ends.
+    /// The second is a prefix of the first.
     AIsLonger,
-    /// The second goes on where the first ends.
+    /// The first is a prefix of the second.
     BIsLonger,
-    /// They have another entry in the same place.
+    /// They have different entries with the same number.
     Diverged,
-    /// They are of two ledgers: their founding statements differ.
+    /// They are different ledgers, with different foundings.
     DifferentFounding,
     /// Damage keeps the rest from being compared.
     Damaged,
@@ -48,14 +47,14 @@ pub struct HistoryComparison {
     pub a: HistorySide,
     /// The second.
     pub b: HistorySide,
-    /// The first entry in which they differ, where both have one in its place.
+    /// The first entry in which they differ, if both have an entry with that number.
     pub entry: Option<EntryDifference>,
 }
 
 /// One of the two.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HistorySide {
-    /// The ledger; `None` where its first entry can't be read.
+    /// The ledger; `None` if its first entry can't be read.
     pub ledger: Option<LedgerId>,
     /// The last entry of the last complete batch before any damage.
     pub head: Head,
@@ -89,7 +88,7 @@ pub struct EntryDifference {
     pub fields: Vec<FieldDifference>,
 }
 
-/// An entry in a few words.
+/// A summary of an entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct EntrySummary {
     /// The event that it records.
@@ -105,16 +104,16 @@ pub struct EntrySummary {
 pub struct FieldDifference {
     /// A JSON Pointer (RFC 6901) from the line: `/timestamp`, `/data/statement/title`.
     pub path: String,
-    /// The value in the first; `None` where it has none.
+    /// The value in the first; `None` if it has none.
     pub a: Option<Value>,
-    /// The value in the second; `None` where it has none.
+    /// The value in the second; `None` if it has none.
     pub b: Option<Value>,
 }
 
 /// Compares two histories, each given by its bytes from the first line.
 ///
-/// Neither is trusted: lines are checked as a chain, and what stands behind damage is not compared.
-/// Returns whether the events are legal is not asked.
+/// Neither is trusted: both hash chains are verified, and nothing after damage is compared. Events are not checked
+/// against the rules.
 #[must_use]
 pub fn compare(a: impl Read, b: impl Read) -> HistoryComparison {
     let (mut a, mut b) = (Pursuit::new(a), Pursuit::new(b));

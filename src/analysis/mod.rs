@@ -1,4 +1,4 @@
-//! Questions to histories: where two of them part, and what would be without a vote.
+//! Analysis of histories: where two of them fork, and what would have happened without a vote.
 
 pub mod counterfactual;
 pub mod divergence;

@@ -18,8 +18,7 @@ use crate::values::key::SignatureVerifier;
 /// Replays a history strictly as far as entry `last`, which must end a batch.
 ///
 /// # Errors
-/// [`ReplayError`] with the first line that is not what the rules give, or where the history ends
-/// before `last`.
+/// [`ReplayError`] for the first invalid line, or if the history ends before `last`.
 pub fn state_at(
     source: impl Read,
     verifier: &dyn SignatureVerifier,
@@ -40,15 +39,15 @@ pub fn state_at(
 /// A difference between two states.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct StateDifferences {
-    /// Proposals that are elsewhere in their lives.
+    /// Proposals whose status differs.
     pub proposals: Vec<Difference<ProposalId, ProposalStatus>>,
-    /// Grants that hold in one state and not in the other, as of the later of the two last entries.
+    /// Grants that are valid in only one state, as of the later of the two last entries.
     pub authorizations: Vec<Difference<GrantId, CheckReason>>,
-    /// Members of another weight or key, and those who belong to one of the groups alone.
+    /// Members whose weight or key differs, or who are in only one state.
     pub nodes: Vec<Difference<NodeId, MemberFacts>>,
 }
 
-/// Something that is in two states, or in one of them.
+/// An item that differs between two states, or exists in only one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Difference<I, T> {
     /// Its id.
@@ -61,7 +60,7 @@ pub struct Difference<I, T> {
     pub b: Option<T>,
 }
 
-/// The facts about a member that decide what its vote counts.
+/// The properties of a member that affect its vote.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct MemberFacts {
     /// Its weight.
@@ -70,7 +69,7 @@ pub struct MemberFacts {
     pub key: Option<Digest>,
 }
 
-/// Compares two states; either may be missing, which has nothing in it.
+/// Compares two states. A missing state counts as empty.
 #[must_use]
 pub fn state_differences(a: Option<&State>, b: Option<&State>) -> StateDifferences {
     let at = [a, b].into_iter().flatten().map(|state| state.now).max();

@@ -1,9 +1,9 @@
-//! From lines that somebody else wrote to batches that can be appended as they are.
+//! Groups lines from another writer into batches that can be appended unchanged.
 
 use super::line::{EncodedBatch, EncodedEntry, Line};
 use super::verify::{ChainVerifier, DatedHead, VerifyError};
 
-/// Follows a chain line by line and gives each batch once it is whole.
+/// Verifies a chain line by line, and yields each batch when it is complete.
 #[derive(Debug, Clone)]
 pub struct BatchAssembler {
     verifier: ChainVerifier,
@@ -20,29 +20,29 @@ impl BatchAssembler {
         }
     }
 
-    /// The last line taken.
+    /// The last accepted line.
     #[must_use]
     pub const fn tip(&self) -> DatedHead {
         self.verifier.tip()
     }
 
-    /// The last line of the last whole batch.
+    /// The last line of the last complete batch.
     #[must_use]
     pub const fn committed(&self) -> DatedHead {
         self.verifier.committed()
     }
 
-    /// Returns whether the last line taken ended its batch; true before the first line.
+    /// Returns whether the last accepted line ended its batch. True before the first line.
     #[must_use]
     pub const fn batch_complete(&self) -> bool {
         self.verifier.batch_complete()
     }
 
-    /// Takes the next line, given without its line feed. Whatever `also` says of it is required, too.
-    /// `Some` where it ends its batch.
+    /// Accepts the next line, given without its line feed, if it also passes the check `also`. Returns the batch if the
+    /// line completes one.
     ///
     /// # Errors
-    /// [`VerifyError`], or what `also` refuses; the line is not taken then.
+    /// [`VerifyError`], or the error from `also`. The line is then not accepted.
     pub fn push<E: From<VerifyError>>(
         &mut self,
         raw: &[u8],

@@ -1,4 +1,4 @@
-//! Checkpoints: how far a ledger had grown and the root over its entries, signed by its nodes.
+//! Checkpoints: a ledger's size and Merkle root, signed by its members.
 //!
 //! A checkpoint is a signed note of C2SP tlog-checkpoint:
 //!
@@ -10,7 +10,7 @@
 //! — did:pqaid:… <base64 of key id, POSIX seconds (8 bytes, big endian) and ML-DSA signature>
 //! ```
 //!
-//! It holds no extension lines: the signatures would not cover them.
+//! Extension lines are not allowed, because the signatures would not cover them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -26,20 +26,20 @@ use crate::values::id::NodeId;
 use crate::values::key::{PublicKey, Signature, SignatureVerifier};
 use crate::values::merkle::{MAX_SIZE, TreeRoot};
 
-/// A tree head with the signatures below it, none of them checked.
+/// A tree head with its signatures, which have not been verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Checkpoint {
     head: TreeHead,
     note: SignedNote,
 }
 
-/// Why something is no checkpoint, or not one to rely on.
+/// The reason why a checkpoint can't be parsed or trusted.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CheckpointError {
-    /// No signed note.
+    /// It is not a signed note.
     #[error("no checkpoint: {0}")]
     Note(#[from] NoteError),
-    /// A note that says something else.
+    /// The note's text is not a checkpoint.
     #[error("invalid checkpoint: line {line}: expected {expected}")]
     Line {
         /// The line's number, from 1.
@@ -47,10 +47,10 @@ pub enum CheckpointError {
         /// The expected content.
         expected: &'static str,
     },
-    /// A signature that claims to be a member's, and is not.
+    /// A signature that is attributed to a member does not verify.
     #[error("the signature of {node} does not verify under its registered key")]
     Signature {
-        /// Whose it claims to be.
+        /// The claimed signer.
         node: NodeId,
     },
 }
@@ -66,7 +66,7 @@ impl CheckpointError {
     }
 }
 
-/// The members behind a checkpoint.
+/// The members who signed a checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CheckpointEndorsement {
     /// The members whose signatures verify, in the order of their lines, with the times that they state, in seconds
@@ -76,13 +76,13 @@ pub struct CheckpointEndorsement {
     pub signed_weight: u64,
     /// The weight of all members.
     pub total_weight: u64,
-    /// Number of signature lines of keys that no member has. They count for nothing.
+    /// The number of signatures from keys that belong to no member. They are ignored.
     pub unknown: usize,
 }
 
 impl CheckpointEndorsement {
-    /// Returns whether more than half of the weight has signed (CKPT-5). What so many have seen, the group can't
-    /// replace by another history unless members sign both.
+    /// Returns whether more than half of the weight has signed (CKPT-5). A failover can then drop these entries only if
+    /// some member signs both histories.
     #[must_use]
     pub fn is_settled(&self) -> bool {
         u128::from(self.signed_weight) * 2 > u128::from(self.total_weight)
@@ -107,14 +107,14 @@ impl Checkpoint {
     /// Reads a checkpoint (CKPT-2).
     ///
     /// # Errors
-    /// [`CheckpointError`] for everything that is not in the one form.
+    /// [`CheckpointError`] if the bytes are not a checkpoint in canonical form.
     pub fn parse(bytes: &[u8]) -> Result<Self, CheckpointError> {
         let note = SignedNote::parse(bytes)?;
         let head = parse_text(note.text())?;
         Ok(Self { head, note })
     }
 
-    /// Returns what is signed.
+    /// Returns the signed tree head.
     #[must_use]
     pub const fn head(&self) -> &TreeHead {
         &self.head
@@ -126,10 +126,10 @@ impl Checkpoint {
         &self.note
     }
 
-    /// Adds a signature, unchecked, that `key` is said to have made.
+    /// Adds a signature for `key`, without verifying it.
     ///
     /// # Errors
-    /// [`NoteError::Duplicate`] where the key has signed already.
+    /// [`NoteError::Duplicate`] if the key has signed already.
     pub fn sign(&mut self, cosignature: &Cosignature, key: &PublicKey) -> Result<(), NoteError> {
         let seconds = cosignature.posix_seconds.to_be_bytes();
         self.note.sign(NoteSignature {
@@ -139,8 +139,7 @@ impl Checkpoint {
         })
     }
 
-    /// The signature that claims to be made by `key` of `node`, if there is one that has the form
-    /// of a signature at all (CKPT-3).
+    /// Returns the unverified signature for `key` of `node`, if there is a well-formed one (CKPT-3).
     #[must_use]
     pub fn cosignature_of(&self, node: NodeId, key: &PublicKey) -> Option<Cosignature> {
         let (name, id) = (node.to_string(), key_id(node, key));
@@ -154,12 +153,11 @@ impl Checkpoint {
         })
     }
 
-    /// Returns who of `members` stands behind this checkpoint. Lines of keys that none of them has are left out, as
-    /// signed-note wants it: witnesses may sign too, and members come and go (CKPT-5).
+    /// Verifies the signatures and returns which of `members` have signed. Unknown keys are ignored, as signed-note
+    /// requires, because witnesses may sign too and membership changes (CKPT-5).
     ///
     /// # Errors
-    /// [`CheckpointError::Signature`] where a line names a member's key and is not its signature: somebody has changed
-    /// the checkpoint.
+    /// [`CheckpointError::Signature`] if a signature with a member's key id does not verify.
     pub fn endorsement(
         &self,
         members: &[HeadSigner],

@@ -1,4 +1,4 @@
-//! Entries: events with their place in the chain.
+//! Entries: events with their position in the chain.
 
 use super::line::{Head, Line, NewEntry};
 use crate::rules::event::{DatedEvent, Event, EventError};
@@ -8,7 +8,7 @@ use crate::values::time::Timestamp;
 /// An event as it was recorded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
-    /// Its number, from 1.
+    /// Its sequence number, starting at 1.
     pub seq: u64,
     /// When it happened.
     pub timestamp: Timestamp,
@@ -22,7 +22,7 @@ impl Entry {
     /// Reads the event in a line.
     ///
     /// # Errors
-    /// [`EventError`] where it holds none that this version knows.
+    /// [`EventError`] if the line holds no event that this version can parse.
     pub fn read(line: &Line<'_>) -> Result<Self, EventError> {
         Ok(Self {
             seq: line.seq,
@@ -43,10 +43,10 @@ impl Entry {
 }
 
 impl DatedEvent {
-    /// The event as it goes into a line.
+    /// Encodes the event for a new line.
     ///
     /// # Errors
-    /// A message where it has no text.
+    /// A message if the event has no canonical encoding.
     pub fn to_entry(&self) -> Result<NewEntry, String> {
         let (operation, data) = self.event.write()?;
         Ok(NewEntry {

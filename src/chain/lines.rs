@@ -1,4 +1,4 @@
-//! Cutting a stream of bytes into lines with little memory.
+//! Splits a byte stream into lines, using bounded memory.
 
 use std::io::{self, Read};
 
@@ -6,28 +6,28 @@ use memchr::{memchr, memchr2};
 
 use super::line::MAX_LINE_BYTES;
 
-/// Amount that is read at a time.
+/// The number of bytes that are read at a time.
 pub const CHUNK_BYTES: usize = 1 << 20;
 
-/// The end of a piece of a stream.
+/// What ended a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LineEnding {
-    /// A line feed: the line is whole.
+    /// A line feed, so the line is complete.
     LineFeed,
-    /// A NUL byte; only where the reader was told to stop at these.
+    /// A NUL byte; only if the reader was told to stop at these.
     Nul,
     /// The end of the stream: a tail without its line feed.
     EndOfStream,
 }
 
-/// The bytes of a line without what ended it.
+/// The bytes of a line, without its terminator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RawLine<'a> {
     /// The start of the line in the stream.
     pub offset: u64,
     /// The line, without its line feed.
     pub bytes: &'a [u8],
-    /// Its end.
+    /// What ended it.
     pub ending: LineEnding,
 }
 
@@ -49,7 +49,7 @@ pub enum ReadLineError {
     /// The stream failed.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// The line is longer than [`MAX_LINE_BYTES`]; the reader can't go on.
+    /// The line is longer than [`MAX_LINE_BYTES`], so the reader can't continue.
     #[error("the line at byte {offset} is longer than 1048576 bytes")]
     TooLong {
         /// The start of the line.
@@ -58,7 +58,7 @@ pub enum ReadLineError {
 }
 
 impl ReadLineError {
-    /// A stable identifier of the kind of error.
+    /// The stable error code.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
@@ -70,7 +70,7 @@ impl ReadLineError {
 
 /// Yields the lines of a stream from one reused buffer.
 ///
-/// Holds one chunk and at most one line; a longer line is refused without being held.
+/// It buffers one chunk and at most one line. An oversized line is refused without being buffered.
 #[derive(Debug)]
 pub struct LineReader<R> {
     source: R,
@@ -107,14 +107,14 @@ impl<R: Read> LineReader<R> {
         self
     }
 
-    /// Lets offsets count from `offset`, for a source that does not begin at its start.
+    /// Starts counting offsets at `offset`, for a source that is not at its beginning.
     #[must_use]
     pub fn starting_at(mut self, offset: u64) -> Self {
         self.offset = offset;
         self
     }
 
-    /// Lets a NUL byte end a piece as a line feed does, to look around damage.
+    /// Treats a NUL byte as a line terminator, for examining damaged files.
     #[must_use]
     pub fn stopping_at_nul(mut self) -> Self {
         self.stop_at_nul = true;
@@ -124,8 +124,8 @@ impl<R: Read> LineReader<R> {
     /// The next line; `None` at the end of the stream.
     ///
     /// # Errors
-    /// [`ReadLineError`] where the source fails or the line is too long. A line that is too long
-    /// stays the next one: the error repeats.
+    /// [`ReadLineError`] if the source fails or the line is too long. An oversized line is not skipped, so the error
+    /// repeats.
     pub fn next_line(&mut self) -> Result<Option<RawLine<'_>>, ReadLineError> {
         let (end, ending) = loop {
             if let Some((end, ending)) = self.find_ending() {
@@ -147,7 +147,7 @@ impl<R: Read> LineReader<R> {
         Ok(Some(self.advance(end, ending)))
     }
 
-    /// Leaves out the NUL bytes that come next, however many they are.
+    /// Skips any NUL bytes that come next.
     ///
     /// # Errors
     /// If the source fails.

@@ -1,8 +1,7 @@
-//! Binding of facts: the bytes of a line, the chain of hashes, the Merkle tree over it, and the
-//! checkpoints that nodes sign over that.
+//! The hash chain: the line format, chain verification, and signed checkpoints of its Merkle tree.
 //!
-//! Pure: no clock, no files, no randomness. What is hashed is always the raw bytes as they stand;
-//! nothing is ever serialized again in order to be verified (LINE-3).
+//! This module uses no clock, files or randomness. Hashes always cover the raw bytes; nothing is serialized again for
+//! verification (LINE-3).
 
 pub mod batches;
 pub mod checkpoint;

@@ -1,10 +1,9 @@
-//! Signed notes: text with signature lines below it, as C2SP signed-note has it.
+//! Signed notes in the C2SP signed-note format: text followed by signature lines.
 //!
-//! Only the form is read here; whose the signatures are is for the reader of the text to say. A
-//! note is one byte string for one content: what parses is written again as the same bytes.
+//! This module only parses the format, and leaves verification to the caller. Parsing a note and writing it again gives
+//! the same bytes.
 //!
-//! Our own code: the crates that read notes bind them to Ed25519 or to a log's own types, and what
-//! is left without that is this page.
+//! It is implemented here because the existing crates are tied to Ed25519 or to a particular log's types.
 
 use std::fmt;
 
@@ -27,7 +26,7 @@ pub const MAX_NAME_BYTES: usize = 255;
 /// The longest signature, in bytes; an ML-DSA-87 signature with its time has 4635.
 pub const MAX_SIGNATURE_BYTES: usize = 16 << 10;
 
-/// A text and the signatures below it, none of them checked.
+/// A text with its signatures, which have not been verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SignedNote {
     text: String,
@@ -41,37 +40,37 @@ pub struct NoteSignature {
     pub name: String,
     /// The four bytes that tell keys of one name apart.
     pub key_id: [u8; 4],
-    /// The signature's type, as the kind of key defines it; not empty.
+    /// The signature's bytes, in the format that the key type defines. Never empty.
     pub signature: Vec<u8>,
 }
 
-/// Why bytes are no note.
+/// The reason why bytes are not a signed note.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoteError {
-    /// Longer than any note.
+    /// It exceeds the size limit.
     #[error("expected at most {max} bytes, found {found}")]
     TooLong {
-        /// The cap, in bytes.
+        /// The limit, in bytes.
         max: usize,
         /// The length found, in bytes.
         found: usize,
     },
-    /// No UTF-8.
+    /// It is not UTF-8.
     #[error("invalid UTF-8 at byte {offset}")]
     NotUtf8 {
-        /// The first byte that is none.
+        /// The offset of the first invalid byte.
         offset: usize,
     },
     /// A carriage return, a tab, a NUL.
     #[error("unexpected control character at byte {offset}; only line feeds are allowed")]
     ControlCharacter {
-        /// Its place.
+        /// Its byte offset.
         offset: usize,
     },
     /// No blank line between text and signatures.
     #[error("expected a text, a blank line and signature lines, each with its line feed")]
     Form,
-    /// A line below the blank line that is no signature line.
+    /// A line after the blank line is not a signature line.
     #[error("signature line {line}: expected {expected}")]
     SignatureLine {
         /// Its number below the blank line, from 1.
@@ -87,7 +86,7 @@ pub enum NoteError {
         /// The key's name.
         name: String,
     },
-    /// More signatures than any note has.
+    /// It has more signatures than the limit.
     #[error("expected at most {MAX_SIGNATURES} signatures")]
     TooManySignatures,
 }
@@ -96,7 +95,7 @@ impl SignedNote {
     /// A note that nobody has signed yet.
     ///
     /// # Errors
-    /// [`NoteError`] where `text` is too long, has control characters or does not end its last line.
+    /// [`NoteError`] if `text` is too long, has control characters or does not end its last line.
     pub fn new(text: impl Into<String>) -> Result<Self, NoteError> {
         let text = text.into();
         check_text(&text)?;
@@ -106,10 +105,10 @@ impl SignedNote {
         })
     }
 
-    /// Reads a note. One without any signature is read too: it waits for them (CKPT-2).
+    /// Parses a note. One without signatures is accepted, so that it can be signed (CKPT-2).
     ///
     /// # Errors
-    /// [`NoteError`] for everything that is not in the one form.
+    /// [`NoteError`] if the bytes are not a note in canonical form.
     pub fn parse(bytes: &[u8]) -> Result<Self, NoteError> {
         check_length(bytes.len(), MAX_NOTE_BYTES)?;
         let note = std::str::from_utf8(bytes).map_err(|error| NoteError::NotUtf8 {
@@ -147,7 +146,7 @@ impl SignedNote {
     /// Adds a signature line below the others.
     ///
     /// # Errors
-    /// [`NoteError`] where the line would not be read again, or the key has signed already.
+    /// [`NoteError`] if the line would be invalid, or the key has already signed.
     pub fn sign(&mut self, signature: NoteSignature) -> Result<(), NoteError> {
         let line = self.signatures.len() + 1;
         signature

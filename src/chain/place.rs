@@ -1,4 +1,4 @@
-//! The place of a line among the bytes of a ledger.
+//! The position of a line in a ledger's files.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,11 +10,11 @@ use super::verify::DatedHead;
 pub struct FilePosition {
     /// The number of the first line of the segment that holds it.
     pub segment: u64,
-    /// Number of bytes that the segments before have.
+    /// The total length of the earlier segments, in bytes.
     pub before: u64,
     /// The end of the line in its segment, its line feed included.
     pub end: u64,
-    /// Time that the line is in bytes, its line feed included.
+    /// The line's length in bytes, including its line feed.
     pub line: u64,
 }
 
@@ -26,11 +26,11 @@ impl FilePosition {
     }
 }
 
-/// The lines up to one that ends a batch, which need not be read again.
+/// A verified prefix of the ledger, which ends with a complete batch and need not be read again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CheckedPrefix {
     /// Its last line.
     pub tip: DatedHead,
-    /// The place of that line.
+    /// The position of that line.
     pub place: FilePosition,
 }

@@ -13,9 +13,9 @@ pub struct DatedHead {
     pub timestamp: Option<Timestamp>,
 }
 
-/// Checks line after line that each carries its own hash and continues the one before.
+/// Verifies that each line has the correct hash and links to the previous one.
 ///
-/// After an error the verifier stands where it stood: the line was not taken.
+/// After an error the verifier's state is unchanged.
 #[derive(Debug, Clone, Default)]
 pub struct ChainVerifier {
     tip: DatedHead,
@@ -42,13 +42,13 @@ impl ChainVerifier {
         }
     }
 
-    /// The last line taken.
+    /// The last accepted line.
     #[must_use]
     pub const fn head(&self) -> Head {
         self.tip.head
     }
 
-    /// The last line taken, with its time.
+    /// The last accepted line, with its time.
     #[must_use]
     pub const fn tip(&self) -> DatedHead {
         self.tip
@@ -60,13 +60,13 @@ impl ChainVerifier {
         self.committed
     }
 
-    /// Returns whether the last line taken ended its batch; true before the first line.
+    /// Returns whether the last accepted line ended its batch. True before the first line.
     #[must_use]
     pub const fn batch_complete(&self) -> bool {
         self.open.is_none()
     }
 
-    /// Takes the next line.
+    /// Verifies the next line.
     ///
     /// # Errors
     /// [`ChainError`]: the line's own hash is checked first, then its number, its link, its batch,
@@ -76,10 +76,10 @@ impl ChainVerifier {
         self.link(line)
     }
 
-    /// Decodes and takes the next line, given without its line feed (LINE-6).
+    /// Decodes and verifies the next line, given without its line feed (LINE-6).
     ///
-    /// Tampering is named as such: bytes that end like a line but don't have the hash they state
-    /// are reported by their hash even where they don't decode either.
+    /// If the bytes end like a line but don't match its hash, the error is a hash mismatch even if they don't decode
+    /// either. That way tampering is reported as tampering.
     ///
     /// # Errors
     /// [`VerifyError`].
@@ -193,7 +193,7 @@ pub enum ChainError {
         /// The hash of the line's bytes.
         computed: Digest,
     },
-    /// The line has another number than its place.
+    /// The sequence number is wrong.
     #[error("found entry {found} where entry {expected} belongs")]
     Sequence {
         /// The number that the line should have.
@@ -201,7 +201,7 @@ pub enum ChainError {
         /// The number in the line.
         found: u64,
     },
-    /// The line follows another line than the one before it.
+    /// The line does not link to the previous one.
     #[error("expected the previous hash {expected}, found {found}")]
     Link {
         /// The line's number.
@@ -211,14 +211,14 @@ pub enum ChainError {
         /// The hash that the line states for the line before.
         found: Digest,
     },
-    /// The line's place in its batch is wrong.
+    /// The line's position in its batch is wrong.
     #[error("its position in the batch is {found}, expected {}", place(*.expected))]
     Batch {
         /// The line's number.
         seq: u64,
-        /// The place that it should have; `None` where a batch must start.
+        /// The expected position, or `None` if a new batch must start.
         expected: Option<BatchPosition>,
-        /// The place in the line.
+        /// The position that the line states.
         found: BatchPosition,
     },
     /// The line is earlier than the one before it.
@@ -238,7 +238,7 @@ fn place(expected: Option<BatchPosition>) -> String {
 }
 
 impl ChainError {
-    /// A stable identifier of the kind of error.
+    /// The stable error code.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
@@ -266,7 +266,7 @@ impl ChainError {
 /// Why bytes are not the next line of a chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum VerifyError {
-    /// They are no line at all.
+    /// They are not a valid line.
     #[error("{error}")]
     Line {
         /// The number that the line should have.
@@ -280,7 +280,7 @@ pub enum VerifyError {
 }
 
 impl VerifyError {
-    /// A stable identifier of the kind of error.
+    /// The stable error code.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {

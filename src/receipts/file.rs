@@ -1,4 +1,4 @@
-//! The form of a receipt. Whether it holds is [`Receipt::verify`]'s to say.
+//! The receipt format. [`Receipt::verify`] checks a receipt's content.
 
 use serde::{Deserialize, Serialize};
 
@@ -18,35 +18,34 @@ pub const MAX_RECEIPT_BYTES: usize = 64 << 20;
 /// The most hashes beside the way from a leaf to the root of the largest tree.
 const MAX_PATH: usize = 53;
 
-/// Evidence that a grant holds, none of it checked.
+/// A proof that a grant was valid, not verified yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Receipt {
     /// The grant.
     pub grant: GrantId,
-    /// The size of the ledger, with its members' signatures.
+    /// The checkpoint that the members signed.
     pub checkpoint: Checkpoint,
-    /// The founding, everything about the grant, and last the record of the state.
+    /// The founding, the entries about the grant, and finally the state record.
     pub entries: Vec<ReceiptEntry>,
-    /// The members and freezes that the record stands for.
+    /// The members and freezes that the state record commits to.
     pub group: GroupSummary,
-    /// The grant and those that it was passed on from, as far as they held.
+    /// The grant and its parents, if they were valid.
     pub held: Vec<ReceiptGrant>,
-    /// A record of what was done under the grant, in the tree whose head its member signed into the ledger.
+    /// A usage record under the grant, with its inclusion proof for an anchor.
     pub record: Option<ReceiptEntry>,
 }
 
-/// One line of the ledger, with the hashes that connect it with the checkpoint.
+/// One line of the ledger, with its inclusion proof for the checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReceiptEntry {
-    /// The line as it stands, without its line feed.
+    /// The raw line, without its line feed.
     pub line: String,
-    /// The hashes of an inclusion proof in the checkpoint's tree, from the leaf up. Its index is the
-    /// entry's number less one.
+    /// The inclusion proof, from the leaf up. The leaf's index is the entry's number minus one.
     pub path: Vec<Digest>,
 }
 
-/// A grant that held when the state was recorded, with its place under the record's `grants`.
+/// A grant that was valid when the state was recorded, with its inclusion proof for the record's `grants`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReceiptGrant {
@@ -58,22 +57,22 @@ pub struct ReceiptGrant {
     pub path: Vec<Digest>,
 }
 
-/// Why bytes are no receipt.
+/// The reason why bytes are not a receipt.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MalformedReceipt {
-    /// Larger than a receipt can be.
+    /// It exceeds the size limit.
     #[error("expected {expected}")]
     TooLarge {
         /// The limit.
         expected: &'static str,
     },
-    /// Not the one form of a receipt.
+    /// It is not a receipt in canonical form.
     #[error("expected canonical JSON in the form of {FORMAT}, then one line feed: {problem}")]
     Form {
-        /// The expectation and the finding.
+        /// What was expected and what was found.
         problem: String,
     },
-    /// Its checkpoint is none.
+    /// Its checkpoint is malformed.
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
 }
@@ -92,10 +91,10 @@ struct Text {
 }
 
 impl Receipt {
-    /// Reads a receipt. There is one form: what is read is written again as the same bytes (RCPT-2).
+    /// Parses a receipt. Only the canonical form is accepted, so writing it again gives the same bytes (RCPT-2).
     ///
     /// # Errors
-    /// [`MalformedReceipt`] for everything else.
+    /// [`MalformedReceipt`] for any other input.
     pub fn parse(bytes: &[u8]) -> Result<Self, MalformedReceipt> {
         check_size(bytes.len())?;
         let form = |problem: String| MalformedReceipt::Form { problem };
@@ -120,7 +119,7 @@ impl Receipt {
     /// The bytes of the receipt.
     ///
     /// # Errors
-    /// [`MalformedReceipt::TooLarge`] where a limit is exceeded.
+    /// [`MalformedReceipt::TooLarge`] if a limit is exceeded.
     pub fn to_bytes(&self) -> Result<Vec<u8>, MalformedReceipt> {
         self.check_limits()?;
         let text = Text {

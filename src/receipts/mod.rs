@@ -1,8 +1,8 @@
-//! Receipts: an answer about one grant for somebody without the ledger.
+//! Receipts, which prove one grant to someone who does not have the ledger.
 //!
-//! A receipt is a record of the state, the last entry under a checkpoint that members signed. Members sign only what they
-//! have replayed; so whoever believes enough of them needs nothing else to know that a grant holds. How it was decided is in
-//! the receipt, too, for people to read.
+//! A receipt contains a state record that is the last entry of a cosigned checkpoint. Members sign only what they have
+//! replayed, so a reader who trusts enough of them needs nothing else to verify the grant. The receipt also includes
+//! the grant's votes, for information.
 
 pub mod file;
 mod select;
@@ -33,25 +33,25 @@ pub use trust::{ReceiptTrust, TrustBasis, TrustedGroup};
 /// Time that a receipt may end ahead of its reader's clock.
 const MAX_LEAD: Seconds = Seconds::FIVE_MINUTES;
 
-/// A receipt that holds.
+/// A receipt that has been verified.
 #[derive(Debug, Clone)]
 pub struct VerifiedReceipt {
     /// The grant that it is about.
     pub grant: GrantId,
-    /// The time of the record: what came later is not in the receipt.
+    /// The time of the state record. The receipt says nothing about later events.
     pub as_of: Timestamp,
     /// The entries about the grant.
     pub entries: Vec<Entry>,
-    /// The members whose signatures are under the checkpoint.
+    /// The members who signed the checkpoint.
     pub endorsement: CheckpointEndorsement,
-    /// Why the checkpoint is believed; `None` where the reader named nobody to believe.
+    /// Why the checkpoint is trusted, or `None` if the reader gave no trust anchor.
     pub basis: Option<TrustBasis>,
-    /// A record of what was done, and the anchor that it stands under.
+    /// A usage record, with its anchor.
     pub record: Option<ShownRecord>,
     grants: Grants,
 }
 
-/// One record of a member, shown without the others.
+/// One usage record, disclosed without the member's other records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShownRecord {
     /// Its number among the member's records.
@@ -60,29 +60,29 @@ pub struct ShownRecord {
     pub recorded_at: Timestamp,
     /// The record, as canonical JSON.
     pub data: String,
-    /// The head that the member signed into the ledger. Since then nothing could be changed.
+    /// The anchor in the ledger, which proves that the record has not changed since.
     pub anchor: RecordsAnchor,
 }
 
-/// The one who wants to do what, and when.
+/// An authorization question to answer from a receipt.
 #[derive(Debug, Clone, Copy)]
 pub struct ReceiptQuestion<'a> {
     /// The kind of grant that is asked for.
     pub kind: GrantKind,
-    /// The one who wants to act.
+    /// The model or agent.
     pub subject: &'a Subject,
-    /// The circumstances, which the answer takes the reader's word for.
+    /// The context, which is trusted as given.
     pub context: &'a Context,
     /// The reader's time.
     pub now: Timestamp,
-    /// Greatest age of the record.
+    /// The maximum age of the state record.
     pub max_age: Seconds,
 }
 
-/// Why a receipt gives no answer to a question.
+/// The reason why a receipt can't answer a question.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NoAnswer {
-    /// Nobody is believed: whoever wrote the receipt may have made up everything in it.
+    /// No trust anchor was given, so the whole receipt could be forged.
     #[error("no trusted ledger id or member list was given")]
     NoTrust,
     /// The record lies too far ahead of the reader's clock.
@@ -112,17 +112,17 @@ impl NoAnswer {
 }
 
 impl VerifiedReceipt {
-    /// The grant as it stood then.
+    /// The grant as of the state record.
     #[must_use]
     pub fn shown_grant(&self) -> Option<&Grant> {
         self.grants.get(self.grant)
     }
 
-    /// Returns whether the subject may act, by the same rules as a check of the ledger (RCPT-4). Other grants of the subject are
-    /// not in the receipt, so that a no is one of this grant alone.
+    /// Checks whether the subject may act, by the same rules as a ledger (RCPT-4). The receipt contains no other grants
+    /// of the subject, so a denial applies only to this one.
     ///
     /// # Errors
-    /// [`NoAnswer`], which is no yes either.
+    /// [`NoAnswer`]. Treat it as a denial.
     pub fn check(&self, question: &ReceiptQuestion<'_>) -> Result<Verdict, NoAnswer> {
         let (as_of, now) = (self.as_of, question.now);
         if self.basis.is_none() {
@@ -158,28 +158,28 @@ impl VerifiedReceipt {
     }
 }
 
-/// Why a receipt shows nothing.
+/// The reason why a receipt does not verify.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReceiptError {
     /// A line's bytes don't have the hash that it states.
     #[error("line {number} hashes to {computed}, but it states {stated}")]
     Hash {
-        /// The line's place in the receipt, from 1.
+        /// The line's position in the receipt, starting at 1.
         number: usize,
         /// The hash in the line.
         stated: Digest,
         /// The hash of its bytes.
         computed: Digest,
     },
-    /// Bytes that are no line of a ledger.
+    /// A line is malformed.
     #[error("line {number}: {error}")]
     Line {
-        /// Its place in the receipt, from 1.
+        /// Its position in the receipt, starting at 1.
         number: usize,
         /// The problem with it.
         error: LineError,
     },
-    /// An entry that does not stand in the checkpoint's tree.
+    /// An entry's inclusion proof does not verify.
     #[error("the inclusion proof of entry {seq} does not match the checkpoint")]
     Inclusion {
         /// The entry.
@@ -196,13 +196,13 @@ pub enum ReceiptError {
     /// It does not begin with the founding of the checkpoint's ledger.
     #[error("expected the founding of the checkpoint's ledger as the first entry")]
     Founding,
-    /// No entry says that the grant was given.
+    /// No entry issues the grant.
     #[error("expected the entry that gave the grant {0}")]
     Grant(GrantId),
-    /// A record that stands under no head that a member signed into the ledger.
+    /// The usage record is not covered by an anchor.
     #[error("the record's inclusion proof does not match any anchor in the ledger")]
     Record,
-    /// It does not end with a record of the state, the last entry under the checkpoint.
+    /// It does not end with a state record that is the checkpoint's last entry.
     #[error("expected state_recorded as the checkpoint's last entry")]
     NoRecord,
     /// The members, freezes or grants are not those that the ledger recorded.
@@ -211,7 +211,7 @@ pub enum ReceiptError {
         /// The part.
         part: &'static str,
     },
-    /// The reader believes another ledger.
+    /// It is for a different ledger than the trusted one.
     #[error("expected the ledger {expected}, found {found}")]
     OtherLedger {
         /// The ledger that the reader named.
@@ -224,20 +224,20 @@ pub enum ReceiptError {
         "expected signatures of more than half of {total}, the weight of {whose}, found {signed}"
     )]
     TooFewSignatures {
-        /// Those whom the reader believes.
+        /// The trusted members.
         whose: &'static str,
         /// The weight that signed.
         signed: u64,
         /// The weight of all of them.
         total: u64,
     },
-    /// A signature under the checkpoint that is none.
+    /// A signature on the checkpoint does not verify.
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
 }
 
 impl ReceiptError {
-    /// The stable code; for a line and an event their own.
+    /// The stable code. For a line or event error, this is that error's code.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
@@ -258,10 +258,10 @@ impl ReceiptError {
 }
 
 impl Receipt {
-    /// Checks everything that the receipt says. Needs no ledger, no clock and no network.
+    /// Verifies the whole receipt, without a ledger, clock or network.
     ///
     /// # Errors
-    /// [`ReceiptError`] with the first thing that is not as it must be.
+    /// [`ReceiptError`] for the first problem.
     pub fn verify(
         &self,
         trust: &ReceiptTrust,

@@ -13,22 +13,22 @@ use crate::values::id::GrantId;
 use crate::values::key::SignatureVerifier;
 use crate::values::merkle::{LeafHash, WholeTree};
 
-/// Why there is no receipt to be had.
+/// The reason why a receipt can't be created.
 #[derive(Debug, thiserror::Error)]
 pub enum SelectError {
-    /// The ledger is no ledger.
+    /// The ledger does not replay.
     #[error(transparent)]
     Replay(#[from] ReplayError),
     /// The ledger can't be read.
     #[error(transparent)]
     Read(#[from] ReadLineError),
-    /// The ledger had given no such grant by then.
+    /// The grant did not exist at the checkpoint.
     #[error("there is no grant {0} under the checkpoint")]
     UnknownGrant(GrantId),
-    /// The checkpoint is of another history.
+    /// The checkpoint belongs to a different history.
     #[error("the checkpoint does not match this ledger")]
     OtherHistory,
-    /// The checkpoint's last entry is no record of the state.
+    /// The checkpoint's last entry is not a state record.
     #[error("the checkpoint's last entry is not state_recorded")]
     NoRecord,
 }
@@ -48,8 +48,8 @@ impl SelectError {
 }
 
 impl Receipt {
-    /// Makes a receipt for `grant` under `checkpoint`, whose last entry has to be a record of the state. With a record of
-    /// what was done under it comes the anchor that this stands under.
+    /// Creates a receipt for `grant` from `checkpoint`, whose last entry must be a state record. If a usage record is
+    /// given, the receipt also includes its anchor.
     ///
     /// # Errors
     /// [`SelectError`].

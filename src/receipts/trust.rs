@@ -1,4 +1,4 @@
-//! Whom the reader of a receipt believes.
+//! Trust anchors for receipts.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,18 +9,18 @@ use crate::rules::statements::Founding;
 use crate::values::id::LedgerId;
 use crate::values::key::SignatureVerifier;
 
-/// Whom the reader believes (RCPT-3).
+/// The signers that a receipt's reader trusts (RCPT-3).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReceiptTrust {
-    /// Nobody: whoever wrote the receipt may have made up everything in it.
+    /// No trust anchor. The receipt is checked for consistency only, and could be forged.
     Nobody,
-    /// The founders of a ledger, with the keys that they founded it with.
+    /// The founders of a ledger, with their original keys.
     Ledger(LedgerId),
     /// These members of a ledger.
     Group(TrustedGroup),
 }
 
-/// Members whose signatures a reader believes, with their keys.
+/// The members that a reader trusts, with their keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TrustedGroup {
@@ -30,12 +30,12 @@ pub struct TrustedGroup {
     pub members: Vec<HeadSigner>,
 }
 
-/// Why a checkpoint is believed.
+/// Why a checkpoint is trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TrustBasis {
     /// The founders, or the members that the reader named.
     pub whose: &'static str,
-    /// Their weight under the checkpoint.
+    /// The trusted weight that signed the checkpoint.
     pub signed: u64,
     /// The weight of all of them.
     pub total: u64,

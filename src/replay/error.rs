@@ -1,4 +1,4 @@
-//! Why a history is refused, and where.
+//! Errors that replay reports, with their position in the ledger.
 
 use crate::chain::lines::ReadLineError;
 use crate::chain::verify::VerifyError;
@@ -6,15 +6,15 @@ use crate::rules::Refusal;
 use crate::rules::event::EventError;
 use crate::values::time::Timestamp;
 
-/// A history that can't be replayed: what is wrong, at which entry and byte (REPLAY-2).
+/// The reason why a history can't be replayed, with the entry and byte offset (REPLAY-2).
 #[derive(Debug, thiserror::Error)]
 #[error("entry {seq} at byte {offset}: {problem}")]
 pub struct ReplayError {
-    /// The number of the entry, or the number that it should have.
+    /// The entry's sequence number, or the one that was expected.
     pub seq: u64,
-    /// The start of its line, from the ledger's first byte.
+    /// The byte offset of its line from the start of the ledger.
     pub offset: u64,
-    /// The problem with it.
+    /// What is wrong with it.
     #[source]
     pub problem: Box<ReplayProblem>,
 }
@@ -35,7 +35,7 @@ impl ReplayError {
     }
 }
 
-/// The problem with an entry.
+/// What is wrong with an entry.
 #[derive(Debug, thiserror::Error)]
 pub enum ReplayProblem {
     /// The ledger can't be read.
@@ -44,10 +44,10 @@ pub enum ReplayProblem {
     /// The bytes are not the next line of the chain.
     #[error(transparent)]
     Chain(VerifyError),
-    /// The line holds no event that this version knows.
+    /// The line holds no event that this version can parse.
     #[error(transparent)]
     Event(EventError),
-    /// The event is not what the rules give.
+    /// The event differs from the one that the rules produce.
     #[error(transparent)]
     Illegal(IllegalEvent),
     /// The ledger ends before the end of a batch.
@@ -55,25 +55,25 @@ pub enum ReplayProblem {
     Incomplete,
 }
 
-/// The way an event differs from what the rules give.
+/// How an event differs from the one that the rules produce.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum IllegalEvent {
-    /// The rules refuse the cause.
+    /// The rules refuse the command that caused it.
     #[error("this entry breaks the rules: {0}")]
     Refused(#[from] Refusal),
-    /// The first entry is no founding, or a later one is.
+    /// The first entry is not a founding, or a later one is.
     #[error("expected a founding as the first entry, and nowhere else")]
     Founding,
-    /// Nobody can have caused the event, and nothing calls for it.
+    /// No command can cause the event, and it was not due.
     #[error("{operation} does not follow from the earlier entries")]
     NoCause {
         /// The operation found.
         operation: &'static str,
     },
-    /// A statement that is recorded already.
+    /// The statement was already recorded.
     #[error("this entry duplicates an earlier statement")]
     AlreadyRecorded,
-    /// Another event, or another content, than state and time call for.
+    /// A different event was due, or the same event with different content.
     #[error("the rules require {expected} at {at}, but this {found} entry differs")]
     Due {
         /// The operation that is due.
@@ -98,7 +98,7 @@ impl ReplayProblem {
         }
     }
 
-    /// Returns whether a signature does not verify.
+    /// Returns whether the problem is an invalid signature.
     #[must_use]
     pub const fn is_signature(&self) -> bool {
         matches!(
@@ -107,14 +107,14 @@ impl ReplayProblem {
         )
     }
 
-    /// Returns whether it is only that this version does not know the operation: a newer one wrote it, and the
-    /// chain is as sound as before (REPLAY-3).
+    /// Returns whether the only problem is an operation that this version does not know. A newer version wrote it, and
+    /// the chain itself is intact (REPLAY-3).
     #[must_use]
     pub const fn is_of_a_newer_version(&self) -> bool {
         matches!(self, Self::Event(EventError::UnknownOperation { .. }))
     }
 
-    /// Returns whether the bytes are intact, and it is the event that is wrong.
+    /// Returns whether the bytes are intact but the event breaks the rules.
     #[must_use]
     pub const fn is_illegal(&self) -> bool {
         matches!(self, Self::Event(_) | Self::Illegal(_))
@@ -122,7 +122,7 @@ impl ReplayProblem {
 }
 
 impl IllegalEvent {
-    /// The stable code; for a refusal the refusal's own.
+    /// The stable code. For a refusal, this is the refusal's code.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {

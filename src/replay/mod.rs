@@ -1,8 +1,8 @@
-//! History → state.
+//! Rebuilds the state from a ledger's history, and verifies every entry.
 //!
-//! Replay trusts nothing because it stands in a log. Before each entry it asks the rules what is due by then, and
-//! requires exactly that: nothing made up, nothing left out, nothing put off. Everything else is decided again, signatures
-//! included (REPLAY-1).
+//! Replay does not trust an event just because it is in the log. Before each entry it computes the events that are due,
+//! and requires the log to contain exactly those, in order. Every other event is decided again from its command,
+//! including the signature checks (REPLAY-1).
 
 mod error;
 
@@ -19,7 +19,7 @@ use crate::values::merkle::MerkleAccumulator;
 
 pub use error::{IllegalEvent, ReplayError, ReplayProblem};
 
-/// A history in the course of being read.
+/// An incremental replay, fed one line at a time.
 pub struct Replay<'v> {
     verifier: &'v dyn SignatureVerifier,
     chain: ChainVerifier,
@@ -29,7 +29,7 @@ pub struct Replay<'v> {
     offset: u64,
 }
 
-/// The result of a whole history.
+/// The result of replaying a complete history.
 #[derive(Debug, Clone)]
 pub struct ReplayResult {
     /// The state as of the last entry.
@@ -60,7 +60,7 @@ impl DecodedLine {
 }
 
 impl<'v> Replay<'v> {
-    /// A replay that expects the first line of a ledger.
+    /// Starts a replay at the first line of a ledger.
     #[must_use]
     pub fn new(verifier: &'v dyn SignatureVerifier) -> Self {
         Self {
@@ -91,10 +91,10 @@ impl<'v> Replay<'v> {
         }
     }
 
-    /// Takes the rest of a history and ends the replay.
+    /// Replays the remaining lines, then finishes.
     ///
     /// # Errors
-    /// As [`replay`].
+    /// The same as [`replay`].
     pub fn finish_with(mut self, rest: impl Read) -> Result<ReplayResult, ReplayError> {
         let mut lines = LineReader::new(rest).starting_at(self.offset);
         loop {
@@ -109,10 +109,10 @@ impl<'v> Replay<'v> {
         }
     }
 
-    /// Takes the next line, given without its line feed, and returns what it recorded.
+    /// Replays the next line, given without its line feed, and returns its entry.
     ///
     /// # Errors
-    /// [`ReplayError`] with the line's number and byte offset. The replay can't go on then.
+    /// [`ReplayError`] with the line's number and byte offset. The replay can't continue after an error.
     pub fn entry(&mut self, raw: &[u8]) -> Result<Entry, ReplayError> {
         let offset = self.offset;
         let entry = self.take(raw);
@@ -179,10 +179,10 @@ impl<'v> Replay<'v> {
         self.state.as_ref()
     }
 
-    /// Ends the replay, which must have come to the end of a batch.
+    /// Finishes the replay, which must be at the end of a batch.
     ///
     /// # Errors
-    /// [`ReplayError`] where the last batch is incomplete, or nothing was read at all.
+    /// [`ReplayError`] if the last batch is incomplete, or there were no lines.
     pub fn finish(self) -> Result<ReplayResult, ReplayError> {
         let head = self.chain.head();
         match self.state {
@@ -231,7 +231,7 @@ fn check(
 /// Replays everything that `source` yields.
 ///
 /// # Errors
-/// [`ReplayError`] with the first line that is not what the rules give.
+/// [`ReplayError`] for the first line that is damaged or breaks the rules.
 pub fn replay(
     source: impl Read,
     verifier: &dyn SignatureVerifier,
@@ -239,8 +239,8 @@ pub fn replay(
     Replay::new(verifier).finish_with(source)
 }
 
-/// Takes every signature for good: for looking at a ledger whose signatures were checked before, never for deciding
-/// anything.
+/// A verifier that accepts every signature. Use it only to read a ledger that was verified before, and never to make a
+/// decision.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct UncheckedSignatures;
 

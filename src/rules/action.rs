@@ -1,4 +1,4 @@
-//! Actions that a group can decide, of thirteen kinds, and which decision ends which older vote.
+//! The thirteen kinds of action that a group can vote on, and how a decision supersedes older votes.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -16,31 +16,31 @@ use crate::values::text::serde_as_text;
 use crate::values::time::{Seconds, Timestamp};
 use crate::values::weight::Weight;
 
-/// An action that follows if a proposal passes (ACT-1).
+/// What happens if a proposal passes (ACT-1).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Action {
     /// Lets a model run.
     AuthorizeModel(GrantTerms),
-    /// Ends all grants of a model, or one.
+    /// Revokes one or all of a model's grants.
     RevokeModel(RevocationTerms),
     /// Lets an agent act.
     AuthorizeAgent(GrantTerms),
-    /// Ends all grants of an agent, or one.
+    /// Revokes one or all of an agent's grants.
     RevokeAgent(RevocationTerms),
-    /// Lets another agent act under a part of a grant.
+    /// Delegates part of a grant to another agent.
     Delegation {
-        /// The grant that is passed on.
+        /// The grant to delegate from.
         parent: GrantId,
         /// The terms, no wider than the parent's.
         terms: GrantTerms,
     },
-    /// Ends all delegations to an agent, or one.
+    /// Revokes one or all of the delegations to an agent.
     RevokeDelegation(RevocationTerms),
-    /// Suspends the grants of a subject, or all of them, from the decision on.
+    /// Suspends the grants of one subject, or of all subjects, starting at the decision.
     EmergencyFreeze {
-        /// Its length.
+        /// How long the freeze lasts.
         duration_seconds: Seconds,
         /// The subject, or `*`.
         target: FreezeTarget,
@@ -59,19 +59,19 @@ pub enum Action {
         /// The member.
         node: NodeId,
     },
-    /// Gives a member other keys, whoever has the old ones.
+    /// Replaces a member's keys, without needing the old ones.
     ReplaceKey {
         /// The new keys.
         keys: Box<MemberKeys>,
     },
     /// Replaces the policy.
     UpdatePolicy {
-        /// The new policy, whole.
+        /// The complete new policy.
         policy: Policy,
     },
 }
 
-/// Whose grants a freeze suspends.
+/// The subjects that a freeze applies to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FreezeTarget {
     /// Every subject, written `*`.
@@ -113,13 +113,13 @@ impl FromStr for FreezeTarget {
 
 serde_as_text!(FreezeTarget, "a subject, or *");
 
-/// The rule that a vote is under.
+/// The category of a vote, which selects its built-in rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Matter {
     /// A freeze.
     Brake,
-    /// The end of a grant or of a freeze.
+    /// A revocation, or lifting a freeze.
     Recall,
     /// A grant.
     Grant,
@@ -132,22 +132,22 @@ pub enum Matter {
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct GrantTerms {
-    /// Its length from the decision on.
+    /// How long the grant lasts, starting at the decision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration_seconds: Option<Seconds>,
-    /// The first instant at which it is over.
+    /// When the grant expires (exclusive).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<Timestamp>,
-    /// The greatest age of an answer to a check.
+    /// The maximum age of the ledger data that a check may rely on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fresh_within: Option<Seconds>,
-    /// The first instant at which it holds.
+    /// When the grant becomes valid (inclusive).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_before: Option<Timestamp>,
-    /// The grants that end with it, as far as they still stand.
+    /// Earlier grants that end when this one is issued.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub replaces: BTreeSet<GrantId>,
-    /// Its limits: environments, versions, digests of artifacts.
+    /// Its restrictions, such as environments, versions and artifact digests.
     #[serde(default, skip_serializing_if = "Scope::is_unrestricted")]
     pub scope: Scope,
     /// The model or agent that may act.
@@ -155,7 +155,7 @@ pub struct GrantTerms {
 }
 
 impl GrantTerms {
-    /// Terms without any limit.
+    /// Returns terms without restrictions or expiry.
     #[must_use]
     pub fn unlimited(subject: Subject) -> Self {
         Self {
@@ -175,10 +175,10 @@ impl GrantTerms {
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RevocationTerms {
-    /// The one grant to end; all of the subject, where absent.
+    /// The grant to revoke, or `None` for all of the subject's grants.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grant_id: Option<GrantId>,
-    /// Whose grants end.
+    /// The model or agent.
     pub subject: Subject,
 }
 
@@ -187,7 +187,7 @@ pub struct RevocationTerms {
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewMember {
-    /// The domain at which it publishes what it has seen.
+    /// The domain at which it publishes checkpoints.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub domain: Option<Slug>,
     /// Its keys; its id is derived from the voting key.
@@ -201,7 +201,7 @@ pub struct NewMember {
     pub weight: Weight,
 }
 
-/// Changes of a member; whatever is absent stays.
+/// Changes to a member. Fields that are `None` stay unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
@@ -214,7 +214,7 @@ pub struct MemberChange {
     pub name: Option<Slug>,
     /// The member.
     pub node: NodeId,
-    /// All roles from then on.
+    /// The new roles, which replace the current ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub roles: Option<BTreeSet<Slug>>,
     /// The new weight.
@@ -245,7 +245,7 @@ impl MemberChange {
 }
 
 impl ProposalKind {
-    /// The rule that a vote on such a proposal is under.
+    /// The category of votes on this kind of proposal.
     #[must_use]
     pub const fn matter(self) -> Matter {
         match self {
@@ -292,13 +292,13 @@ impl Action {
         }
     }
 
-    /// The rule that a vote on it is under.
+    /// The category of a vote on this action.
     #[must_use]
     pub const fn matter(&self) -> Matter {
         self.kind().matter()
     }
 
-    /// The subject, member or target that it is about; none for the policy.
+    /// The subject, member or freeze target that it concerns, or `None` for a policy update.
     #[must_use]
     pub fn subject(&self) -> Option<String> {
         match self {
@@ -319,7 +319,7 @@ impl Action {
         }
     }
 
-    /// The grant that it gives: its kind and terms.
+    /// The kind and terms of the grant that it issues, if any.
     #[must_use]
     pub const fn grants(&self) -> Option<(GrantKind, &GrantTerms)> {
         match self {
@@ -330,7 +330,7 @@ impl Action {
         }
     }
 
-    /// The grants that it ends: their kind and whose they are.
+    /// The kind and terms of the revocation, if it is one.
     #[must_use]
     pub const fn revokes(&self) -> Option<(GrantKind, &RevocationTerms)> {
         match self {
@@ -341,7 +341,7 @@ impl Action {
         }
     }
 
-    /// Returns whether this decision ends an older vote on `older`: the later decision stands (CON-15).
+    /// Returns whether this decision supersedes an open vote on `older` (CON-15).
     #[must_use]
     pub fn overtakes(&self, older: &Self) -> bool {
         if let (Some((kind, revoked)), Some((granted, terms))) = (self.revokes(), older.grants()) {

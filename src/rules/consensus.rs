@@ -1,4 +1,4 @@
-//! Statements that a node signs in a round of consensus, byte for byte.
+//! The exact format of the messages that a node signs in a consensus round.
 //!
 //! ```text
 //! althing/consensus/v1 LF
@@ -11,8 +11,8 @@
 //! node                 32 bytes of its id
 //! ```
 //!
-//! The rules know this and nothing else of consensus: whoever runs another engine can sign the same.
-//! Specification, "Byzantine behaviour".
+//! This format is all that the rules know about consensus, so another engine can use it too. See "Byzantine behaviour"
+//! in the specification.
 
 use serde::{Deserialize, Serialize};
 
@@ -24,16 +24,16 @@ use crate::values::key::{PublicKey, Signature, SignatureVerifier};
 /// The domain tag.
 pub const DOMAIN: &str = "althing/consensus/v1";
 
-/// The steps of a round; a node speaks once in each.
+/// The steps of a round. A node signs at most one message in each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum ConsensusStep {
-    /// Here is a value.
+    /// Proposes a value.
     Propose,
-    /// I would decide this.
+    /// Votes for a value in the first phase.
     Prevote,
-    /// Two thirds would: I decide this.
+    /// Commits to a value that more than two thirds have prevoted for.
     Precommit,
 }
 
@@ -49,7 +49,7 @@ impl ConsensusStep {
     }
 }
 
-/// The place at which a node says one thing: in one ledger, at one height, in one round, in one step.
+/// A slot in which a node may sign only one value: a ledger, height, round and step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ConsensusPlace {
     /// The height.
@@ -64,17 +64,17 @@ pub struct ConsensusPlace {
     pub step: ConsensusStep,
 }
 
-/// A node's choice there.
+/// What a node signs in one slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ConsensusChoice {
-    /// The round in which more than two thirds were for the value already; proposals only.
+    /// For a proposal, the earlier round in which more than two thirds prevoted for the value.
     pub earlier_round: Option<u32>,
-    /// The hash of the value; none where the node votes for nothing.
+    /// The hash of the value, or `None` for a nil vote.
     pub value: Option<Digest>,
 }
 
 impl ConsensusPlace {
-    /// Returns whether a message that says this here is signed with one of these keys.
+    /// Returns whether one of the keys signed this choice in this slot.
     #[must_use]
     pub fn is_signed_by(
         &self,
@@ -121,19 +121,19 @@ fn push_optional<const N: usize>(bytes: &mut Vec<u8>, value: Option<&[u8; N]>) {
     }
 }
 
-/// Two messages of one node in one place of consensus, for different values (EVID-3).
+/// Two consensus messages from one node for different values in the same slot (EVID-3).
 ///
-/// What both share is written once, so that nothing has to be compared. Unverified until the rules
-/// have checked both signatures.
+/// Shared fields are stored once, so they cannot differ. The evidence is unverified until the rules have checked both
+/// signatures.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ConsensusEquivocation {
-    /// One message: of the two the one whose value comes first, none before any.
+    /// The message whose value sorts first. A nil vote sorts before any value.
     pub first: SignedChoice,
     /// The height of both.
     pub height: u64,
-    /// The ledger that both are of.
+    /// The ledger of both messages.
     pub ledger: LedgerId,
     /// The node that signed both.
     pub node: NodeId,
@@ -145,17 +145,17 @@ pub struct ConsensusEquivocation {
     pub step: ConsensusStep,
 }
 
-/// A node's choice and its signature under it.
+/// A node's choice, with its signature.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SignedChoice {
-    /// The round in which more than two thirds were for the value already; proposals only.
+    /// For a proposal, the earlier round in which more than two thirds prevoted for the value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub earlier_round: Option<u32>,
     /// The signature.
     pub signature: Signature,
-    /// The hash of the value; none where the node votes for nothing.
+    /// The hash of the value, or `None` for a nil vote.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<Digest>,
 }
@@ -179,7 +179,7 @@ impl SignedChoice {
 }
 
 impl ConsensusEquivocation {
-    /// Returns what a node said twice in one place, in the one order.
+    /// Builds the evidence from two choices in one slot, in canonical order.
     #[must_use]
     pub fn new(place: ConsensusPlace, one: SignedChoice, other: SignedChoice) -> Self {
         let found = Self {
@@ -194,7 +194,7 @@ impl ConsensusEquivocation {
         found.ordered()
     }
 
-    /// The same evidence in its one order.
+    /// Returns the same evidence in canonical order.
     #[must_use]
     pub fn ordered(self) -> Self {
         if self.first.value <= self.second.value {
@@ -207,8 +207,8 @@ impl ConsensusEquivocation {
         }
     }
 
-    /// Returns whether nobody who follows the protocol signs both: the values differ. A node that says for
-    /// the same value that it comes from another round harms nobody.
+    /// Returns whether the values differ. Two proposals of the same value that cite different earlier rounds are
+    /// harmless.
     #[must_use]
     pub fn is_contradiction(&self) -> bool {
         self.first.value != self.second.value
@@ -218,8 +218,7 @@ impl ConsensusEquivocation {
                 .all(|choice| choice.fits(self.step))
     }
 
-    /// Returns whether each of the signatures is one of these keys'. A node may have changed its key
-    /// between the two.
+    /// Returns whether each signature was made with one of the keys. The node may have rotated its key in between.
     #[must_use]
     pub fn is_signed_by(&self, keys: &[&PublicKey], verifier: &dyn SignatureVerifier) -> bool {
         let place = ConsensusPlace {

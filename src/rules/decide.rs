@@ -1,4 +1,4 @@
-//! The rules for what people want: the first that says no gives the reason.
+//! Validates commands. The first rule that refuses a command determines the error.
 
 use std::collections::BTreeSet;
 
@@ -24,32 +24,33 @@ use crate::values::merkle::TreeRoot;
 use crate::values::time::{Seconds, Timestamp};
 use crate::values::weight::TotalWeight;
 
-/// Something that somebody wants to be recorded. Its JSON is the form in which it travels.
+/// A request to record something. It is sent between machines as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Command {
     /// Open a vote.
     Propose(Signed<Proposal>),
-    /// Vote, or vote anew.
+    /// Cast or change a vote.
     Vote(Signed<Ballot>),
-    /// Take one's own proposal back.
+    /// Withdraw one's own proposal.
     Withdraw(Signed<Withdrawal>),
-    /// Show that a member contradicted itself. Anybody may.
+    /// Submit evidence that a member equivocated. Anyone may do this.
     Accuse(Box<Evidence>),
-    /// Change one's own keys.
+    /// Rotate one's own keys.
     RotateKey(Box<Signed<KeyRotation>>),
-    /// Sign the head of one's own log.
+    /// Anchor the head of one's own record log.
     AnchorRecords(Signed<RecordsAnchor>),
-    /// Let another member write the ledger from now on.
+    /// Fail over to another host.
     ChangeHost(Box<HostElection>),
-    /// Put the state under the chain, for receipts. The host does, and nobody else.
+    /// Commit a hash of the state to the chain, for receipts. Only the host does this.
     #[serde(skip)]
     RecordState,
 }
 
 impl Command {
-    /// The command that leads to `event`; none for what follows from state and time.
+    /// Returns the command that causes `event`, or `None` for an event that the rules derive from the state and the
+    /// time.
     #[must_use]
     pub fn that_causes(event: &Event) -> Option<Self> {
         match event {
@@ -67,7 +68,7 @@ impl Command {
 }
 
 impl Command {
-    /// The time that its statement bears; none for what bears none.
+    /// The timestamp in its signed statement, if it has one.
     #[must_use]
     pub const fn dated(&self) -> Option<Timestamp> {
         match self {
@@ -80,17 +81,17 @@ impl Command {
         }
     }
 
-    /// Returns whether what is due by then comes before it. A new host begins where the last one ended: what nobody could
-    /// record meanwhile stays open (CON-28).
+    /// Returns whether due events are applied before this command. That is false for a failover, so that votes stay
+    /// open if their deadline passed while there was no host (CON-28).
     #[must_use]
     pub const fn follows_time(&self) -> bool {
         !matches!(self, Self::ChangeHost(_))
     }
 }
 
-/// Returns the event that `command` leads to at `at`; `None` where it is recorded already.
+/// Returns the event that `command` causes at `at`, or `None` if it is already recorded.
 ///
-/// The state must be settled up to `at`, unless the command does not [follow time](Command::follows_time).
+/// All events that are due up to `at` must have been applied, unless [`Command::follows_time`] is false.
 ///
 /// # Errors
 /// The first [`Refusal`] that applies.
@@ -412,7 +413,7 @@ impl Rules<'_> {
 }
 
 impl HostElection {
-    /// Returns whether the new host begins behind exactly these entries.
+    /// Returns whether the new host continues from exactly these entries.
     #[must_use]
     pub fn continues(&self, tree: TreeRoot) -> bool {
         let HostChange { root, size, .. } = *self.statement.content();
@@ -429,13 +430,13 @@ pub(super) const fn expense(action: &Action) -> Expense {
 }
 
 impl Genesis {
-    /// The most founders. More can be admitted by a vote.
+    /// The maximum number of founders. More members can be admitted by a vote.
     pub const MAX_FOUNDERS: usize = 64;
 
-    /// Checks that a group can begin with this (CON-27).
+    /// Checks that this founding is valid (CON-27).
     ///
     /// # Errors
-    /// [`Refusal`] where the policy can't stand, or a founder is there twice or has not signed.
+    /// [`Refusal`] if the policy is invalid, or a founder is listed twice or has not signed.
     pub fn validate(&self, verifier: &dyn SignatureVerifier) -> Result<(), Refusal> {
         let founding = self.statement.content();
         let founders = &founding.founders;

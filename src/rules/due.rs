@@ -1,4 +1,4 @@
-//! Time is a cause: what is due happens by itself, at the time when it was due (EVENT-3).
+//! Events that follow from the state and the time. Each is dated at the moment when it became due (EVENT-3).
 
 use super::effect::effect;
 use super::event::{Consensus, DatedEvent, Event};
@@ -6,11 +6,11 @@ use super::state::{ProposalState, State};
 use super::tally::{OtherVotes, Shortfall};
 use crate::values::time::Timestamp;
 
-/// Returns the next event that the state calls for at or before `until` (CON-13).
+/// Returns the next event that is due at or before `until` (CON-13).
 ///
-/// First what follows from the last entry: the effect of a decision, the older votes that it ends, what more approvals
-/// or other members decide at once. Then the deadlines in their order, of several at one time the vote that was opened
-/// first (CON-14).
+/// The consequences of the last entry come first: the effect of a decision, the votes that it supersedes, and votes
+/// that new approvals or a changed membership decide early. Deadlines follow in time order, with ties going to the
+/// older proposal (CON-14).
 #[must_use]
 pub fn due(state: &State, until: Timestamp) -> Option<DatedEvent> {
     let proposals = &state.proposals;

@@ -1,5 +1,5 @@
-//! The effect of each action, and what can stand in its way. The same is asked when a proposal is opened and when it is
-//! carried out (ACT-3).
+//! The effect of each action, and its preconditions. They are checked when a proposal is opened, and again when it is
+//! executed (ACT-3).
 
 use super::action::{Action, GrantTerms, MemberChange, NewMember, RevocationTerms};
 use super::event::Event;

@@ -1,4 +1,4 @@
-//! Events, in the past tense.
+//! The events that a ledger records.
 
 use std::collections::BTreeSet;
 
@@ -22,13 +22,13 @@ use crate::values::time::Timestamp;
 /// An event and its time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DatedEvent {
-    /// When it happened: for what was due, when it was due.
+    /// When it happened. For a due event, this is when it became due.
     pub at: Timestamp,
     /// The event.
     pub event: Event,
 }
 
-/// An event. Causes carry what somebody signed; everything else follows from state and time (EVENT-1).
+/// An event. It either carries a signed statement, or is derived from the state and the time (EVENT-1).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "operation", content = "data", rename_all = "snake_case")]
 pub enum Event {
@@ -36,77 +36,77 @@ pub enum Event {
     LedgerCreated(Box<Genesis>),
     /// A proposal was opened.
     ProposalCreated(Signed<Proposal>),
-    /// A member voted, for the first time or anew.
+    /// A member cast or changed its vote.
     VoteCast(Signed<Ballot>),
-    /// A proposer took its proposal back.
+    /// A proposer withdrew its proposal.
     ProposalWithdrawn(Signed<Withdrawal>),
-    /// A member contradicted itself.
+    /// A member equivocated.
     ByzantineDetected(Box<Evidence>),
-    /// A member changed its own keys.
+    /// A member rotated its own keys.
     KeyRotated(Box<Signed<KeyRotation>>),
-    /// A member signed the head of one of its logs.
+    /// A member anchored the head of one of its record logs.
     RecordsAnchored(Signed<RecordsAnchor>),
-    /// Another member writes the ledger.
+    /// The group failed over to another host.
     HostChanged(Box<HostElection>),
-    /// The state was put under the chain, for receipts.
+    /// A hash of the state was committed to the chain, for receipts.
     StateRecorded(StateRecord),
     /// A vote was decided.
     ConsensusReached(Consensus),
-    /// A later decision ended the vote.
+    /// A later decision superseded the vote.
     ProposalSuperseded {
         /// The proposal.
         proposal_id: ProposalId,
     },
-    /// A decision could not be carried out.
+    /// A proposal won its vote but could not be executed.
     ProposalFailed {
         /// The proposal.
         proposal_id: ProposalId,
-        /// The stable code of what stood in its way.
+        /// The stable code of the precondition that failed.
         reason: String,
     },
-    /// A subject may act.
+    /// A grant was issued.
     AuthorizationGranted {
-        /// The first instant at which the grant is over by itself.
+        /// When the grant expires (exclusive).
         #[serde(default, skip_serializing_if = "Option::is_none")]
         expires_at: Option<Timestamp>,
         /// The grant, which has the id of its proposal.
         grant_id: GrantId,
-        /// Whom it lets act.
+        /// The kind of grant.
         kind: GrantKind,
-        /// The grant that a part of is passed on.
+        /// For a delegation, the grant that it is delegated from.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         parent: Option<GrantId>,
-        /// The grants that end with it.
+        /// The grants that it replaced.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         replaced: BTreeSet<GrantId>,
         /// Its terms.
         terms: GrantTerms,
     },
-    /// Grants ended.
+    /// Grants were revoked.
     AuthorizationRevoked {
         /// The grants.
         grant_ids: BTreeSet<GrantId>,
-        /// Whom they let act.
+        /// Their kind.
         kind: GrantKind,
         /// The decision.
         proposal_id: ProposalId,
-        /// Whose they were.
+        /// Their subject.
         subject: Subject,
     },
-    /// Grants are suspended.
+    /// A freeze began.
     FreezeImposed {
         /// The decision.
         proposal_id: ProposalId,
-        /// Whose grants.
+        /// The frozen subjects.
         target: FreezeTarget,
-        /// When the freeze ends by itself.
+        /// When the freeze expires.
         until: Timestamp,
     },
     /// A freeze ended early.
     FreezeLifted {
         /// The decision.
         proposal_id: ProposalId,
-        /// Whose grants hold again.
+        /// The subjects that are no longer frozen.
         target: FreezeTarget,
     },
     /// A member was admitted.
@@ -130,14 +130,14 @@ pub enum Event {
         /// The decision.
         proposal_id: ProposalId,
     },
-    /// The group gave a member other keys.
+    /// The group replaced a member's keys.
     KeyReplaced {
         /// The keys.
         keys: Box<MemberKeys>,
         /// The decision.
         proposal_id: ProposalId,
     },
-    /// Another policy is in force.
+    /// The policy was replaced.
     PolicyUpdated {
         /// The policy.
         policy: Policy,
@@ -146,18 +146,18 @@ pub enum Event {
     },
 }
 
-/// Why an entry holds no event.
+/// The reason why an entry's event can't be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EventError {
     /// A newer version wrote it.
     #[error("upgrade required: this version does not know the operation {0}")]
     UnknownOperation(String),
-    /// Its data is not that of its operation.
+    /// The data does not match the operation.
     #[error("expected the data of {operation}: {problem}")]
     Data {
         /// The operation.
         operation: String,
-        /// The expectation and the finding.
+        /// What was expected and what was found.
         problem: String,
     },
 }
@@ -173,7 +173,7 @@ impl EventError {
     }
 }
 
-/// The operations, as lines name them.
+/// The names of all operations, as they appear in ledger lines.
 pub const OPERATIONS: [&str; 21] = [
     "ledger_created",
     "proposal_created",
@@ -207,10 +207,10 @@ fn unknown_kind(operation: &str, data: &str) -> Option<Slug> {
 }
 
 impl Event {
-    /// Reads an event from the operation and the data of a line. There is one text for each event.
+    /// Parses an event from a line's operation and data. Only the canonical encoding is accepted.
     ///
     /// # Errors
-    /// [`EventError`] for everything else.
+    /// [`EventError`] for an unknown operation, or for malformed or non-canonical data.
     pub fn read(operation: &str, data: &str) -> Result<Self, EventError> {
         if !OPERATIONS.contains(&operation) {
             return Err(EventError::UnknownOperation(operation.to_owned()));
@@ -247,10 +247,10 @@ impl Event {
         }
     }
 
-    /// The operation and the data of the event's line.
+    /// Encodes the event as a line's operation and data.
     ///
     /// # Errors
-    /// A message where it has no text, which no event that the rules gave is without.
+    /// A message if the event has no canonical encoding. Events that the rules produce always have one.
     pub fn write(&self) -> Result<(&'static str, String), String> {
         let text = serde_json::to_string(self).map_err(|error| error.to_string())?;
         let operation = self.operation();
@@ -318,7 +318,7 @@ impl Event {
         }
     }
 
-    /// The member whose statement it records; for evidence the one that contradicted itself.
+    /// The member whose statement it records. For evidence, this is the member that equivocated.
     #[must_use]
     pub fn actor(&self) -> Option<NodeId> {
         match self {
@@ -349,7 +349,7 @@ impl Event {
     }
 }
 
-/// The end of a vote, with the reason (EVENT-2).
+/// The result of a vote (EVENT-2).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Consensus {
@@ -359,9 +359,9 @@ pub struct Consensus {
     pub proposal_id: ProposalId,
     /// The weight that rejected.
     pub reject: u64,
-    /// Everything that the vote fell short of; nothing where it passed.
+    /// The conditions that were not met. Empty if the proposal passed.
     pub shortfalls: Vec<Shortfall>,
-    /// The whole weight.
+    /// The total weight.
     pub total: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Evidence that a member contradicted itself, for anybody to check alone.
+//! Self-contained evidence that a member equivocated, which anyone can verify.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,16 +12,16 @@ use crate::values::key::{PublicKey, Signature, SignatureVerifier};
 use crate::values::merkle::{ConsistencyProof, TreeRoot};
 use crate::values::time::Timestamp;
 
-/// Something that a member signed and that time can't explain (CON-11).
+/// Two conflicting statements from one member that a change of mind cannot explain (CON-11).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Evidence {
-    /// Two ballots for one instant.
+    /// Two ballots with the same timestamp.
     Ballots(ContradictingBallots),
-    /// Two messages in one place of consensus.
+    /// Two consensus messages in the same slot.
     Consensus(ConsensusEquivocation),
-    /// Two histories, shown by the host.
+    /// Two conflicting histories, both signed by the host.
     Heads(ContradictingHeads),
 }
 
@@ -36,7 +36,7 @@ impl Evidence {
         }
     }
 
-    /// The ledger that both are of.
+    /// The ledger of both statements.
     #[must_use]
     pub const fn ledger(&self) -> LedgerId {
         match self {
@@ -46,7 +46,7 @@ impl Evidence {
         }
     }
 
-    /// The place in which a member says one thing.
+    /// The slot in which the statements conflict.
     #[must_use]
     pub const fn place(&self) -> EvidencePlace {
         match self {
@@ -66,7 +66,7 @@ impl Evidence {
         }
     }
 
-    /// Returns whether it is written in its one order, and nobody who follows the rules signs both.
+    /// Returns whether the statements conflict and are in canonical order.
     #[must_use]
     pub fn is_contradiction(&self) -> bool {
         match self {
@@ -79,7 +79,7 @@ impl Evidence {
         }
     }
 
-    /// Returns whether each of the two signatures is one of these keys'. A member may have changed its key between.
+    /// Returns whether each signature was made with one of the keys. The member may have rotated its key in between.
     #[must_use]
     pub fn is_signed_by(&self, keys: &[&PublicKey], verifier: &dyn SignatureVerifier) -> bool {
         match self {
@@ -93,18 +93,18 @@ impl Evidence {
     }
 }
 
-/// A place in which a member says one thing. Evidence of each is recorded once (EVID-4).
+/// A slot in which a member may sign only one statement. Evidence is recorded once per slot (EVID-4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EvidencePlace {
-    /// A ballot on a proposal at an instant.
+    /// A ballot on one proposal with one timestamp.
     Ballot {
-        /// The instant.
+        /// The timestamp.
         cast_at: Timestamp,
         /// The hash of the proposal's statement.
         proposal: Digest,
     },
-    /// A height of consensus.
+    /// A consensus height.
     Consensus {
         /// The height.
         height: u64,
@@ -116,19 +116,19 @@ pub enum EvidencePlace {
     },
 }
 
-/// Two different ballots of one member on one proposal at one instant (EVID-1).
+/// Two different ballots from one member, on the same proposal and with the same timestamp (EVID-1).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ContradictingBallots {
-    /// One ballot: the one whose text comes first.
+    /// The ballot whose text sorts first.
     pub first: Signed<Ballot>,
     /// The other.
     pub second: Signed<Ballot>,
 }
 
 impl ContradictingBallots {
-    /// Two ballots in the order of their texts; `None` where they don't contradict each other.
+    /// Puts two ballots in canonical order. Returns `None` if they don't conflict.
     #[must_use]
     pub fn of(one: Signed<Ballot>, other: Signed<Ballot>) -> Option<Self> {
         let place = |it: &Ballot| (it.ledger, it.proposal, it.voter, it.cast_at);
@@ -144,44 +144,42 @@ impl ContradictingBallots {
     }
 }
 
-/// Two tree heads of one ledger that claim to be signed by one node and can't both be true (EVID-2).
+/// Two conflicting tree heads of one ledger, both attributed to one node (EVID-2).
 ///
-/// Either both have one size and different roots. Or `divergence` shows that the tree of the larger
-/// one began with other entries than the smaller one says: a root over so many entries that a
-/// consistency proof leads from to the larger one's, and that is not the smaller one's. Whoever could
-/// also show that the smaller one's root leads there would have two trees of the same shape with
-/// different nodes and one root: a collision of SHA-256. So nobody can, the signer neither.
+/// Either they have the same size and different roots, or `divergence` proves that the larger tree has a prefix of the
+/// smaller size with a different root. Proving that the smaller root is also a prefix would require a SHA-256
+/// collision.
 ///
-/// Unverified until the rules have checked both signatures.
+/// The evidence is unverified until the rules have checked both signatures.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ContradictingHeads {
-    /// The proof that the larger tree does not continue the smaller one; none for equal sizes.
+    /// The proof that the larger tree does not extend the smaller one, or `None` for equal sizes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub divergence: Option<TreeDivergence>,
-    /// The smaller head; of two of one size the one whose root comes first.
+    /// The smaller head or, for equal sizes, the one whose root sorts first.
     pub first: SignedHead,
     /// The node that signed both.
     pub node: NodeId,
-    /// The ledger that both are of.
+    /// The ledger and term of both heads.
     pub origin: LedgerOrigin,
     /// The larger head.
     pub second: SignedHead,
 }
 
-/// The beginning of the larger of two trees.
+/// A prefix of the larger of two trees.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct TreeDivergence {
     /// The consistency proof from the smaller size to the larger one.
     pub path: Vec<Digest>,
-    /// The root over the larger tree's first entries, as many as the smaller tree has.
+    /// The root of the larger tree's prefix that has the size of the smaller tree.
     pub root: Digest,
 }
 
-/// A tree head and a node's signature under it.
+/// A tree head with a node's signature.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
@@ -206,7 +204,7 @@ impl SignedHead {
 }
 
 impl ContradictingHeads {
-    /// The same evidence in its one order.
+    /// Returns the same evidence in canonical order.
     #[must_use]
     pub fn ordered(self) -> Self {
         let place = |head: &SignedHead| (head.size, head.root);
@@ -220,7 +218,7 @@ impl ContradictingHeads {
         }
     }
 
-    /// Returns whether the two heads can't both be true. The heads must be in order.
+    /// Returns whether the two heads conflict. They must be in canonical order.
     #[must_use]
     pub fn is_contradiction(&self) -> bool {
         let (first, second) = (self.first.tree(), self.second.tree());
@@ -239,8 +237,7 @@ impl ContradictingHeads {
         }
     }
 
-    /// Returns whether each of the signatures is one of these keys'. A node may have changed its key
-    /// between the two.
+    /// Returns whether each signature was made with one of the keys. The node may have rotated its key in between.
     #[must_use]
     pub fn is_signed_by(&self, keys: &[&PublicKey], verifier: &dyn SignatureVerifier) -> bool {
         [&self.first, &self.second].into_iter().all(|signed| {

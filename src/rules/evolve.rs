@@ -1,4 +1,4 @@
-//! Changes of the state by events. It judges nothing; the rules did.
+//! Applies events to the state. The rules have already validated them.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::values::id::{NodeId, ProposalId};
 use crate::values::time::{Seconds, Timestamp};
 
 impl State {
-    /// Does what an event of the time `at` says.
+    /// Applies an event that happened at `at`.
     pub fn apply(&mut self, at: Timestamp, event: &Event) {
         self.now = at;
         self.entries += 1;

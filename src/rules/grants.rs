@@ -1,4 +1,4 @@
-//! Grants and freezes, and the answer to "may this subject do that, here and now?".
+//! Grants, freezes, and the check of whether a subject may act in a given context.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::values::scope::{Context, ScopeKey};
 use crate::values::text::named_enum;
 use crate::values::time::{Seconds, Timestamp};
 
-/// All grants that ever were, and the freezes over them.
+/// Every grant that was ever issued, and the freezes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Grants {
     all: SharedLog<GrantId, Grant>,
@@ -35,19 +35,19 @@ pub struct Grants {
 /// A grant.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Grant {
-    /// Whom it lets act.
+    /// The kind of grant.
     pub kind: GrantKind,
-    /// The grant that a part of is passed on.
+    /// For a delegation, the grant that it is delegated from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parent: Option<GrantId>,
     /// Its terms.
     pub terms: GrantTerms,
-    /// When it was given.
+    /// When it was issued.
     pub granted_at: Timestamp,
-    /// The first instant at which it is over by itself.
+    /// When it expires (exclusive).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<Timestamp>,
-    /// The decision that ended it, and when.
+    /// The decision that revoked or replaced it, and when.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ended: Option<(ProposalId, Timestamp)>,
 }
@@ -59,45 +59,45 @@ pub struct Freeze {
     pub by: ProposalId,
     /// When it began.
     pub from: Timestamp,
-    /// The first instant at which it is over by itself.
+    /// When it expires (exclusive).
     pub until: Timestamp,
 }
 
 named_enum! {
-    /// The reason of an answer. Of several grants the one with the greatest reason counts.
+    /// The reason for a verdict. If a subject has several grants, the one whose reason is listed last determines it.
     CheckReason, "the reason of a check",
     {
-        /// The subject was never given such a grant.
+        /// The subject never had a grant of this kind.
         NoGrant = "no-grant",
-        /// A decision ended its grants.
+        /// Its grants were revoked or replaced.
         Revoked = "revoked",
-        /// A grant's time is over.
+        /// The grant has expired.
         Expired = "expired",
-        /// A grant's time is yet to come.
+        /// The grant is not valid yet.
         NotYetValid = "not-yet-valid",
-        /// A grant that this one was passed on from does not hold.
+        /// A grant that this one is delegated from is not valid.
         ParentNotLive = "parent-not-live",
-        /// A grant holds, but for other circumstances.
+        /// The grant is valid, but not for this context.
         OutOfScope = "out-of-scope",
-        /// A grant holds for these circumstances.
+        /// The grant is valid for this context.
         Granted = "granted",
-        /// The subject is frozen, whatever grants it has.
+        /// The subject is frozen, regardless of its grants.
         Frozen = "frozen",
     }
 }
 
-/// The answer to the question whether a subject may act.
+/// The result of checking whether a subject may act.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verdict {
-    /// Why it may, or why not.
+    /// Why it is allowed or denied.
     pub reason: CheckReason,
-    /// The grant that allows it, or the one that comes closest; of several the newest.
+    /// The grant that allows it, or the closest match. Ties go to the newest.
     pub grant: Option<GrantId>,
-    /// The keys of the context that the grant does not allow: `artifact`, where other weights run than were approved.
+    /// The context keys whose values the grant does not allow, such as `artifact` for unapproved weights.
     pub outside: BTreeSet<ScopeKey>,
-    /// The limits that whoever acts has to keep.
+    /// The limits that the caller must enforce.
     pub obligations: BTreeMap<ScopeKey, u64>,
-    /// The greatest age of this answer.
+    /// The maximum age of the ledger data that this verdict may rely on.
     pub fresh_within: Option<Seconds>,
 }
 
@@ -123,7 +123,8 @@ impl Grants {
     /// The longest chain of delegations.
     pub const MAX_DELEGATIONS: usize = 3;
 
-    /// The most grants of one kind that one subject has at once, so that ending all fits in one line.
+    /// The maximum number of unrevoked grants of one kind per subject, so that revoking them all fits in one ledger
+    /// line.
     pub const MAX_GRANTS: usize = 1_000;
 
     /// Grants and freezes that a receipt shows.
@@ -204,18 +205,18 @@ impl Grants {
         }
     }
 
-    /// A grant.
+    /// Looks up a grant.
     #[must_use]
     pub fn get(&self, grant: GrantId) -> Option<&Grant> {
         self.all.get(grant)
     }
 
-    /// All grants, in the order in which they were given.
+    /// Iterates over all grants, oldest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (GrantId, &Grant)> {
         self.all.iter()
     }
 
-    /// All grants that a subject ever had, in the order in which they were given.
+    /// Returns every grant that a subject ever had, oldest first.
     #[must_use]
     pub fn of(&self, kind: GrantKind, subject: &Subject) -> &[GrantId] {
         self.index(kind, subject)
@@ -228,13 +229,13 @@ impl Grants {
             .map(AsRef::as_ref)
     }
 
-    /// Returns whether a grant was ended by no decision.
+    /// Returns whether a grant exists and was neither revoked nor replaced. It may have expired.
     #[must_use]
     pub fn stands(&self, grant: GrantId) -> bool {
         self.get(grant).is_some_and(|grant| grant.ended.is_none())
     }
 
-    /// The grants of a subject that no decision has ended.
+    /// Iterates over a subject's grants that were neither revoked nor replaced.
     pub fn standing(&self, kind: GrantKind, subject: &Subject) -> impl Iterator<Item = GrantId> {
         let positions = self
             .index(kind, subject)
@@ -247,7 +248,7 @@ impl Grants {
         self.index(kind, subject).map_or(0, |index| index.standing)
     }
 
-    /// A grant, then the one that it was passed on from, up to the first.
+    /// Iterates over a grant and the grants that it is delegated from, up to the root.
     pub fn lineage(&self, grant: GrantId) -> impl Iterator<Item = &Grant> {
         self.get(grant)
             .into_iter()
@@ -258,7 +259,7 @@ impl Grants {
         std::iter::successors(Some(grant), |grant| self.get(grant.parent?))
     }
 
-    /// The freezes that are on at `at`.
+    /// Iterates over the freezes that are in force at `at`.
     pub fn freezes(&self, at: Timestamp) -> impl Iterator<Item = (&FreezeTarget, &Freeze)> {
         let mut past: Vec<_> = self.past_freezes.after((at, usize::MAX)).collect();
         past.sort_by_key(|((_, order), _)| *order);
@@ -269,7 +270,7 @@ impl Grants {
         freezes.filter(move |(_, freeze)| freeze.from <= at && at < freeze.until)
     }
 
-    /// Returns whether a subject is frozen at `at`, whatever grants it has.
+    /// Returns whether a subject is frozen at `at`.
     #[must_use]
     pub fn is_frozen(&self, subject: &Subject, at: Timestamp) -> bool {
         self.has_freeze(&FreezeTarget::Everything, at)
@@ -286,7 +287,7 @@ impl Grants {
 
     /// Returns whether `subject` may act in `context` at `at`, and why (CON-20).
     ///
-    /// The state must be [settled](super::State::settled) up to `at`, which may be long ago.
+    /// [Deadlines](super::State::settled) must have been applied up to `at`, which may be in the past.
     #[must_use]
     pub fn check(
         &self,
@@ -470,7 +471,7 @@ impl Grants {
 }
 
 impl Grant {
-    /// Returns what would be the answer if it depended on nothing else.
+    /// Returns the grant's own status at `at`, ignoring its scope, its parents and freezes.
     #[must_use]
     pub fn state(&self, at: Timestamp) -> CheckReason {
         if self.ended.is_some_and(|(_, end)| end <= at) {

@@ -37,7 +37,7 @@ named_enum! {
 }
 
 named_enum! {
-    /// The kind of a grant: whom it lets act.
+    /// The kind of a grant.
     GrantKind, "model, agent or delegation",
     {
         /// A model may run.
@@ -57,13 +57,13 @@ named_enum! {
         Approve = "approve",
         /// Against.
         Reject = "reject",
-        /// Present, on neither side.
+        /// Counts as participation, but neither for nor against.
         Abstain = "abstain",
     }
 }
 
 impl ProposalKind {
-    /// The kind of grant that such a proposal gives; none where it gives none.
+    /// The kind of grant that such a proposal issues, if any.
     #[must_use]
     pub const fn grants(self) -> Option<GrantKind> {
         match self {

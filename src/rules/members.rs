@@ -1,4 +1,4 @@
-//! The members of a group, those who left, and what each may still record today.
+//! Current and former members, and their daily statement budgets.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::values::slug::Slug;
 use crate::values::time::{Seconds, Timestamp};
 use crate::values::weight::{TotalWeight, Weight};
 
-/// Everybody who is or was a member, in the order of admission.
+/// All current and former members, in order of admission.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Members {
     all: IndexMap<NodeId, Arc<Member>>,
@@ -22,18 +22,18 @@ pub struct Members {
     used_keys: Arc<BTreeSet<Digest>>,
 }
 
-/// A member. It is in, or it is out.
+/// A current or former member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Member {
-    /// Its name, which no other member has.
+    /// Its name, which is unique among current members.
     pub name: Slug,
     /// Its weight.
     pub weight: Weight,
     /// Its roles.
     pub roles: BTreeSet<Slug>,
-    /// The domain at which it publishes what it has seen.
+    /// The domain at which it publishes checkpoints.
     pub domain: Option<Slug>,
-    /// The key that signs for its machines.
+    /// The key that its servers use to log in and to sign checkpoints.
     pub machine_key: Option<PublicKey>,
     /// When it was admitted.
     pub joined_at: Timestamp,
@@ -81,25 +81,25 @@ impl Member {
         DailyBudget::STATEMENTS.saturating_sub(self.budget.on(at).used)
     }
 
-    /// When the member's approval last carried a freeze that had no majority (CON-23).
+    /// When the member last helped to pass a freeze that had no majority (CON-23).
     #[must_use]
     pub const fn last_minority_freeze(&self) -> Option<Timestamp> {
         self.braked_at
     }
 
-    /// The key that votes for it now.
+    /// Its current voting key.
     #[must_use]
     pub fn voting_key(&self) -> Option<&PublicKey> {
         self.voting_keys.last()
     }
 
-    /// The voting keys that it has had since the group last replaced them, the present one last.
+    /// Its voting keys since the group last replaced them, ending with the current one.
     #[must_use]
     pub fn voting_keys(&self) -> &[PublicKey] {
         &self.voting_keys
     }
 
-    /// The key that signs heads of ledgers and records: the machine key, or the voting key where there is none (KEY-3).
+    /// The key that signs checkpoints and anchors: the machine key or, if there is none, the voting key (KEY-3).
     #[must_use]
     pub fn head_key(&self) -> Option<&PublicKey> {
         self.machine_key.as_ref().or(self.voting_key())
@@ -174,45 +174,45 @@ impl DailyBudget {
 }
 
 impl Members {
-    /// Somebody who is or was a member.
+    /// Looks up a current or former member.
     #[must_use]
     pub fn get(&self, node: NodeId) -> Option<&Member> {
         self.all.get(&node).map(AsRef::as_ref)
     }
 
-    /// A member; `None` for who left.
+    /// Looks up a current member.
     #[must_use]
     pub fn present(&self, node: NodeId) -> Option<&Member> {
         self.get(node).filter(|member| member.is_present())
     }
 
-    /// The members.
+    /// Iterates over the current members.
     pub fn iter(&self) -> impl Iterator<Item = (NodeId, &Member)> {
         self.ever().filter(|(_, member)| member.is_present())
     }
 
-    /// Everybody who is or was a member, in the order of admission.
+    /// Iterates over current and former members, in order of admission.
     pub fn ever(&self) -> impl Iterator<Item = (NodeId, &Member)> {
         self.all
             .iter()
             .map(|(node, member)| (*node, member.as_ref()))
     }
 
-    /// The member that votes with a key now.
+    /// Finds the member whose current voting key this is.
     #[must_use]
     pub fn with_key(&self, key: &PublicKey) -> Option<(NodeId, &Member)> {
         let mut members = self.iter();
         members.find(|(_, member)| member.voting_key() == Some(key))
     }
 
-    /// The member with a name.
+    /// Finds a current member by name.
     #[must_use]
     pub fn named(&self, name: &str) -> Option<(NodeId, &Member)> {
         let mut members = self.iter();
         members.find(|(_, member)| member.name.as_str() == name)
     }
 
-    /// The name of somebody who is or was a member, or else the start of the id.
+    /// Returns the name of a current or former member, or else a prefix of the id.
     #[must_use]
     pub fn name_of(&self, node: NodeId) -> String {
         let member = self.get(node);
@@ -225,7 +225,7 @@ impl Members {
         self.iter().map(|(_, member)| member.weight.get()).sum()
     }
 
-    /// Returns whether a key was ever registered, for whatever purpose.
+    /// Returns whether a key was ever registered, as a voting key or a machine key.
     #[must_use]
     pub fn knows_key(&self, key: &PublicKey) -> bool {
         self.used_keys.contains(&key.fingerprint())

@@ -1,19 +1,20 @@
-//! The rules that groups live under: who decides, when, and what follows.
+//! The governance rules: who decides, when a vote ends, and what its result does.
 //!
-//! *A member is in or out. A proposal is open or over. Only approvals decide early. What changes during a vote can only
-//! make it harder. The last word of a member counts.*
+//! Only approvals can decide a vote early. Changes to the group during a vote can only make it harder to pass. Each
+//! member's latest ballot counts.
 //!
-//! [`decide()`] judges what somebody wants, [`due()`] says what state and time call for, and [`State::apply`] does what an
-//! event says. All three are pure: no clock, no chance, no files, no floats, no unordered maps.
+//! [`decide()`] turns a command into an event or refuses it, [`due()`] returns the events that follow from the state
+//! and the time, and [`State::apply`] applies an event. All three are pure: they use no clock, randomness, I/O, floats
+//! or unordered maps.
 //!
-//! | to find | look in |
+//! | Topic | Modules |
 //! | --- | --- |
-//! | what can be signed | [`statements`], [`action`], [`tree_head`], [`consensus`] |
-//! | what a vote has to reach | [`policy`], [`tally`] |
-//! | what can happen | [`event`], [`evidence`] |
-//! | why it may not happen | [`Refusal`] |
-//! | what it comes to | [`state`], [`members`], [`grants`] |
-//! | what it means, in words | [`preview`], [`lint`] |
+//! | signed statements | [`statements`], [`action`], [`tree_head`], [`consensus`] |
+//! | thresholds and counting | [`policy`], [`tally`] |
+//! | events | [`event`], [`evidence`] |
+//! | errors | [`Refusal`] |
+//! | the resulting state | [`state`], [`members`], [`grants`] |
+//! | descriptions and warnings | [`preview`], [`lint`] |
 
 pub mod action;
 pub mod consensus;

@@ -1,4 +1,4 @@
-//! Conditions of votes: four rules that every group has, and what a group adds to them for grants.
+//! Voting thresholds: four built-in rules, and a group's additional requirements for grants.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,39 +12,39 @@ use crate::values::slug::Slug;
 use crate::values::time::Seconds;
 use crate::values::weight::Fraction;
 
-/// The conditions of one vote, which must all hold. What is absent asks for nothing.
+/// The conditions for a vote to pass. All must hold, and those that are unset are ignored.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Rule {
-    /// The group's own requirement that asks for this; none for what every group has.
+    /// The policy requirement that this comes from, or `None` for a built-in rule.
     pub requirement: Option<Slug>,
-    /// The part of the group's weight that approves.
+    /// The share of the total weight that must approve.
     pub weight: Option<Share>,
-    /// The part that approves of the weight that approves or rejects.
+    /// The share that must approve, out of the weight that approves or rejects.
     pub assent: Option<Share>,
-    /// The part of the group's weight that votes at all. No group has this quorum, since an objection can fill it: it is
-    /// here for comparison.
+    /// The share of the total weight that must vote. Only simulations use this quorum, because a rejection can help to
+    /// reach it.
     pub turnout: Option<Share>,
-    /// The least number of members that approve; all, where the electorate has fewer.
+    /// The minimum number of approving members, capped at the size of the electorate.
     pub approvers: usize,
-    /// The least number of approving members with each role.
+    /// The minimum number of approving members with each role.
     pub roles: BTreeMap<Slug, usize>,
-    /// The time for voting.
+    /// The voting period.
     pub voting: Seconds,
-    /// True where nothing decides before the deadline.
+    /// Whether the vote can't be decided before its deadline.
     pub runs_in_full: bool,
 }
 
-/// The rules that every group has (CON-1). A ledger is founded with the default ones and no others; simulations and
-/// tests take any, to see what each would have allowed.
+/// The built-in rules (CON-1). Real ledgers always use the defaults. Simulations and tests can use others for
+/// comparison.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Constitution {
-    /// For a freeze.
+    /// The rule for freezes.
     pub brake: Rule,
-    /// For ending grants and freezes.
+    /// The rule for revocations and for lifting freezes.
     pub recall: Rule,
-    /// For giving grants.
+    /// The rule for grants.
     pub grants: Rule,
-    /// For members, keys and the policy.
+    /// The rule for changes to members, keys and the policy.
     pub order: Rule,
 }
 
@@ -83,7 +83,7 @@ impl Constitution {
         }
     }
 
-    /// Returns all that a vote on `action` has to reach under `policy` (CON-2).
+    /// Returns all rules that a vote on `action` must meet under `policy` (CON-2).
     #[must_use]
     pub fn rules(&self, policy: &Policy, action: &Action) -> Vec<Rule> {
         let own = policy.requirements.iter();
@@ -93,40 +93,40 @@ impl Constitution {
     }
 }
 
-/// Further requirements for grants. They have no order and no exceptions: all that apply must hold.
+/// Additional requirements for grants. They are cumulative: every one that applies must be met.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct Policy {
-    /// The requirements, each with another name.
+    /// The requirements, with unique names.
     pub requirements: Vec<Requirement>,
 }
 
-/// A further requirement for some grants.
+/// An additional requirement for some grants.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Requirement {
-    /// The least number of members that approve.
+    /// The minimum number of approving members.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub approvers: u32,
-    /// False where the vote runs in full.
+    /// Whether the vote may be decided before its deadline.
     #[serde(default = "yes", skip_serializing_if = "Clone::clone")]
     pub early: bool,
-    /// The proposals that it is for: those that give grants.
+    /// The kinds of proposal that it applies to. Each must be one that issues a grant.
     pub kinds: BTreeSet<ProposalKind>,
     /// The name by which decisions refer to it.
     pub name: Slug,
-    /// The least number of approving members with each role.
+    /// The minimum number of approving members with each role.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub roles: BTreeMap<Slug, u32>,
-    /// The scope that a grant must overlap for this to apply. A grant without limits overlaps all.
+    /// It applies to grants whose scope overlaps this one. An unrestricted grant overlaps every scope.
     #[serde(default, skip_serializing_if = "Scope::is_unrestricted")]
     pub scope: Scope,
-    /// The least time for voting.
+    /// The minimum voting period.
     #[serde(default, skip_serializing_if = "no_time")]
     pub voting_seconds: Seconds,
-    /// The part of the group's weight that approves.
+    /// The share of the total weight that must approve.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub weight: Option<Share>,
 }
@@ -145,37 +145,37 @@ fn no_time(time: &Seconds) -> bool {
     *time == Seconds::ZERO
 }
 
-/// A policy that can't stand.
+/// The reason why a policy is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PolicyFault {
     /// More requirements than [`Policy::MAX_REQUIREMENTS`].
     #[error("expected at most {} requirements", Policy::MAX_REQUIREMENTS)]
     TooMany,
-    /// Two requirements have one name.
+    /// Two requirements have the same name.
     #[error("expected a unique name for each requirement, found {0} twice")]
     Name(Slug),
-    /// A requirement is for nothing, or for proposals that give no grant.
+    /// A requirement lists no kinds, or a kind that issues no grant.
     #[error("expected authorize-model, authorize-agent or delegation as the kinds of {0}")]
     Kinds(Slug),
-    /// A requirement's time for voting is too long.
+    /// A requirement's voting period is too long.
     #[error("the voting period of {0} must be at most 90 days")]
     Voting(Slug),
-    /// A requirement asks for more than everything.
+    /// A requirement needs more than the total weight.
     #[error("{0} requires more than the total weight")]
     Weight(Slug),
-    /// A requirement's scope has a limit, which says nothing about where it applies.
+    /// A requirement's scope has a numeric limit, which cannot select grants.
     #[error("expected values in the scope of {0}, found a limit")]
     Limit(Slug),
 }
 
 impl Policy {
-    /// The most requirements: each is looked at in every vote on a grant.
+    /// The maximum number of requirements. Each is evaluated in every vote on a grant.
     pub const MAX_REQUIREMENTS: usize = 64;
 
-    /// The longest time for voting (CON-4).
+    /// The maximum voting period (CON-4).
     pub const MAX_VOTING: Seconds = Seconds::days(90);
 
-    /// Checks what the types can't (ACT-2).
+    /// Checks the constraints that the types don't enforce (ACT-2).
     ///
     /// # Errors
     /// The first [`PolicyFault`].

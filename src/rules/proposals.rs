@@ -78,7 +78,7 @@ impl Topic {
 }
 
 impl Proposals {
-    /// A proposal.
+    /// Looks up a proposal by id.
     #[must_use]
     pub fn get(&self, proposal: ProposalId) -> Option<&ProposalState> {
         self.all.get(proposal)
@@ -95,7 +95,7 @@ impl Proposals {
         self.all.iter().map(|(_, proposal)| proposal)
     }
 
-    /// The open ones in the order in which they were opened.
+    /// Iterates over the open proposals, oldest first.
     pub fn open(&self) -> impl Iterator<Item = &ProposalState> {
         self.open.keys().filter_map(|place| self.at(*place))
     }

@@ -1,4 +1,4 @@
-//! Records of the state in the ledger, so that a receipt can show a part of it without the history (RCPT-1).
+//! Commitments to the state, which let a receipt prove a grant without the history (RCPT-1).
 
 use std::collections::BTreeMap;
 
@@ -17,11 +17,11 @@ use crate::values::slug::Slug;
 use crate::values::time::Timestamp;
 use crate::values::weight::Weight;
 
-/// The hashes of what receipts show of a state.
+/// The hashes that receipts are verified against.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StateRecord {
-    /// The root over the [grants that hold](HeldGrant), in the order in which they were given.
+    /// The Merkle root of the [current and future grants](HeldGrant), oldest first.
     pub grants: Digest,
     /// The number of these grants.
     pub grants_count: u64,
@@ -29,17 +29,17 @@ pub struct StateRecord {
     pub group: Digest,
 }
 
-/// The members whose signatures count under a checkpoint, and what is frozen.
+/// The members who can cosign a checkpoint, and the freezes in force.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GroupSummary {
-    /// The freezes that are on, with their ends.
+    /// The freezes in force, with their expiry times.
     pub freezes: BTreeMap<FreezeTarget, Timestamp>,
     /// The members, in the order of admission.
     pub members: Vec<HeadSigner>,
 }
 
-/// A member whose signature under a checkpoint counts.
+/// A member who can cosign a checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HeadSigner {
@@ -53,20 +53,20 @@ pub struct HeadSigner {
     pub weight: Weight,
 }
 
-/// A grant that holds, or will.
+/// A grant that is valid now or will become valid.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HeldGrant {
-    /// The first instant at which it is over by itself.
+    /// When it expires (exclusive).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<Timestamp>,
     /// The grant.
     pub grant_id: GrantId,
-    /// When it was given.
+    /// When it was issued.
     pub granted_at: Timestamp,
-    /// Whom it lets act.
+    /// The kind of grant.
     pub kind: GrantKind,
-    /// The grant that a part of is passed on.
+    /// For a delegation, the grant that it is delegated from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent: Option<GrantId>,
     /// Its terms.
@@ -93,7 +93,7 @@ impl HeldGrant {
 }
 
 impl GroupSummary {
-    /// The hash by which a state record names it.
+    /// The hash that a state record commits to.
     #[must_use]
     pub fn hash(&self) -> Digest {
         Digest::of(text_of(self).as_bytes())
@@ -113,7 +113,7 @@ impl State {
         Digest::of(text_of(self).as_bytes())
     }
 
-    /// The members whose signatures under a checkpoint count now.
+    /// Returns the members who can currently cosign a checkpoint.
     #[must_use]
     pub fn head_signers(&self) -> Vec<HeadSigner> {
         let members = self.members.iter();
@@ -128,7 +128,7 @@ impl State {
         signers.collect()
     }
 
-    /// Returns what a receipt says of the group.
+    /// Returns the members and freezes that a receipt includes.
     #[must_use]
     pub fn group_summary(&self) -> GroupSummary {
         let freezes = self.grants.freezes(self.now);
@@ -140,7 +140,7 @@ impl State {
         }
     }
 
-    /// The grants that hold at the last entry, or will.
+    /// Returns the grants that are valid at the last entry or will become valid.
     #[must_use]
     pub fn held_grants(&self) -> Vec<HeldGrant> {
         let holds = |grant: &Grant| {
@@ -153,7 +153,7 @@ impl State {
             .collect()
     }
 
-    /// Returns what a record of this state says.
+    /// Returns the state record for this state.
     #[must_use]
     pub fn record(&self) -> StateRecord {
         let tree = WholeTree::over(self.held_grants().iter().map(HeldGrant::leaf)).tree_root();

@@ -1,22 +1,22 @@
-//! The reasons of a no.
+//! Errors for commands that the rules refuse.
 
 use super::policy::PolicyFault;
 use crate::values::id::NodeId;
 use crate::values::time::Timestamp;
 
-/// Why the rules say no.
+/// The reason why the rules refuse a command.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The statement is for another group.
     #[error("the statement was signed for a different ledger")]
     WrongLedger,
-    /// Nobody with this id is a member.
+    /// No current member has this id.
     #[error("{} is not a member", node.short())]
     UnknownMember {
         /// The id.
         node: NodeId,
     },
-    /// The signature is not that of the key which the member has now.
+    /// The signature does not verify with the member's current key.
     #[error("the signature does not match the current key of {}", node.short())]
     Signature {
         /// The member.
@@ -38,7 +38,7 @@ pub enum Refusal {
         /// The time of the new one.
         found: Timestamp,
     },
-    /// The member has recorded as much as it may today.
+    /// The member has used up its daily statement budget.
     #[error("{} has reached the limit of 100 statements a day, which resets at midnight UTC", node.short())]
     BudgetSpent {
         /// The member.
@@ -50,7 +50,7 @@ pub enum Refusal {
     /// The vote is over.
     #[error("the vote is over")]
     VoteOver,
-    /// The voter was no member when the vote was opened.
+    /// The voter was not a member when the vote was opened.
     #[error("{} was not a member when the vote opened", node.short())]
     NotInElectorate {
         /// The voter.
@@ -62,16 +62,16 @@ pub enum Refusal {
         /// When the ballot that counts was signed.
         latest: Timestamp,
     },
-    /// Only the proposer takes a proposal back.
+    /// Only the proposer can withdraw a proposal.
     #[error("only the proposer can withdraw a proposal")]
     NotProposer,
-    /// Somebody else has voted.
+    /// Another member has already voted.
     #[error("the proposal cannot be withdrawn because another member has voted")]
     OthersVoted,
-    /// The statements don't contradict each other, or not by a member's fault.
+    /// The statements are not evidence of equivocation.
     #[error("the two statements do not prove equivocation")]
     NoContradiction,
-    /// Two histories convict nobody but the host.
+    /// Conflicting tree heads are evidence only against the host.
     #[error("{} was not the host, and a fork is evidence only against the host", node.short())]
     NotHost {
         /// The member that signed both.
@@ -83,7 +83,7 @@ pub enum Refusal {
         /// The member.
         node: NodeId,
     },
-    /// The member's id is not that of its key.
+    /// The member's id does not match its key.
     #[error("{} is not the id derived from the member's key", node.short())]
     KeyMismatch {
         /// The id.
@@ -100,7 +100,7 @@ pub enum Refusal {
         "the group would have more than 10,000 members, or more weight than can be counted exactly"
     )]
     GroupTooLarge,
-    /// The last member stays.
+    /// The last member can't be removed.
     #[error("the last member can't be removed")]
     LastMember,
     /// The action changes nothing.
@@ -109,7 +109,7 @@ pub enum Refusal {
     /// There is no such grant.
     #[error("there is no such grant, or it has a different subject or kind")]
     UnknownGrant,
-    /// A delegation's parent is over, or is a model's.
+    /// A delegation's parent has ended, or is a model's grant.
     #[error("only an agent's grant that is neither expired nor revoked can be delegated")]
     ParentNotLive,
     /// A delegation's scope is wider than its parent's.
@@ -123,39 +123,39 @@ pub enum Refusal {
         "the subject has reached the limit of 1,000 grants, and expired grants count; revoke the expired ones, or all of them, and propose again"
     )]
     TooManyGrants,
-    /// A grant would be over before it is voted on.
+    /// The grant would expire before the vote ends.
     #[error("give either a duration above zero or an expiry after the voting deadline, {deadline}")]
     GrantEnds {
         /// The end of the vote.
         deadline: Timestamp,
     },
-    /// The freeze is too long, or no time at all.
+    /// The freeze's duration is zero or too long.
     #[error("a freeze must last at least a second and at most three days")]
     FreezeTooLong,
     /// The target is not frozen.
     #[error("the target is not frozen")]
     NotFrozen,
-    /// The policy can't stand.
+    /// The policy is invalid.
     #[error(transparent)]
     Policy(#[from] PolicyFault),
-    /// A founder is missing, there twice, or has not signed.
+    /// A founder is missing, is listed twice, or has not signed.
     #[error(
         "a group needs 1 to 64 founders with distinct names and keys; all must sign, and one must be the host"
     )]
     Founders,
-    /// A later host writes the ledger already.
+    /// A host of this or a later term has already been elected.
     #[error("term {term} already has a host; a failover needs a later term")]
     EarlierTerm {
-        /// The present term.
+        /// The current term.
         term: u64,
     },
-    /// Half of the weight or less wants another host.
+    /// The election lacks signatures from more than half of the weight.
     #[error("a failover needs signatures from more than half of the weight")]
     TooFewForHost,
-    /// The new host does not begin behind the last entry.
+    /// The new host does not continue from the last entry.
     #[error("the failover does not start from the last entry of this ledger")]
     OtherHistory,
-    /// The head continues no earlier one.
+    /// The anchor does not extend the previous one.
     #[error("the anchor must cover more records than the previous one")]
     RecordsShorter,
 }
@@ -203,7 +203,7 @@ impl Refusal {
         }
     }
 
-    /// Returns what can be done about it, where that is not plain from the reason.
+    /// Returns advice for the user, unless the message is enough.
     #[must_use]
     pub const fn hint(&self) -> Option<&'static str> {
         match self {

@@ -1,4 +1,4 @@
-//! The state of a group: what its history comes to.
+//! The state of a group, as derived from its history.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,15 +25,15 @@ use crate::values::text::named_enum;
 use crate::values::time::{Seconds, Timestamp};
 use crate::values::weight::Weight;
 
-/// Everything that the rules know of a group.
+/// A group's members, policy, proposals and grants.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct State {
-    /// The four rules that it lives under.
+    /// The built-in rules.
     #[serde(skip)]
     pub constitution: Constitution,
-    /// The number of entries that it comes from.
+    /// The number of entries that have been applied.
     pub entries: u64,
-    /// The members' contradictions.
+    /// The recorded equivocations.
     pub evidence: Vec<FoundEvidence>,
     /// The grants and freezes.
     pub grants: Arc<Grants>,
@@ -43,7 +43,7 @@ pub struct State {
     pub ledger: LedgerId,
     /// The members.
     pub members: Members,
-    /// The group's name for itself.
+    /// The group's name.
     pub name: Name,
     /// The time of the last entry.
     pub now: Timestamp,
@@ -51,25 +51,25 @@ pub struct State {
     pub policy: Policy,
     /// The proposals.
     pub proposals: Proposals,
-    /// The last head of each member's logs, by member and name.
+    /// The latest anchor of each record log, by member and log name.
     pub records: BTreeMap<NodeId, BTreeMap<Slug, RecordsAnchor>>,
-    /// The number of the present host: 0 for the first, and more for each one after it.
+    /// The current host's term. It starts at 0 and increases with each failover.
     pub term: u64,
     /// The hosts before this one, by their terms.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) former_hosts: BTreeMap<u64, NodeId>,
 }
 
-/// A member's contradiction, which people judge.
+/// A recorded equivocation. The members decide what to do about it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct FoundEvidence {
     /// When it was recorded.
     pub at: Timestamp,
-    /// The entry that keeps both statements.
+    /// The entry that contains both statements.
     pub entry: u64,
     /// The member.
     pub node: NodeId,
-    /// The place in which it said two things.
+    /// The slot in which the statements conflict.
     pub place: EvidencePlace,
 }
 
@@ -78,53 +78,53 @@ pub struct FoundEvidence {
 pub struct ProposalState {
     /// The proposal's id.
     pub id: ProposalId,
-    /// The hash of its statement, which ballots name.
+    /// The hash of its statement, which ballots refer to.
     pub hash: Digest,
-    /// The proposal, which the hash stands for.
+    /// The signed content.
     #[serde(skip)]
     pub content: Proposal,
     /// The entry that opened it.
     pub entry: u64,
     /// When it was opened.
     pub opened_at: Timestamp,
-    /// The first instant at which no ballot is taken.
+    /// When voting ends (exclusive).
     pub deadline: Timestamp,
-    /// The rules at its opening.
+    /// The rules that applied when it was opened.
     pub rules: Vec<Rule>,
-    /// The members at its opening, with the votes that they cast since.
+    /// The members when it was opened, with their votes.
     pub electorate: IndexMap<NodeId, Elector>,
-    /// Its place in the life of a proposal.
+    /// Its status.
     pub status: ProposalStatus,
-    /// The end of the vote.
+    /// How the vote ended, if it has.
     pub ended: Option<VoteEnd>,
 }
 
 /// The end of a vote.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct VoteEnd {
-    /// When.
+    /// When it ended.
     pub at: Timestamp,
     /// The entry that ended it.
     pub entry: u64,
-    /// The count, where it was decided.
+    /// The tally, if the vote was decided.
     pub decision: Option<Consensus>,
-    /// The stable code of what stood in the way, where the decision could not be carried out.
+    /// The stable code of the precondition that failed, if the decision could not be executed.
     pub failure: Option<String>,
-    /// The action against the state of that moment: afterwards nobody could tell what it changed.
+    /// The preview against the state at that time, which can't be recomputed from a later state.
     #[serde(skip)]
     pub preview: Preview,
 }
 
-/// A member's place in an electorate.
+/// A member who may vote on a proposal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Elector {
-    /// Its weight at the opening.
+    /// Its weight when the proposal was opened.
     pub weight: Weight,
-    /// Its roles at the opening.
+    /// Its roles when the proposal was opened.
     pub roles: BTreeSet<Slug>,
     /// Its last vote before the decision.
     pub vote: Option<CastVote>,
-    /// Its last vote after the decision, for the record (CON-10).
+    /// Its last vote after the decision, which is recorded but has no effect (CON-10).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub late_vote: Option<CastVote>,
 }
@@ -150,7 +150,8 @@ pub struct CastVote {
     pub entry: u64,
     /// The number of times that the group had replaced the voter's keys.
     pub replacements: u32,
-    /// True where the voter signed another one for the same instant: a rejection, until it votes again.
+    /// Whether the voter signed another ballot with the same timestamp. That counts as a rejection until it votes
+    /// again.
     pub is_contradicted: bool,
 }
 
@@ -159,20 +160,20 @@ fn statement_hash<S: Serializer>(ballot: &Signed<Ballot>, out: S) -> Result<S::O
 }
 
 named_enum! {
-    /// The life of a proposal: open, or over.
+    /// The status of a proposal.
     ProposalStatus, "open, passed, rejected, failed, withdrawn or superseded",
     {
         /// Open for votes.
         Open = "open",
-        /// Decided and carried out.
+        /// Approved and executed.
         Passed = "passed",
-        /// The requirements did not hold at the deadline.
+        /// The requirements were not met by the deadline.
         Rejected = "rejected",
-        /// The requirements held, but it could not be carried out.
+        /// Approved, but could not be executed.
         Failed = "failed",
-        /// Taken back by its proposer.
+        /// Withdrawn by its proposer.
         Withdrawn = "withdrawn",
-        /// Ended by a later decision.
+        /// Superseded by a later decision.
         Superseded = "superseded",
     }
 }
@@ -208,15 +209,15 @@ impl State {
         }
     }
 
-    /// The member that wrote the ledger in a term.
+    /// Returns the host of a term.
     #[must_use]
     pub fn host_of(&self, term: u64) -> Option<NodeId> {
         let former = self.former_hosts.get(&term).copied();
         former.or((term == self.term).then_some(self.host.node))
     }
 
-    /// The state once all that is due at or before `at` has happened (CON-13): every question about a time is answered
-    /// from this one.
+    /// Returns the state with all events applied that are due at or before `at` (CON-13). Use it for any query about
+    /// that time.
     #[must_use]
     pub fn settled(&self, at: Timestamp) -> Cow<'_, Self> {
         let mut state = Cow::Borrowed(self);

@@ -1,6 +1,6 @@
-//! Signed statements: the exact canonical bytes that a node signed, beside what they say.
+//! Signed statements, which keep the exact signed bytes together with their parsed content.
 //!
-//! A [`Signed`] statement is *unverified input* until [`decide`](super::decide()) has made an event of it.
+//! A [`Signed`] statement is *unverified input* until [`decide`](super::decide()) has accepted it.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use serde_json::value::RawValue;
 use crate::values::canonical::{self, NotCanonical};
 use crate::values::key::{PublicKey, Signature, SignatureVerifier};
 
-/// A kind of statement: what it says and the domain its signature is bound to.
+/// The content of a kind of statement, and the domain that its signature is bound to.
 pub trait StatementContent: Serialize + DeserializeOwned + PartialEq {
     /// The domain tag, such as `althing/ballot/v1`. A signature covers the tag, a line feed and the
     /// statement's bytes, so that a signature for one purpose is worthless for any other.
@@ -30,38 +30,38 @@ pub struct Statement<T> {
     content: T,
 }
 
-/// Why bytes are no statement of the expected kind.
+/// The reason why bytes are not a statement of the expected kind.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StatementError {
-    /// Longer than the kind's cap.
+    /// It exceeds the size limit for its kind.
     #[error("expected at most {max} bytes for {domain}, found {found}")]
     TooLong {
         /// The kind's domain tag.
         domain: &'static str,
-        /// The cap, in bytes.
+        /// The limit, in bytes.
         max: usize,
         /// The length found, in bytes.
         found: usize,
     },
-    /// The bytes are JSON at best, but not canonical JSON.
+    /// The bytes are not canonical JSON.
     #[error(transparent)]
     NotCanonical(#[from] NotCanonical),
-    /// Canonical JSON that does not say what this kind of statement says.
+    /// The JSON is canonical, but does not match this kind of statement.
     #[error("expected {domain}: {message}")]
     Content {
         /// The kind's domain tag.
         domain: &'static str,
-        /// The reader's expectation and finding.
+        /// What was expected and what was found.
         message: String,
     },
 }
 
 impl<T: StatementContent> Statement<T> {
-    /// Writes `content` as canonical JSON, ready to be signed: what is read from it is what was meant.
+    /// Encodes `content` as canonical JSON, ready to be signed.
     ///
     /// # Errors
-    /// [`StatementError`] where the content has no canonical form, such as a fraction among
-    /// free-form parameters, or is too long.
+    /// [`StatementError`] if the content is too long or has no canonical form, such as a fractional number in the
+    /// parameters.
     pub fn new(content: T) -> Result<Self, StatementError> {
         let raw = canonical::canonicalize(&content).map_err(|message| StatementError::Content {
             domain: T::DOMAIN,
@@ -82,7 +82,7 @@ impl<T: StatementContent> Statement<T> {
     /// Reads a statement from bytes that must already be canonical (TEXT-1).
     ///
     /// # Errors
-    /// [`StatementError`] for anything else: too long, not canonical, unknown or missing members.
+    /// [`StatementError`] if the bytes are too long or not canonical, or have unknown or missing fields.
     pub fn parse(text: &str) -> Result<Self, StatementError> {
         Self::check_length(text)?;
         canonical::check(text)?;
@@ -135,7 +135,7 @@ impl<T: StatementContent> Statement<T> {
 }
 
 impl<T> Statement<T> {
-    /// Returns what the statement says.
+    /// Returns the parsed content.
     #[must_use]
     pub const fn content(&self) -> &T {
         &self.content
@@ -177,7 +177,7 @@ impl<'de, T: StatementContent> Deserialize<'de> for Statement<T> {
     }
 }
 
-/// A statement with a signature that nobody has checked yet.
+/// A statement with a signature that has not been verified yet.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, bound = "T: StatementContent")]
 pub struct Signed<T: StatementContent> {
@@ -201,13 +201,13 @@ impl<T: StatementContent> Signed<T> {
         )
     }
 
-    /// Returns what the statement claims.
+    /// Returns the parsed, unverified content.
     #[must_use]
     pub const fn content(&self) -> &T {
         self.statement.content()
     }
 
-    /// Returns whether the signature is `key`'s, which must come from the registry, never from the statement itself.
+    /// Returns whether `key` signed it. Take the key from the group's state, never from the statement itself.
     #[must_use]
     pub fn is_signed_by(&self, key: &PublicKey, verifier: &dyn SignatureVerifier) -> bool {
         verifier.verify(key, &self.statement.message(), &self.signature)

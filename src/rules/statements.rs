@@ -21,17 +21,17 @@ use crate::values::weight::Weight;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Founding {
-    /// When it was drawn up.
+    /// When it was created.
     pub created_at: Timestamp,
     /// The founders.
     pub founders: Vec<Founder>,
     /// The member that writes the ledger.
     pub host: Host,
-    /// The group's name for itself.
+    /// The group's name.
     pub name: Name,
-    /// Anything unique, so that two groups of the same founders have different ids.
+    /// A unique value, so that two groups with the same founders have different ids.
     pub nonce: Label,
-    /// The policy from the first proposal on.
+    /// The initial policy.
     pub policy: Policy,
 }
 
@@ -39,10 +39,10 @@ pub struct Founding {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Founder {
-    /// The domain at which it publishes what it has seen.
+    /// The domain at which it publishes checkpoints.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub domain: Option<Slug>,
-    /// The key that signs for its machines and never votes.
+    /// The key that its servers use. It never votes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine_key: Option<PublicKey>,
     /// Its name.
@@ -74,14 +74,14 @@ pub struct Genesis {
     pub statement: Statement<Founding>,
 }
 
-/// The member whose machine writes the ledger, and where it takes statements.
+/// The member that writes the ledger, and its address.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Host {
     /// The member.
     pub node: NodeId,
-    /// The address; none where nobody else writes.
+    /// The server's URL, or `None` if there are no replicas.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<Label>,
 }
@@ -91,31 +91,31 @@ pub struct Host {
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Proposal {
-    /// The action that follows if it passes.
+    /// What happens if it passes.
     pub action: Action,
-    /// When the proposer drew it up.
+    /// When the proposer created it.
     pub created_at: Timestamp,
-    /// The case for it; may be empty.
+    /// The reasons for it. May be empty.
     #[serde(default)]
     pub description: Prose,
     /// The ledger that it is for.
     pub ledger: LedgerId,
-    /// Anything else that voters should know. The rules never look at it.
+    /// Additional information for voters, which the rules ignore.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub parameters: Map<String, Value>,
     /// The proposing member.
     pub proposer: NodeId,
-    /// Its subject, in a line.
+    /// A one-line summary.
     pub title: Title,
 }
 
-/// The hash of a proposal's statement, which ballots name.
+/// Returns the hash of a proposal's statement, which ballots refer to.
 #[must_use]
 pub fn hash_of(proposal: &Statement<Proposal>) -> Digest {
     Digest::of(proposal.as_str().as_bytes())
 }
 
-/// The id of a proposal: the short form of its statement's hash, so that nobody can take another's (CON-5).
+/// Returns a proposal's id. It is derived from the statement's hash, so nobody can claim another proposal's id (CON-5).
 #[must_use]
 pub fn id_of(hash: &Digest) -> ProposalId {
     let mut short = [0; 16];
@@ -128,7 +128,7 @@ pub fn id_of(hash: &Digest) -> ProposalId {
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Ballot {
-    /// When it was signed. Of a member's ballots on a proposal the latest counts.
+    /// When it was signed. A member's latest ballot on a proposal counts.
     pub cast_at: Timestamp,
     /// The decision.
     pub decision: Decision,
@@ -136,7 +136,7 @@ pub struct Ballot {
     pub ledger: LedgerId,
     /// The hash of the proposal's statement.
     pub proposal: Digest,
-    /// Why; may be empty.
+    /// The voter's reason. May be empty.
     #[serde(default)]
     pub rationale: Prose,
     /// The voting member.
@@ -163,27 +163,27 @@ pub struct Withdrawal {
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct MemberKeys {
-    /// The key that signs for the member's machines and never votes.
+    /// The key that the member's servers use. It never votes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine_key: Option<PublicKey>,
-    /// The member that takes the keys.
+    /// The member that the keys belong to.
     pub node: NodeId,
-    /// The voting key's signature under its [`KeyClaim`].
+    /// The voting key's signature over its [`KeyClaim`].
     pub proof: Signature,
     /// The key that votes.
     pub voting_key: PublicKey,
 }
 
-/// "This key is mine, for this ledger": signed by the key itself (CON-17).
+/// A proof of possession, signed by the key itself for one member and ledger (CON-17).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KeyClaim {
     /// The ledger in which the key is to be registered.
     pub ledger: LedgerId,
-    /// The machine key beside it.
+    /// The accompanying machine key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine_key: Option<PublicKey>,
-    /// The member that takes the keys.
+    /// The member that the keys belong to.
     pub node: NodeId,
     /// The key.
     pub voting_key: PublicKey,
@@ -203,7 +203,7 @@ impl MemberKeys {
     }
 }
 
-/// A member's change of its own keys, signed by the voting key that it has so far.
+/// A member's rotation of its own keys, signed with its current voting key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
@@ -216,7 +216,7 @@ pub struct KeyRotation {
     pub rotated_at: Timestamp,
 }
 
-/// The head of one of a member's logs of what its systems did (SIGN-7).
+/// A commitment to the head of one of a member's record logs (SIGN-7).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
@@ -229,13 +229,13 @@ pub struct RecordsAnchor {
     pub log: Slug,
     /// The member.
     pub node: NodeId,
-    /// The root over its entries.
+    /// The Merkle root of its records.
     pub root: Digest,
-    /// The number of its entries.
+    /// The number of records.
     pub size: u64,
 }
 
-/// "From the last entry on, this member writes the ledger": signed by members with more than half of the weight (SIGN-8).
+/// A failover to a new host. It needs signatures from more than half of the weight (SIGN-8).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
@@ -244,20 +244,20 @@ pub struct HostChange {
     pub host: Host,
     /// The ledger.
     pub ledger: LedgerId,
-    /// The root over the entries that stay.
+    /// The Merkle root of the history that the new host continues.
     pub root: Digest,
-    /// The number of the entries that stay.
+    /// The number of entries in that history.
     pub size: u64,
-    /// The term of the new host, higher than every one before.
+    /// The new host's term, which is higher than all earlier ones.
     pub term: u64,
 }
 
-/// A change of host with the signatures that it has.
+/// A failover, with the signatures collected so far.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HostElection {
-    /// The signatures of members, each with the key that signs heads for it.
+    /// The members' signatures, made with their checkpoint keys.
     pub signatures: BTreeMap<NodeId, Signature>,
     /// The statement that they sign.
     pub statement: Statement<HostChange>,

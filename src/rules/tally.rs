@@ -1,4 +1,4 @@
-//! Counting: what stands behind a proposal, and what it still falls short of.
+//! Counts votes and finds the conditions that a proposal does not meet yet.
 
 use serde::{Deserialize, Serialize};
 
@@ -21,65 +21,65 @@ pub struct Tally {
     pub approve: u64,
     /// The weight that rejects.
     pub reject: u64,
-    /// The weight that votes at all, abstentions included.
+    /// The weight that voted, including abstentions.
     pub turnout: u64,
-    /// The whole: the weight of the electorate, or of today's members if that is more.
+    /// The weight of the electorate or of the current members, whichever is greater.
     pub total: u64,
 }
 
-/// A supposition about the members that don't approve.
+/// An assumption about the members that have not approved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OtherVotes {
-    /// They have voted as they have.
+    /// Their votes count as cast.
     AsCast,
-    /// They all reject. What would pass even then is decided at once.
+    /// They all reject. A proposal that would still pass is decided early.
     Reject,
-    /// They all approve. What would not pass even then never will.
+    /// They all approve. A proposal that would still fail can never pass.
     Approve,
 }
 
-/// Something that a vote falls short of.
+/// A condition that a vote does not meet.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[serde(tag = "condition", rename_all = "snake_case", deny_unknown_fields)]
 pub enum Shortfall {
     /// Too little of the weight approves.
     #[error("{found} of {total} approve, {} needed{}", expected.in_words(), by(requirement))]
     Weight {
-        /// The part that is needed.
+        /// The required share.
         expected: Share,
         /// The weight that approves.
         found: u64,
-        /// The group's own requirement that asks for it, if it is one.
+        /// The policy requirement that sets this condition, or `None` for a built-in rule.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         requirement: Option<Slug>,
-        /// The whole weight.
+        /// The total weight.
         total: u64,
     },
-    /// Too much of the weight objects.
+    /// Too much of the weight rejects.
     #[error(
         "{found} approve and {rejecting} reject, of whom {} must approve{}",
         expected.in_words(),
         by(requirement)
     )]
     Assent {
-        /// The part that is needed.
+        /// The required share.
         expected: Share,
         /// The weight that approves.
         found: u64,
         /// The weight that rejects.
         rejecting: u64,
-        /// As above.
+        /// The policy requirement that sets this condition, or `None` for a built-in rule.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         requirement: Option<Slug>,
     },
-    /// Too little of the weight votes. No ledger has this: it is here for comparison.
+    /// Too little of the weight voted. Only simulations use this condition.
     #[error("{found} of {total} vote, {expected} needed")]
     Turnout {
-        /// The part that is needed.
+        /// The required share.
         expected: Share,
         /// The weight that votes.
         found: u64,
-        /// The whole weight.
+        /// The total weight.
         total: u64,
     },
     /// Too few members approve.
@@ -89,7 +89,7 @@ pub enum Shortfall {
         expected: usize,
         /// The number that approves.
         found: usize,
-        /// As above.
+        /// The policy requirement that sets this condition, or `None` for a built-in rule.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         requirement: Option<Slug>,
     },
@@ -104,7 +104,7 @@ pub enum Shortfall {
         expected: usize,
         /// The number that approves.
         found: usize,
-        /// As above.
+        /// The policy requirement that sets this condition, or `None` for a built-in rule.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         requirement: Option<Slug>,
         /// The role.
@@ -130,10 +130,10 @@ pub(super) fn is_majority(weight: u64, total: u64) -> bool {
 }
 
 impl State {
-    /// The time in which a member's approval carries a freeze by half of the weight or less only once (CON-23).
+    /// The period in which a member can support only one freeze that has no majority (CON-23).
     pub const BRAKE_REST: Seconds = Seconds::days(30);
 
-    /// Counts the votes on a proposal as they weigh now.
+    /// Counts the votes on a proposal against the current membership.
     #[must_use]
     pub fn tally(&self, proposal: &ProposalState) -> Tally {
         self.count(proposal, self.approvals(proposal))
@@ -185,8 +185,8 @@ impl State {
         last.is_none_or(|last| last.saturating_add(Self::BRAKE_REST) <= opened_at)
     }
 
-    /// Returns what a proposal still falls short of; nothing where it passes (CON-7). The rules at its opening and
-    /// those of today must both hold.
+    /// Returns the conditions that a proposal does not meet, or none if it passes (CON-7). It must meet both the rules
+    /// from its opening and the current ones.
     #[must_use]
     pub fn shortfalls(&self, proposal: &ProposalState, others: OtherVotes) -> Vec<Shortfall> {
         let mut tally = self.tally(proposal);
@@ -277,7 +277,7 @@ impl State {
             && now.is_some_and(|it| it.roles.contains(role))
     }
 
-    /// Returns whether a proposal passes although everybody else rejects it (CON-8).
+    /// Returns whether a proposal would pass even if everyone else rejected it (CON-8).
     #[must_use]
     pub fn is_decided_early(&self, proposal: &ProposalState) -> bool {
         if !proposal.might_pass_early() {

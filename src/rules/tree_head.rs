@@ -1,9 +1,8 @@
-//! The statement under a checkpoint: the head of the ledger's Merkle tree.
+//! The message that a checkpoint signs: the head of the ledger's Merkle tree.
 //!
-//! The signed message is the `cosigned_message` of C2SP tlog-cosignature, for every ML-DSA parameter
-//! set. It is no statement like a ballot: other programs than this one check it. Its first bytes
-//! begin no statement's domain tag, so that neither is ever taken for the other. Specification,
-//! "Checkpoints".
+//! For every ML-DSA parameter set, the signed message is the `cosigned_message` of C2SP tlog-cosignature, so that other
+//! software can verify it. Its prefix differs from every statement's domain tag, so the two can't be confused. See
+//! "Checkpoints" in the specification.
 
 use std::fmt;
 use std::str::FromStr;
@@ -18,12 +17,12 @@ use crate::values::key::{KeyAlgorithm, PublicKey, Signature, SignatureVerifier};
 use crate::values::merkle::TreeRoot;
 use crate::values::text::serde_as_text;
 
-/// The history that a tree head is of: a ledger under one host. Written `althing/v1/<ledger id>/<term>`.
+/// The ledger and term that a tree head belongs to, written `althing/v1/<ledger id>/<term>`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LedgerOrigin {
     /// The ledger's id.
     pub ledger: LedgerId,
-    /// The number of times that the host had changed.
+    /// The host's term.
     pub term: u64,
 }
 
@@ -37,7 +36,7 @@ impl fmt::Display for LedgerOrigin {
     }
 }
 
-/// The text is no origin of a ledger.
+/// The text is not a ledger origin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected althing/v1/, a ledger id, a slash and a term")]
 pub struct ParseOriginError;
@@ -63,7 +62,7 @@ impl FromStr for LedgerOrigin {
 
 serde_as_text!(LedgerOrigin, "the origin of a ledger");
 
-/// The size of a ledger's Merkle tree, and its root then.
+/// The size and root of a ledger's Merkle tree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TreeHead {
     /// The ledger.
@@ -72,10 +71,10 @@ pub struct TreeHead {
     pub tree: TreeRoot,
 }
 
-/// A node's signature under a [`TreeHead`], which nobody has checked yet.
+/// A node's signature over a [`TreeHead`], not verified yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cosignature {
-    /// Whose it claims to be.
+    /// The claimed signer.
     pub signer: NodeId,
     /// When it was made, in seconds since 1970; at most 2^53 − 1.
     pub posix_seconds: u64,
@@ -98,7 +97,7 @@ impl TreeHead {
         message
     }
 
-    /// Returns whether `cosignature` is `key`'s under this tree head.
+    /// Returns whether `key` made `cosignature` over this tree head.
     #[must_use]
     pub fn is_signed_by(
         &self,
@@ -122,8 +121,8 @@ fn push_short(message: &mut Vec<u8>, text: &str) {
     message.extend(text.as_bytes());
 }
 
-/// The four bytes by which a signature line of a note names a key of `node`, beside the node's id:
-/// the first of the SHA-256 of name, line feed, signature type and raw key (C2SP signed-note; CKPT-3).
+/// Returns the id of a key in a note's signature line: the first four bytes of the SHA-256 of the name, a line feed,
+/// the signature type and the raw key (C2SP signed-note; CKPT-3).
 #[must_use]
 pub fn key_id(node: NodeId, key: &PublicKey) -> [u8; 4] {
     let name = node.to_string();

@@ -1,4 +1,4 @@
-//! The one place through which a file ledger touches the disk.
+//! The disk abstraction that a file ledger uses for all I/O.
 
 use std::fmt::Debug;
 use std::fs::File;
@@ -8,7 +8,7 @@ use std::path::Path;
 use super::lock::{HeldLock, LockError, LockTimeout, WriterLock};
 use crate::storage::files::{self, parent_of};
 
-/// Operations that a file ledger asks of a disk. Tests put faults behind it.
+/// The disk operations that a file ledger needs. Tests implement it to inject faults.
 pub trait Storage: Debug {
     /// An open file.
     type File: StorageFile + Send + 'static;

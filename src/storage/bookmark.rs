@@ -1,8 +1,7 @@
-//! Reading on where one stopped, for those who keep up with a ledger and write nothing.
+//! Incremental reading, for processes that follow a ledger without writing to it.
 //!
-//! No lock is taken, so that nobody who reads keeps anybody from writing. What is read is synced before it
-//! is handed out: a writer may have put it down and not yet acknowledged it, and nobody is to be told of
-//! what a loss of power could still take back.
+//! Readers take no lock, so they never block a writer. Data is synced before it is returned, because a writer may not
+//! have acknowledged it yet, and a reader must not report what a power loss could still undo.
 
 use std::io;
 use std::path::PathBuf;
@@ -19,7 +18,7 @@ use crate::chain::line::Head;
 use crate::chain::place::{CheckedPrefix, FilePosition};
 use crate::chain::verify::DatedHead;
 
-/// A position behind a whole batch, where somebody stopped reading a ledger.
+/// The position after a complete batch at which a reader stopped.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Bookmark {
     tip: DatedHead,
@@ -27,7 +26,7 @@ pub struct Bookmark {
     segment: SegmentFile,
     /// Number of bytes that the segments before it have.
     before: u64,
-    /// The place of the next segment, if there was one; `None` where this one has no line yet.
+    /// The place of the next segment, if there was one; `None` if this one has no line yet.
     next: Option<PathBuf>,
 }
 
@@ -60,7 +59,7 @@ impl Bookmark {
         }
     }
 
-    /// Returns whether more was read than up to `other`.
+    /// Returns whether this bookmark is *further along* than `other`.
     #[must_use]
     pub fn is_behind(&self, other: &Self) -> bool {
         let reached = |it: &Self| (it.tip.head.seq, it.segment.first_seq, it.segment.bytes);
@@ -86,7 +85,7 @@ impl Bookmark {
     }
 }
 
-/// Whole batches that were appended behind a bookmark.
+/// Complete batches that were appended after a bookmark.
 #[derive(Debug)]
 pub struct AppendedBatches<'a, S: Storage> {
     storage: &'a S,
@@ -97,7 +96,7 @@ pub struct AppendedBatches<'a, S: Storage> {
 }
 
 impl<S: Storage> AppendedBatches<'_, S> {
-    /// Returns what was appended; nothing where only another segment was started.
+    /// Returns the appended bytes, or `None` if only a new segment was started.
     #[must_use]
     pub fn appended(&self) -> AppendedBytes<'_> {
         let segments = self.segments.iter().collect();
@@ -114,8 +113,8 @@ impl<S: Storage> AppendedBatches<'_, S> {
 }
 
 impl<S: Storage> LedgerFiles<S> {
-    /// Returns whether nothing at all stands behind a bookmark. Takes no more than two looks at the directory, and
-    /// opens nothing.
+    /// Returns whether the ledger ends exactly at a bookmark. This takes at most two metadata lookups and opens no
+    /// file.
     ///
     /// # Errors
     /// If the files can't be examined.
@@ -123,7 +122,7 @@ impl<S: Storage> LedgerFiles<S> {
         bookmark.is_at_end(&self.storage)
     }
 
-    /// Returns what was read up to a bookmark, for a writer who need not read it again; `None` where the last segment has no
+    /// Returns what was read up to a bookmark, for a writer who need not read it again; `None` if the last segment has no
     /// line yet.
     ///
     /// # Errors
@@ -150,10 +149,10 @@ impl<S: Storage> LedgerFiles<S> {
         FileStore::open_on(self.storage.clone(), &self.layout.dir, options)
     }
 
-    /// Returns what was appended behind a bookmark, durable by now; `None` where that is no whole batch yet.
+    /// Syncs and returns what was appended after a bookmark, or `None` if that is not a complete batch yet.
     ///
     /// # Errors
-    /// [`OpenError`] where the ledger is damaged, or is not the one that was read before.
+    /// [`OpenError`] if the ledger is damaged, or is not the one that was read before.
     pub fn behind<'a>(
         &'a self,
         from: &'a Bookmark,

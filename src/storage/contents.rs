@@ -21,7 +21,7 @@ pub(super) struct OpenSegments<S: Storage> {
     pub(super) active: SegmentFile,
     /// The active segment, open at its end.
     pub(super) file: S::File,
-    /// The hash of the active segment so far; `None` where its beginning was not read.
+    /// The hash of the active segment so far; `None` if its beginning was not read.
     pub(super) hash: Option<Sha256>,
     pub(super) tip: DatedHead,
     /// True if starting another segment was begun and not completed.

@@ -1,4 +1,4 @@
-//! A copy of a part of a ledger, for repair.
+//! Copies part of a ledger, for repair.
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -19,12 +19,11 @@ pub struct SegmentPiece {
     pub bytes: u64,
 }
 
-/// Makes a ledger in `dir`, which must not exist, from pieces of `source` that follow each other
-/// and are made of whole batches. It stands there complete and durable, or not at all: until then
-/// it is `DIR.partial` (TAIL-3).
+/// Creates a ledger in `dir`, which must not exist, from consecutive pieces of `source` that consist of complete
+/// batches. The copy is atomic and durable: until it is finished, it is named `DIR.partial` (TAIL-3).
 ///
 /// # Errors
-/// [`OpenError`], `Exists` where there is something at `dir` or a copy that was interrupted.
+/// [`OpenError`]; `Exists` if `dir` or an interrupted copy exists.
 pub fn make_copy<S: Storage + Clone>(
     storage: &S,
     dir: &Path,

@@ -14,7 +14,7 @@ use crate::chain::verify::{ChainVerifier, DatedHead};
 pub struct SegmentStart {
     /// The last line of the segment before; it ends a batch.
     pub tip: DatedHead,
-    /// Number of bytes that the segments before have: offsets count from the ledger's first byte.
+    /// The total length of the earlier segments. Offsets count from the ledger's first byte.
     pub offset: u64,
 }
 
@@ -34,10 +34,10 @@ pub enum SegmentDiagnosis {
         tip: DatedHead,
         /// The length of the segment's complete batches.
         keep_bytes: u64,
-        /// The bytes behind them.
+        /// The bytes after them.
         tail: TornTail,
     },
-    /// Something that no crash of a writer leaves behind.
+    /// Damage that a crash can't explain.
     Refused(LedgerDamage),
 }
 
@@ -54,12 +54,13 @@ pub struct TornTail {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("damaged at line {seq}, byte {offset}: {message}")]
 pub struct LedgerDamage {
-    /// A stable identifier: of the line or chain error, or `tail.later-batch` (more was written
-    /// behind the damage, so what is damaged had been acknowledged), `tail.checkpoint` (the damage
-    /// lies at or below a checkpoint), `tail.damaged` and `tail.too-long` (tails that no crash leaves behind),
-    /// `tail.torn`, `segment.incomplete`, `segment.gap`, `segment.seal` (a segment or its seal was
-    /// changed after sealing), `segment.other` (another ledger stands where this process read one),
-    /// `segment.io`.
+    /// A stable code. It is a line or chain error's code, or one of these:
+    /// - `tail.later-batch`: more was written after the damage, so the damaged data had been acknowledged;
+    /// - `tail.checkpoint`: a checkpoint covers the damaged data;
+    /// - `tail.damaged`, `tail.too-long`: a tail that a crash can't explain;
+    /// - `segment.seal`: a segment or its seal changed after sealing;
+    /// - `segment.other`: the ledger was replaced since this process read it;
+    /// - `tail.torn`, `segment.incomplete`, `segment.gap` or `segment.io`.
     pub code: &'static str,
     /// The number that the damaged line should have.
     pub seq: u64,
@@ -127,10 +128,10 @@ impl LedgerDamage {
     }
 }
 
-/// Reads a segment from its beginning and says in which state it is.
+/// Reads a segment from its start and diagnoses it.
 ///
-/// Memory use does not grow with the segment. `checkpoint` is the last line known to be covered by
-/// a checkpoint: no tail that should hold it is torn, however it looks.
+/// Memory use is independent of the segment's size. `checkpoint` is the last line that a checkpoint is known to cover.
+/// A tail that should contain it counts as damage, not as a torn write.
 ///
 /// # Errors
 /// If the segment can't be read.
@@ -147,7 +148,7 @@ pub fn diagnose<R: Read + Seek>(
 pub(super) struct KnownBytes {
     /// Their number.
     pub(super) bytes: u64,
-    /// Their hash so far; `None` where they were taken for good without being read.
+    /// Their hash so far; `None` if they were trusted without being read.
     pub(super) hash: Option<Sha256>,
 }
 

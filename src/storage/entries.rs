@@ -1,8 +1,8 @@
-//! Lines by their numbers, read from the segments without reading all of them.
+//! Random access to lines by their sequence numbers.
 //!
-//! A segment's name is the number of its first line, and every line starts with its own number: so a line
-//! is found by halving. Nothing is checked but that: whoever reads here was told by a replay how far the
-//! ledger goes, and reads no further. What stands behind that may be half written.
+//! A segment is named after its first line's number, and every line starts with its own, so lines are found by binary
+//! search. Nothing else is verified. Callers must know from a replay where the ledger ends and read no further, because
+//! later bytes may be incomplete.
 
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
 use std::path::Path;
@@ -27,7 +27,7 @@ pub struct SegmentInfo {
     pub first_seq: u64,
     /// Its name.
     pub name: String,
-    /// Its SHA-256, once nothing is written to it any more.
+    /// Its SHA-256, once it is sealed.
     pub sha256: Option<Digest>,
 }
 
@@ -72,7 +72,7 @@ impl<S: Storage> LedgerFiles<S> {
     /// Returns how many bytes of a segment hold lines up to number `last`.
     ///
     /// # Errors
-    /// If it can't be read, or does not hold what its name says.
+    /// If it can't be read, or its content does not match its name.
     pub fn bytes_of(&self, segment: &SegmentInfo, last: u64) -> io::Result<u64> {
         let mut file = self.storage.open(&self.layout.segment(segment.first_seq))?;
         place_of::<S>(&mut file, last.saturating_add(1))
@@ -96,7 +96,7 @@ impl<S: Storage> LedgerFiles<S> {
     }
 
     /// The line with the number `seq`, without its line feed, and where it starts from the ledger's first byte;
-    /// `None` where there is none.
+    /// `None` if there is none.
     ///
     /// # Errors
     /// If the segments can't be read.
@@ -206,7 +206,7 @@ fn not_there(seq: u64) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, message)
 }
 
-/// Returns where the first line starts whose number is `seq` or more; the end of the file where there is none.
+/// Returns where the first line starts whose number is `seq` or more; the end of the file if there is none.
 fn place_of<S: Storage>(file: &mut S::File, seq: u64) -> io::Result<u64> {
     let mut low = 0;
     let mut high = file.file_len()?;

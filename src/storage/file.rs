@@ -24,30 +24,29 @@ use crate::chain::line::{EncodedBatch, Head};
 use crate::chain::place::{CheckedPrefix, FilePosition};
 use crate::chain::verify::DatedHead;
 
-/// The way a ledger is opened for writing.
+/// Options for opening a ledger for writing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OpenOptions {
     /// Time to wait for another writer.
     pub wait: LockTimeout,
-    /// The last line known to be covered by a checkpoint: a tail that should hold it is damage.
+    /// The last line that a checkpoint is known to cover. A tail that should contain it counts as damage.
     pub checkpoint: Option<u64>,
-    /// The last line that this user has seen acknowledged: a torn tail
-    /// that should hold it is damage.
+    /// The last line that this user has seen acknowledged. A torn tail that should contain it counts as damage.
     pub acknowledged: Option<u64>,
     /// The part that is not read again.
     pub known: KnownPart,
-    /// Number of bytes that a segment holds at most, unless a single batch is longer.
+    /// The maximum size of a segment in bytes, unless a single batch is longer.
     pub segment_bytes: u64,
 }
 
-/// The part of a ledger that somebody takes for good.
+/// The part of a ledger that the caller trusts without reading it again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KnownPart {
     /// Every line is read.
     Nothing,
-    /// The lines up to this one, where the ledger holds it.
+    /// The lines up to this one, if the ledger contains it.
     Prefix(CheckedPrefix),
-    /// Everything before the file that is written to, which may have been deleted.
+    /// All segments before the current one, which may have been deleted.
     OlderFiles,
 }
 
@@ -86,9 +85,8 @@ impl From<LockTimeout> for OpenOptions {
 /// DIR/quarantine/                         torn tails, kept
 /// ```
 ///
-/// An append is acknowledged only after it was synced. The first failure to write or to sync
-/// poisons the value: after it nothing is known of the file's end, and trying again on the same
-/// file can succeed without the bytes being there.
+/// An append is acknowledged only after it is synced. The first failed write or sync poisons the store, because the end
+/// of the file is then unknown, and a retry could report success although the bytes are lost.
 #[derive(Debug)]
 pub struct FileStore<S: Storage = Disk> {
     storage: S,
@@ -108,10 +106,10 @@ pub struct FileStore<S: Storage = Disk> {
 impl FileStore {
     /// Makes an empty ledger in `dir`, directories included.
     ///
-    /// Returns what an interrupted attempt left is taken over.
+    /// Files from an interrupted attempt are reused.
     ///
     /// # Errors
-    /// [`OpenError`], `Exists` where there is one already.
+    /// [`OpenError`], `Exists` if there is one already.
     pub fn create(dir: &Path) -> Result<Self, OpenError> {
         Self::create_on(Disk, dir, OpenOptions::default())
     }
@@ -230,13 +228,13 @@ impl<S: Storage> FileStore<S> {
         self.contents.offset_of_active() + self.contents.active.bytes
     }
 
-    /// The raw bytes of the acknowledged batches behind the first `bytes` bytes.
+    /// Reads the raw bytes of the acknowledged batches, skipping the first `bytes` bytes.
     #[must_use]
     pub fn reader_behind(&self, bytes: u64) -> SegmentReader<'_, S> {
         SegmentReader::behind(&self.storage, self.contents.segments(), bytes)
     }
 
-    /// Its files, for those who read lines by their numbers.
+    /// Its files, for reading lines by number.
     #[must_use]
     pub fn files(&self) -> LedgerFiles<S>
     where
@@ -248,20 +246,20 @@ impl<S: Storage> FileStore<S> {
         }
     }
 
-    /// Returns where it ends, for those who read on from there.
+    /// Returns a bookmark at its end.
     #[must_use]
     pub fn bookmark(&self) -> Bookmark {
         let OpenSegments { active, tip, .. } = &self.contents;
         Bookmark::new(*tip, active.clone(), self.contents.offset_of_active())
     }
 
-    /// Returns what was taken for good at the opening without being read, because the caller knew it.
+    /// Returns the prefix that was trusted without being read when the store was opened.
     #[must_use]
     pub const fn prefix(&self) -> Option<&CheckedPrefix> {
         self.prefix.as_ref()
     }
 
-    /// Returns where the last acknowledged line stands.
+    /// Returns the position of the last acknowledged line.
     ///
     /// # Errors
     /// If it can't be read.
@@ -269,8 +267,8 @@ impl<S: Storage> FileStore<S> {
         place_of_last_line(&self.storage, self.contents.segments())
     }
 
-    /// Returns whether an append failed, so that nothing is taken until
-    /// [`recover_after_failure`](Self::recover_after_failure).
+    /// Returns whether an append has failed. If so, all appends fail until
+    /// [`recover_after_failure`](Self::recover_after_failure) succeeds.
     #[must_use]
     pub const fn is_poisoned(&self) -> bool {
         self.poisoned
@@ -322,11 +320,11 @@ impl<S: Storage> FileStore<S> {
         settle_between(&self.storage, &self.layout, lock, examine)
     }
 
-    /// Tries whether an append would find room: writes a mebibyte into a file of its own, as far behind the file's
-    /// beginning as the segment is long, and removes it.
+    /// Tests whether there is room for an append. It writes 1 MiB to a temporary file, at an offset equal to the
+    /// segment's length, and removes the file.
     ///
     /// # Errors
-    /// What an append would fail with, as far as another file can tell.
+    /// The error that an append would probably get.
     pub fn try_to_write(&self) -> io::Result<()> {
         let active = &self.contents.active;
         let path = temporary(&active.path);
@@ -341,7 +339,7 @@ impl<S: Storage> FileStore<S> {
         tried.and(self.storage.remove(&path))
     }
 
-    /// After a failed append, puts a new file with all acknowledged batches in the segment's place (WRITE-2).
+    /// After a failed append, replaces the segment with a new file that has all acknowledged batches (WRITE-2).
     ///
     /// The batch that failed is gone afterwards. After a failed sync the page cache may show bytes
     /// that the disk does not have, so the old file is never written to again.

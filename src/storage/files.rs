@@ -1,9 +1,9 @@
-//! Files and directories that this program names itself, below one that a user named (FILE-4).
+//! Safe access to Althing's own files inside a directory that the user named (FILE-4).
 //!
-//! Such a directory may come from somebody else, who decided what stands in it: links to files of the reader's,
-//! pipes that nobody writes to, devices. So below it no link is followed, nothing is waited for, and what is no
-//! regular file is refused before anything is read or written. The directory itself may be reached through links:
-//! that is the user's choice, which [`resolve`] takes up. A file with a hard link elsewhere is copied before it is written.
+//! The directory may come from someone else, and contain symbolic links, pipes or devices. So inside it no link is
+//! followed, nothing blocks, and anything but a regular file is refused before it is read or written. The directory
+//! itself may be reached through links, which [`resolve`] follows. A file with other hard links is copied before it is
+//! written.
 
 use std::borrow::Cow;
 use std::ffi::OsStr;
@@ -32,8 +32,7 @@ struct Unexpected {
     found: Cow<'static, str>,
 }
 
-/// The stable code of an error: `file.unexpected` where something else stands in the place of a file, `otherwise`
-/// where the disk failed.
+/// Returns `file.unexpected` if the error is that a path is not a regular file, and `otherwise` for any other error.
 pub fn code_or(otherwise: &'static str, error: &io::Error) -> &'static str {
     match error.get_ref() {
         Some(inner) if inner.is::<Unexpected>() => "file.unexpected",
@@ -69,7 +68,7 @@ fn kind(found: FileType) -> &'static str {
     }
 }
 
-/// The path of a directory that a user named, without links on the way; as it was named where there are none.
+/// Resolves the symbolic links in a directory's path. A path without links is returned unchanged.
 pub fn resolve(named: &Path) -> PathBuf {
     let real = without_links(named);
     if std::path::absolute(named).is_ok_and(|absolute| absolute == real) {
@@ -110,10 +109,10 @@ fn open_dir(path: &Path) -> io::Result<OwnedFd> {
     })
 }
 
-/// Returns what the system says of a directory.
+/// Returns a directory's metadata.
 ///
 /// # Errors
-/// If it does not exist, can't be opened or is something else.
+/// If it does not exist, can't be opened or is not a directory.
 pub fn examine_dir(path: &Path) -> io::Result<Metadata> {
     File::from(open_dir(path)?).metadata()
 }
@@ -134,15 +133,15 @@ fn place(path: &Path) -> io::Result<(OwnedFd, &OsStr)> {
 /// Opens a file for reading only.
 ///
 /// # Errors
-/// If it does not exist, can't be opened or is something else; so for all that opens a file.
+/// If it does not exist, can't be opened or is not a regular file. This applies to every function that opens a file.
 pub fn open(path: &Path) -> io::Result<File> {
     open_with(path, OFlags::RDONLY, 0)
 }
 
-/// The text of a file, at most `most` bytes of it; `None` where there is no file.
+/// The text of a file, at most `most` bytes of it; `None` if there is no file.
 ///
 /// # Errors
-/// As [`open`], or if it is no text.
+/// As for [`open`], or if it is not UTF-8.
 pub fn read_if_there(path: &Path, most: u64) -> io::Result<Option<String>> {
     match open(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -155,7 +154,7 @@ pub fn open_append(path: &Path) -> io::Result<File> {
     open_to_write(path, OFlags::APPEND, 0)
 }
 
-/// Opens a file for reading and for writing at its end, and makes it where it is missing.
+/// Opens a file for reading and for writing at its end, and creates it if it is missing.
 pub fn open_append_or_create(path: &Path, mode: u32) -> io::Result<File> {
     open_to_write(path, OFlags::APPEND | OFlags::CREATE, mode)
 }
@@ -165,7 +164,7 @@ pub(crate) fn open_in_place(path: &Path) -> io::Result<File> {
     open_to_write(path, OFlags::empty(), 0)
 }
 
-/// Opens a file that is there to be locked, for reading and writing, and makes it where it is missing.
+/// Opens a lock file for reading and writing, and creates it if it is missing.
 ///
 /// A hard link is kept, because a copy would be a second lock. Do not write to a file that has one.
 pub fn open_lock(path: &Path, mode: u32) -> io::Result<File> {
@@ -201,10 +200,10 @@ fn check(path: &Path, found: &Metadata) -> io::Result<()> {
     Ok(())
 }
 
-/// The length of a file, which is not opened: this is asked before every answer.
+/// Returns a file's length without opening it, which is cheap enough for every check.
 ///
 /// # Errors
-/// If it does not exist, or is something else.
+/// If it does not exist or is not a regular file.
 pub fn len(path: &Path) -> io::Result<u64> {
     let found = fs::symlink_metadata(path)?;
     check(path, &found)?;
@@ -221,10 +220,10 @@ pub fn create_new(path: &Path, mode: u32) -> io::Result<File> {
     Ok(openat(dir, name, flags, permissions(mode))?.into())
 }
 
-/// Returns whether anything exists at `path`, be it a link that leads nowhere.
+/// Returns whether anything exists at `path`, including a dangling link.
 ///
 /// # Errors
-/// If that can't be told.
+/// If the path can't be examined.
 pub fn exists(path: &Path) -> io::Result<bool> {
     match fs::symlink_metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
@@ -232,7 +231,7 @@ pub fn exists(path: &Path) -> io::Result<bool> {
     }
 }
 
-/// The names in a directory, in order; names that are no text are left out.
+/// Returns the sorted names in a directory, skipping those that are not UTF-8.
 ///
 /// # Errors
 /// If it can't be read, or holds more than [`MAX_NAMES`].
@@ -260,7 +259,7 @@ pub fn create_dir(path: &Path, mode: u32) -> io::Result<()> {
     Ok(mkdirat(dir, name, permissions(mode))?)
 }
 
-/// Puts a file or a directory in another's place.
+/// Renames a file or directory, replacing the destination.
 ///
 /// # Errors
 /// If it can't be renamed.
@@ -269,10 +268,10 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     Ok(renameat(from_dir, from, to_dir, to)?)
 }
 
-/// Puts a file with this content in the place of what is there, as a whole and durably.
+/// Replaces a file's content atomically and durably.
 ///
 /// # Errors
-/// If it can't be written; then whatever was there is there still.
+/// If it can't be written. The old content then remains.
 pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
     let mut new = path.to_owned().into_os_string();
     new.push(".tmp");
@@ -286,7 +285,7 @@ pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
     sync_dir(parent_of(path))
 }
 
-/// Removes a file, or a link without what it leads to.
+/// Removes a file, or a link without its target.
 ///
 /// # Errors
 /// If it can't be removed.
@@ -295,7 +294,7 @@ pub fn remove(path: &Path) -> io::Result<()> {
     Ok(unlinkat(dir, name, AtFlags::empty())?)
 }
 
-/// Removes a file where there is one.
+/// Removes a file if there is one.
 ///
 /// # Errors
 /// If it can't be removed.
@@ -309,7 +308,7 @@ pub fn remove_if_there(path: &Path) -> io::Result<()> {
 /// Makes what was created, renamed or removed in a directory survive a crash.
 ///
 /// # Errors
-/// If that can't be promised.
+/// If the directory can't be synced.
 pub fn sync_dir(path: &Path) -> io::Result<()> {
     File::from(open_dir(path)?).sync_all()
 }

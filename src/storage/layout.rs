@@ -1,4 +1,4 @@
-//! Places of a ledger's files.
+//! The paths of a ledger's files.
 
 use std::io;
 use std::path::{Path, PathBuf};

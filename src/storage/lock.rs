@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 use super::backend::FILE_MODE;
 use crate::storage::{files, hard_links};
 
-/// Patience with another process that writes to the ledger.
+/// How long to wait for another writer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LockTimeout {
     /// Give up at once.
     No,
-    /// Try for so long.
+    /// Wait up to this long.
     For(Duration),
 }
 
@@ -34,17 +34,17 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(5);
 pub enum LockError {
     /// Another process holds it.
     InUse {
-        /// Its number, where it could be read.
+        /// Its process id, if it could be read.
         pid: Option<u32>,
     },
     /// The lock file failed.
     Io(io::Error),
 }
 
-/// A lock that is held as long as one may write.
+/// A write lock.
 ///
-/// It knows whether the last holder left everything in order. That need not survive a loss of power:
-/// what it warns of is a page cache that shows what the disk does not have, and both are gone then.
+/// It also records whether the last holder finished cleanly. That flag need not survive a power loss: it warns of data
+/// that is only in the page cache, which a power loss clears too.
 pub trait HeldLock: std::fmt::Debug {
     /// Returns whether the last holder said so before it let go. One that was killed did not.
     fn was_left_in_order(&self) -> bool;
@@ -53,11 +53,10 @@ pub trait HeldLock: std::fmt::Debug {
     fn leave_in_order(self);
 }
 
-/// An exclusive lock of the operating system on a file that is never deleted; a deleted file could
-/// be locked twice, once under each of its names. Ends with the value or with the process.
+/// An exclusive operating-system lock on a file. The file is never deleted, because two processes could then lock
+/// different files with the same name. The lock is released on drop or when the process ends.
 ///
-/// The file holds the number of the process that holds it, and nothing once that has left
-/// everything in order.
+/// The file contains the holder's process id, and is emptied when the holder finishes cleanly.
 #[derive(Debug)]
 pub struct WriterLock {
     file: File,
@@ -84,10 +83,9 @@ impl HeldLock for WriterLock {
 }
 
 impl WriterLock {
-    /// Takes the lock on `path` and leaves this process's number in it (FILE-3).
+    /// Locks `path` and writes this process's id to it (FILE-3).
     ///
-    /// Whoever waits stands in the queue first: who has just let go of the lock has to queue, too,
-    /// so that nobody takes it again and again while others wait.
+    /// Waiters queue first. A process that has just released the lock must queue again, so it can't starve the others.
     ///
     /// # Errors
     /// [`LockError`].

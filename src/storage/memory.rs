@@ -24,7 +24,7 @@ impl MemoryStore {
     /// A ledger from the bytes of complete batches.
     ///
     /// # Errors
-    /// [`LedgerDamage`] where the bytes are anything else; `tail.torn` where they merely end too early.
+    /// [`LedgerDamage`] if the bytes are not complete, valid batches; `tail.torn` if they only end early.
     pub fn from_bytes(bytes: Vec<u8>) -> Result<Self, LedgerDamage> {
         let mut source = Cursor::new(&bytes);
         let diagnosis = diagnose(&mut source, &SegmentStart::default(), None);

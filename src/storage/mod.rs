@@ -1,8 +1,8 @@
-//! Stores of lines: in memory or durably in files.
+//! Storage for a ledger's lines, in memory or in files.
 //!
-//! A ledger only appends whole batches, and only to the head that the caller expects: a moved head
-//! is a conflict, never a fork. What [`FileStore`] acknowledges is on disk; what it finds after a
-//! crash is either recovered without loss or refused, never passed over.
+//! A store appends only complete batches, and only at the head that the caller expects, so a moved head is a conflict
+//! and never a fork. Whatever [`FileStore`] acknowledges is on disk. After a crash it either recovers without loss or
+//! refuses to open.
 
 #![allow(
     clippy::disallowed_methods,
@@ -91,7 +91,7 @@ pub trait EntryStore {
     fn release(&mut self) {}
 
     /// Takes the ledger up again after [`release`](Self::release), and returns what others
-    /// appended meanwhile; `None` where nobody did.
+    /// appended meanwhile; `None` if nobody did.
     ///
     /// # Errors
     /// [`OpenError`]; the ledger stays released then.
@@ -143,7 +143,7 @@ pub enum AppendError {
         /// The time of the batch's first line.
         found: Timestamp,
     },
-    /// Something that does not hold the lock wrote to the file. Nothing was written.
+    /// A process without the lock wrote to the file. Nothing was written.
     #[error("another program changed the file: expected {expected} bytes, found {found}")]
     ForeignWriter {
         /// The length that the writer knows.
@@ -154,7 +154,7 @@ pub enum AppendError {
     /// An earlier append failed and nothing has been repaired since. Nothing was written.
     #[error("an earlier append failed; the ledger must be recovered before the next one")]
     Poisoned,
-    /// The ledger was released to other writers and not taken up again. Nothing was written.
+    /// The write lock was released and has not been reacquired. Nothing was written.
     #[error("the ledger was released and has not been resumed")]
     Released,
     /// There is no room. The batch is incomplete on disk and will not survive recovery.
@@ -163,13 +163,13 @@ pub enum AppendError {
     /// Writing or syncing failed: whether the batch survives a crash is unknown.
     #[error("the append failed and may or may not have reached the disk: {0}")]
     DurabilityUnknown(#[source] io::Error),
-    /// The file could not be examined, or the next segment not be made. Nothing was written.
+    /// The file could not be examined, or the next segment could not be created. Nothing was written.
     #[error("the ledger can't be appended to: {0}")]
     Io(#[source] io::Error),
 }
 
 impl AppendError {
-    /// A stable identifier of the kind of error.
+    /// The stable error code.
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {
@@ -200,7 +200,7 @@ fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge)
 }
 
-/// [`AppendError::Full`] where there is no room, `or` otherwise.
+/// [`AppendError::Full`] if there is no room, `or` otherwise.
 fn full_or(error: io::Error, or: impl FnOnce(io::Error) -> AppendError) -> AppendError {
     if is_full(&error) {
         return AppendError::Full(error);

@@ -1,4 +1,4 @@
-//! Examining a ledger at its opening: its segments and the state of the last one.
+//! Examines a ledger when it is opened: its segments, and the state of the last one.
 
 use std::io::{self, BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
@@ -22,36 +22,36 @@ use crate::values::digest::Digest;
 /// Why a ledger can't be opened or made.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// There is none.
+    /// There is no ledger.
     #[error("no ledger at {}", path.display())]
     NotFound {
         /// The searched path.
         path: PathBuf,
     },
-    /// There is one without a single complete batch: making it was interrupted (FILE-1).
+    /// The ledger has no complete batch, because its creation was interrupted (FILE-1).
     #[error("the ledger at {} was never initialized", path.display())]
     NotInitialized {
-        /// Its place.
+        /// Its path.
         path: PathBuf,
     },
-    /// There is one already.
+    /// A ledger already exists.
     #[error("there is a ledger at {} already", path.display())]
     Exists {
-        /// Its place.
+        /// Its path.
         path: PathBuf,
     },
     /// Another process writes to it.
     #[error("the ledger at {} is in use by {}", path.display(), holder(*pid))]
     InUse {
-        /// Its place.
+        /// Its path.
         path: PathBuf,
-        /// The process, where it could be told.
+        /// The process id, if it is known.
         pid: Option<u32>,
     },
     /// It is damaged.
     #[error("the ledger at {} is {refusal}", path.display())]
     Refused {
-        /// Its place.
+        /// Its path.
         path: PathBuf,
         /// The damage.
         refusal: LedgerDamage,
@@ -64,7 +64,7 @@ pub enum OpenError {
         /// The failure.
         source: io::Error,
     },
-    /// Its original can't be followed.
+    /// The upstream store can't be followed.
     #[error(transparent)]
     Upstream(Box<UpstreamError>),
 }
@@ -80,7 +80,7 @@ fn holder(pid: Option<u32>) -> String {
 }
 
 impl OpenError {
-    /// A stable identifier of the kind of error.
+    /// The stable error code.
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {
@@ -179,7 +179,7 @@ pub(super) struct ExaminedSegments {
     /// With the lengths of their complete batches.
     pub(super) segments: Vec<SegmentFile>,
     pub(super) diagnosis: SegmentDiagnosis,
-    /// The end of the last complete batch; worth nothing where the diagnosis is a refusal.
+    /// The end of the last complete batch; worth nothing if the diagnosis is a refusal.
     pub(super) end: ScanPosition,
     /// The seals as they stand in their file.
     pub(super) seals: SegmentHashes,

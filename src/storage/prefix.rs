@@ -1,4 +1,4 @@
-//! Comparing a ledger with what somebody knows of it, by one line.
+//! Checks that a ledger contains a known prefix, by comparing one line.
 
 use std::fmt;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
@@ -12,12 +12,12 @@ use super::open::SegmentFile;
 use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
 use crate::chain::place::{CheckedPrefix, FilePosition};
 
-/// The way a ledger differs from a prefix that it should hold.
+/// How a ledger differs from a prefix that it should contain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PrefixMismatch {
     /// It ends before the prefix does.
     Shorter,
-    /// The place of the last line of the prefix should, something else stands.
+    /// It has a different line at the end of the prefix.
     Other,
 }
 
@@ -101,7 +101,7 @@ pub(super) fn is_another<S: Storage>(
     Ok(found != expected.as_bytes())
 }
 
-/// Returns where the last line of these segments stands; `None` where there is no line.
+/// Returns where the last line of these segments stands; `None` if there is no line.
 pub(super) fn place_of_last_line<'a, S: Storage>(
     storage: &S,
     segments: impl IntoIterator<Item = &'a SegmentFile>,

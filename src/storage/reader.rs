@@ -18,7 +18,7 @@ use crate::chain::verify::DatedHead;
 
 /// A ledger for readers: takes no lock, writes nothing, and works beside a writer.
 ///
-/// A torn tail is a note to a reader, not an error: it may be what a writer is just putting down.
+/// A torn tail is not an error for a reader, because a writer may be in the middle of an append.
 #[derive(Debug)]
 pub struct LedgerReader<S: Storage = Disk> {
     storage: S,
@@ -30,13 +30,13 @@ impl LedgerReader {
     /// Opens the ledger in `dir`.
     ///
     /// # Errors
-    /// [`OpenError`] where there is none or it can't be read. Damage is no error here: see
-    /// [`refusal`](Self::refusal).
+    /// [`OpenError`] if there is no ledger or it can't be read. Damage is reported by [`refusal`](Self::refusal)
+    /// instead.
     pub fn open(dir: &Path) -> Result<Self, OpenError> {
         Self::open_on(Disk, dir)
     }
 
-    /// As [`open`](Self::open), and reads nothing but the file that is written to.
+    /// Like [`open`](Self::open), but reads only the current segment.
     ///
     /// # Errors
     /// As [`open`](Self::open).
@@ -80,7 +80,7 @@ impl<S: Storage> LedgerReader<S> {
         &self.diagnosis
     }
 
-    /// The last line of the last complete batch; `None` where anything is damaged.
+    /// The last line of the last complete batch; `None` if anything is damaged.
     #[must_use]
     pub const fn tip(&self) -> Option<&DatedHead> {
         match &self.diagnosis {
@@ -89,7 +89,7 @@ impl<S: Storage> LedgerReader<S> {
         }
     }
 
-    /// Returns what a crash left behind the last complete batch, or what a writer is just putting there (FILE-3).
+    /// Returns the bytes after the last complete batch, from a crash or from an append in progress (FILE-3).
     #[must_use]
     pub const fn tail(&self) -> Option<&TornTail> {
         match &self.diagnosis {
@@ -98,7 +98,7 @@ impl<S: Storage> LedgerReader<S> {
         }
     }
 
-    /// The damage, where there is any.
+    /// The damage, if there is any.
     #[must_use]
     pub const fn refusal(&self) -> Option<&LedgerDamage> {
         match &self.diagnosis {
@@ -107,10 +107,10 @@ impl<S: Storage> LedgerReader<S> {
         }
     }
 
-    /// Returns where the last whole batch ends, for those who read on from there. It is durable by now.
+    /// Syncs the ledger and returns a bookmark after its last complete batch.
     ///
     /// # Errors
-    /// [`OpenError`] where the ledger in `dir` is damaged, or can't be synced.
+    /// [`OpenError`] if the ledger in `dir` is damaged, or can't be synced.
     pub fn bookmark(&self, dir: &Path) -> Result<Bookmark, OpenError> {
         let refused = |refusal: &LedgerDamage| OpenError::Refused {
             path: dir.to_owned(),
@@ -148,8 +148,7 @@ impl<S: Storage> LedgerReader<S> {
         self.segments.iter().map(|segment| segment.bytes).sum()
     }
 
-    /// The file in which a line stands, and the number of the file's first line; `None` where there is
-    /// no segment that could hold it.
+    /// Returns the segment that would contain a line, and the number of that segment's first line.
     #[must_use]
     pub fn segment_of(&self, seq: u64) -> Option<(&Path, u64)> {
         let segment = self.segments.iter().rfind(|it| it.first_seq <= seq)?;
@@ -168,11 +167,11 @@ impl<S: Storage> LedgerReader<S> {
     }
 }
 
-/// The segments of a ledger as they stand, nothing of them read.
+/// A ledger's segments, listed but not read.
 ///
-/// For a replay, which checks every line itself, so that nothing is read and hashed twice. What a
-/// replay can't see is asked of [`fits`](Self::fits) behind it. Where anything is wrong or the tail is
-/// torn, [`LedgerReader`] says what it is.
+/// This is for replay, which verifies every line itself, so that nothing is read and hashed twice. Call
+/// [`fits`](Self::fits) afterwards to check the file structure. If anything is wrong or the tail is torn, use
+/// [`LedgerReader`] for a diagnosis.
 #[derive(Debug)]
 pub struct UnreadLedger<S: Storage = Disk> {
     storage: S,
@@ -181,7 +180,7 @@ pub struct UnreadLedger<S: Storage = Disk> {
 }
 
 impl UnreadLedger {
-    /// Lists the segments in `dir`; `None` where they or their seals can't be listed.
+    /// Lists the segments in `dir`; `None` if they or their seals can't be listed.
     #[must_use]
     pub fn list(dir: &Path) -> Option<Self> {
         Self::list_on(Disk, dir).ok()?
@@ -226,9 +225,8 @@ impl<S: Storage> UnreadLedger<S> {
         self.segments.iter().map(|segment| segment.bytes).sum()
     }
 
-    /// Returns whether the segments are those of a history that ends with line `last` and in which every
-    /// line continues the chain: each starts with the batch that its name says, and none is missing
-    /// that has a seal. Whether the seals have the right hashes is [another question](Self::seals_hold).
+    /// Returns whether the segments match a verified history that ends with line `last`: each starts with the batch in
+    /// its name, and no sealed segment is missing. [`seals_hold`](Self::seals_hold) checks the seals' hashes.
     #[must_use]
     pub fn fits(&self, last: u64) -> bool {
         let all_start = self.segments.iter().enumerate().all(|(index, segment)| {
@@ -247,7 +245,7 @@ impl<S: Storage> UnreadLedger<S> {
         all_start && self.seals.first_seqs().all(is_there)
     }
 
-    /// Returns where it ends, for those who read on from there, once that is durable. `tip` is its last line.
+    /// Syncs the ledger and returns a bookmark at its end. `tip` is its last line.
     #[must_use]
     pub fn bookmark(&self, tip: DatedHead) -> Option<Bookmark> {
         let last = self.segments.last()?;

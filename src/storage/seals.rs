@@ -1,7 +1,6 @@
 //! The hashes of the segments that are never written to again.
 //!
-//! They stand in `SHA256SUMS` as `sha256sum` writes them, so that `sha256sum -c` checks them. The
-//! file is always replaced as a whole.
+//! They are stored in `SHA256SUMS`, in the format that `sha256sum -c` checks. The file is always replaced atomically.
 
 use std::io::{self, Read as _};
 use std::path::Path;
@@ -21,7 +20,7 @@ const MAX_BYTES: u64 = 93 * files::MAX_NAMES as u64 + 1;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct SegmentHashes(Vec<(u64, Digest)>);
 
-/// The file of the seals is not as a writer leaves it.
+/// The file of seals is malformed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "line {line} of SHA256SUMS: expected 64 lowercase hexadecimal digits, two spaces and the name \

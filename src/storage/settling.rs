@@ -1,4 +1,4 @@
-//! Making durable what the last writer may have left in the page cache alone.
+//! Syncs data that the previous writer may have left only in the page cache.
 
 use std::io;
 use std::path::Path;

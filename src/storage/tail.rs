@@ -1,9 +1,8 @@
 //! Telling a torn tail from damage.
 //!
-//! A writer puts down batch b + 1 only after batch b was synced. So whatever stands behind the last
-//! complete batch was never acknowledged if a crash left it, and a crash leaves only two traces:
-//! the file ends too early, or sectors that were never written read as NUL bytes. Everything else,
-//! and any sign that a later batch was ever begun, means that something acknowledged was damaged.
+//! A writer starts batch b + 1 only after batch b is synced. So anything that a crash leaves after the last complete
+//! batch was never acknowledged. A crash leaves only two traces: the file ends early, or unwritten sectors read as NUL
+//! bytes. Anything else, including any sign of a later batch, means that acknowledged data was damaged.
 
 use std::io::{self, Read};
 
@@ -14,7 +13,7 @@ use crate::chain::line::{LINE_START, Line, LineError, LinePosition, contains_who
 use crate::chain::lines::{LineEnding, LineReader, RawLine, ReadLineError};
 use crate::chain::verify::{ChainVerifier, DatedHead};
 
-/// Reads the bytes behind the last complete batch to their end; `None` where they are torn (TAIL-1).
+/// Reads the bytes behind the last complete batch to their end; `None` if they are torn (TAIL-1).
 pub(super) fn find_damage<R: Read>(
     tail: R,
     committed: DatedHead,

@@ -1,9 +1,8 @@
-//! A ledger that is kept elsewhere, by others too, and of which the files here are a copy.
+//! Ledgers that live in a shared store, such as a database, with the local files as a cache.
 //!
-//! Whatever is appended is the upstream's first and the file's afterwards; whatever others appended
-//! there is taken from it, line by line and under the checks of any opening. So the copy is a
-//! [`FileStore`] like any other: it is replayed, searched and exported as one. It is also a witness: an
-//! upstream that no longer holds what it once gave is refused.
+//! Appends go to the upstream first and to the files second. Lines that others appended are fetched and verified as on
+//! opening. The local copy is therefore an ordinary [`FileStore`], which can be replayed, searched and exported. It
+//! also acts as a witness: an upstream that has lost or changed earlier lines is refused.
 
 use std::fmt::Debug;
 use std::io::{self, Read};
@@ -22,10 +21,10 @@ use crate::chain::line::{EncodedBatch, Head, Line};
 use crate::chain::lines::{LineEnding, LineReader, ReadLineError};
 use crate::chain::verify::{DatedHead, VerifyError};
 
-/// The place of a ledger kept that several machines append to.
+/// A shared store that several machines append to.
 ///
-/// Safety rests on [`append`](Self::append) alone, which compares and appends in one step. Turns only
-/// keep writers from deciding in vain.
+/// Safety depends only on [`append`](Self::append), which is an atomic compare-and-append. The write lock merely avoids
+/// wasted work.
 pub trait Upstream: Debug + Send + Sync {
     /// Makes what a new ledger needs there, or brings it up to date. Doing it again does no harm.
     ///
@@ -62,7 +61,7 @@ pub trait Upstream: Debug + Send + Sync {
     fn append(&self, batch: &EncodedBatch) -> Result<(), AppendError>;
 
     /// Passes the rows from `head` on to `take`, in order, the one that ends with `head` first, whose lines
-    /// may be left out; that there is none where `head` is the genesis.
+    /// may be left out; that there is none if `head` is the genesis.
     ///
     /// # Errors
     /// [`UpstreamError`], that of `take` among them.
@@ -76,7 +75,7 @@ pub trait Upstream: Debug + Send + Sync {
     fn name(&self) -> String;
 }
 
-/// A batch as it is kept.
+/// A batch as the upstream stores it.
 #[derive(Debug, Clone, Copy)]
 pub struct UpstreamBatch<'a> {
     /// The number of its first line.
@@ -142,10 +141,10 @@ impl From<VerifyError> for Refused {
     }
 }
 
-/// An upstream does not do what it is asked to.
+/// An upstream operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum UpstreamError {
-    /// Another writer has its turn.
+    /// Another writer holds the lock.
     #[error("{name}: another process is writing")]
     InUse {
         /// The upstream.
@@ -159,7 +158,7 @@ pub enum UpstreamError {
         /// Why.
         source: io::Error,
     },
-    /// It holds something else than what it once gave.
+    /// An entry differs from the one that it returned earlier.
     #[error("{name}: entry {seq} has changed since it was cached here")]
     Changed {
         /// The upstream.
@@ -167,7 +166,7 @@ pub enum UpstreamError {
         /// The entry.
         seq: u64,
     },
-    /// It lacks what it once gave.
+    /// An entry that it returned earlier is missing.
     #[error("{name}: entry {seq} is cached here but is no longer there")]
     Gone {
         /// The upstream.
@@ -185,7 +184,7 @@ pub enum UpstreamError {
         /// Why.
         error: VerifyError,
     },
-    /// A batch is kept under something that its lines do not say.
+    /// A batch's columns do not match its lines.
     #[error("{name}: the {column} stored with entry {seq} does not match its line")]
     Column {
         /// The upstream.
@@ -195,12 +194,12 @@ pub enum UpstreamError {
         /// The column.
         column: &'static str,
     },
-    /// The last batch is not whole.
+    /// The last batch is incomplete.
     #[error("{name}: the batch after entry {seq} is incomplete")]
     HalfABatch {
         /// The upstream.
         name: String,
-        /// The last entry of the last whole batch.
+        /// The last entry of the last complete batch.
         seq: u64,
     },
     /// The copy can't be read or written.
@@ -214,7 +213,7 @@ pub enum UpstreamError {
 }
 
 impl UpstreamError {
-    /// A stable identifier of the kind of error.
+    /// The stable error code.
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {
@@ -229,7 +228,7 @@ impl UpstreamError {
         }
     }
 
-    /// Returns whether the upstream's history is not to be believed, as opposed to out of reach.
+    /// Returns whether the upstream's history is invalid, as opposed to unreachable.
     #[must_use]
     pub const fn is_of_history(&self) -> bool {
         match self {
@@ -244,14 +243,14 @@ impl UpstreamError {
 }
 
 impl<S: Storage> FileStore<S> {
-    /// Makes this ledger a copy of `upstream` from now on, and lets others append until
-    /// [`resume`](super::EntryStore::resume), which takes what is missing.
+    /// Makes this store a copy of `upstream`. Others may append until [`resume`](super::EntryStore::resume), which
+    /// fetches their lines.
     pub fn follow(&mut self, upstream: Arc<dyn Upstream>) {
         self.release();
         self.upstream = Some(upstream);
     }
 
-    /// Returns whether it is a copy of what is kept elsewhere.
+    /// Returns whether it is a copy of an upstream.
     #[must_use]
     pub const fn is_copy(&self) -> bool {
         self.upstream.is_some()
@@ -271,12 +270,11 @@ impl<S: Storage> FileStore<S> {
         pulled
     }
 
-    /// Takes what others appended upstream; no turn to append is needed for that. It is as durable as the
-    /// copy's own lines: until the file is next synced, a loss of power may take it, and then it is fetched
-    /// again.
+    /// Fetches what others have appended, without taking the write lock. A power loss before the next sync may lose the
+    /// local copy of those lines, in which case they are fetched again.
     ///
     /// # Errors
-    /// [`UpstreamError`]; whatever whole batches came before it are kept.
+    /// [`UpstreamError`]. Complete batches before the error are kept.
     pub fn catch_up(&mut self, upstream: &dyn Upstream) -> Result<(), UpstreamError> {
         let head = self.contents.tip.head;
         let mut incoming = Incoming::of(upstream.name(), self.contents.tip);
@@ -297,7 +295,7 @@ impl<S: Storage> FileStore<S> {
         incoming.end(&head)
     }
 
-    /// Writes lines that somebody else wrote, whole batches behind the tip, and syncs them.
+    /// Appends and syncs complete batches that another writer produced.
     ///
     /// # Errors
     /// If they don't continue the chain, or can't be written.
@@ -327,12 +325,10 @@ impl<S: Storage> FileStore<S> {
     }
 }
 
-/// Holds `upstream` to a copy of it, from the first line to the last: every byte, and every column.
-/// Returns how many entries the upstream holds.
+/// Compares `upstream` with a copy of it, byte by byte and column by column. Returns the upstream's number of entries.
 ///
 /// # Errors
-/// [`UpstreamError`] with the first difference. What the upstream holds behind the copy's end is only
-/// checked for its chain.
+/// [`UpstreamError`] with the first difference. Beyond the end of the copy, only the hash chain is checked.
 pub fn compare(upstream: &dyn Upstream, copy: impl Read) -> Result<u64, UpstreamError> {
     let name = upstream.name();
     let unreadable = |error: ReadLineError| UpstreamError::Copy {
@@ -391,7 +387,7 @@ impl Incoming {
         Err(self.differs(head.seq, is_there.then_some(head.seq)))
     }
 
-    /// Takes the next line, which is one of `row`; `Some` where a batch is whole.
+    /// Takes the next line, which is one of `row`; `Some` if a batch is whole.
     fn take(
         &mut self,
         row: &UpstreamBatch<'_>,

@@ -10,7 +10,7 @@ use super::{AppendError, full_or};
 /// From here on it takes longer to hash a batch than to start a thread that does so during the sync.
 const BYTES_OF_THEIR_OWN_THREAD: usize = 256 << 10;
 
-/// Writes and syncs a batch (WRITE-1). `hash` is that of the segment so far. Returns that behind the batch; `None` where it is
+/// Writes and syncs a batch (WRITE-1). `hash` is that of the segment so far. Returns that behind the batch; `None` if it is
 /// not known.
 pub(super) fn write(
     file: &mut impl StorageFile,

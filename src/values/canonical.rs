@@ -1,9 +1,8 @@
 //! Canonical JSON (RFC 8785), checked in one pass over the bytes.
 //!
-//! Whatever is signed or hashed must *already be* canonical: checking never parses into a tree and
-//! never writes anything out again. A canonical text has exactly one form for each value, so two
-//! implementations can't read the same bytes differently (no duplicate keys, no number that one of
-//! them rounds).
+//! Signed or hashed input must *already be* canonical. The check builds no tree and serializes nothing. Each value has
+//! exactly one canonical form, without duplicate keys or numbers that could be rounded, so two implementations can't
+//! read the same bytes differently.
 
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
@@ -30,7 +29,7 @@ pub enum CanonicalProblem {
     /// The text ends in the middle of a value.
     #[error("the text ends too early")]
     Truncated,
-    /// A byte that can't stand here, white space included.
+    /// An unexpected byte, including white space.
     #[error("unexpected byte")]
     UnexpectedByte,
     /// More bytes after the value.
@@ -39,10 +38,10 @@ pub enum CanonicalProblem {
     /// Object keys that repeat or do not ascend by UTF-16 code units.
     #[error("object keys must be sorted and unique")]
     KeyOrder,
-    /// A string written otherwise than RFC 8785 writes it.
+    /// A string that is not escaped as RFC 8785 requires.
     #[error("a character is not escaped as RFC 8785 requires")]
     Escape,
-    /// A number that is no integer, has a leading zero, is −0, or exceeds 2^53 − 1.
+    /// A number that is not an integer, has a leading zero, is −0, or exceeds 2^53 − 1.
     #[error("numbers must be integers within ±(2^53 - 1), excluding -0")]
     Number,
     /// Nested deeper than [`MAX_DEPTH`].
@@ -55,7 +54,7 @@ pub enum CanonicalProblem {
 /// Time linear in the text, no allocation but for object keys beyond ASCII.
 ///
 /// # Errors
-/// [`NotCanonical`] with the first problem and its place.
+/// [`NotCanonical`] with the first problem and its offset.
 pub fn check(text: &str) -> Result<(), NotCanonical> {
     let mut scanner = Scanner {
         text: text.as_bytes(),
@@ -73,14 +72,14 @@ pub fn check(text: &str) -> Result<(), NotCanonical> {
 /// The value must not hold a [`RawValue`], whose bytes the canonicalizer can't see.
 ///
 /// # Errors
-/// A message where the value has keys that are no strings, or a number that is not allowed.
+/// A message if the value has keys that are not strings, or a number that is not allowed.
 pub fn canonicalize<T: Serialize>(value: &T) -> Result<Box<RawValue>, String> {
     let text = serde_json_canonicalizer::to_string(value).map_err(|error| error.to_string())?;
     check(&text).map_err(|error| error.to_string())?;
     RawValue::from_string(text).map_err(|error| error.to_string())
 }
 
-/// Writes one of our own types, whose members already stand in order, raw bytes as they are.
+/// Serializes a type whose fields are already in canonical order, keeping raw values unchanged.
 ///
 /// # Errors
 /// A message where what was written is not canonical.

@@ -1,8 +1,7 @@
-//! The text that is safe to show to people on one line: names and titles.
+//! Checks that names and titles are safe to display on one line.
 //!
-//! Control characters move cursors and end lines; format characters are invisible or turn the
-//! direction of writing, so that two different names look alike. Neither has a place in a name.
-//! The table is our own, so that every build of every node accepts the same names.
+//! Control characters can move the cursor or end a line. Format characters are invisible or change the writing
+//! direction, so that different names look alike. The table is built in, so that every version accepts the same names.
 
 /// The longest name, in characters.
 pub const MAX_NAME_CHARS: usize = 64;

@@ -1,4 +1,4 @@
-//! Identifiers. Each is a type of its own, so that none can be mistaken for another.
+//! Identifiers. Each has its own type, so that they can't be confused.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,7 +11,7 @@ use super::digest::Digest;
 use super::key::PublicKey;
 use super::text::serde_as_text;
 
-/// A governance node: `did:pqaid:` and the hexadecimal SHA3-256 of its *first* raw public key (KEY-2).
+/// A member's id: `did:pqaid:` and the hexadecimal SHA3-256 of its *first* raw public key (KEY-2).
 ///
 /// The id stays when the key is rotated.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -57,7 +57,7 @@ impl fmt::Debug for NodeId {
     }
 }
 
-/// The text is no node id.
+/// The text is not a member's id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected did:pqaid: and 64 lowercase hexadecimal digits")]
 pub struct ParseNodeIdError;
@@ -73,7 +73,7 @@ impl FromStr for NodeId {
 
 serde_as_text!(NodeId, "did:pqaid: and 64 lowercase hexadecimal digits");
 
-/// The subject of governance: a model, an agent or a policy, named by any DID or URN (TEXT-5).
+/// A model or agent, identified by a DID or URN (TEXT-5).
 ///
 /// At most 256 bytes of printable ASCII without spaces, so that a subject looks the same to
 /// everyone who reads it.
@@ -109,7 +109,7 @@ impl From<NodeId> for Subject {
     }
 }
 
-/// The text is no subject.
+/// The text is not a subject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "expected a DID or URN such as did:example:triage or urn:model:triage, at most 256 bytes of \
@@ -186,13 +186,13 @@ macro_rules! uuid_id {
     };
 }
 
-/// The text is no UUID in its one accepted form.
+/// The text is not a lowercase, hyphenated UUID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected a lowercase hyphenated UUID")]
 pub struct ParseUuidError;
 
 uuid_id! {
-    /// A proposal, and the grant or other effect that it leads to. Never accepted twice.
+    /// The id of a proposal, and of the grant or other effect that it creates. It is never reused.
     ProposalId
 }
 

@@ -1,4 +1,4 @@
-//! Public keys and signatures as data. Checking them is behind [`SignatureVerifier`].
+//! Public keys and signatures as plain data. A [`SignatureVerifier`] checks them.
 
 use std::fmt;
 use std::str::FromStr;
@@ -68,7 +68,7 @@ impl fmt::Display for KeyAlgorithm {
     }
 }
 
-/// The name of no known algorithm.
+/// The name is not that of a supported algorithm.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected ML-DSA-44, ML-DSA-65 or ML-DSA-87")]
 pub struct ParseAlgorithmError;
@@ -86,8 +86,7 @@ impl FromStr for KeyAlgorithm {
 
 /// A raw public key of the right length for its algorithm.
 ///
-/// True if it is a valid key shows when a signature verifies under it; every key enters the
-/// registry together with a signature made by it.
+/// Only the length is checked. Every key is registered together with a signature, which proves that it is valid.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "PublicKeyText", into = "PublicKeyText")]
 pub struct PublicKey {
@@ -99,7 +98,7 @@ impl PublicKey {
     /// Wraps raw key bytes.
     ///
     /// # Errors
-    /// [`ParseKeyError`] where the length is not that of the algorithm's keys.
+    /// [`ParseKeyError`] if the length is not that of the algorithm's keys.
     pub fn new(algorithm: KeyAlgorithm, bytes: &[u8]) -> Result<Self, ParseKeyError> {
         if bytes.len() != algorithm.public_key_bytes() {
             return Err(ParseKeyError::Length {
@@ -117,7 +116,7 @@ impl PublicKey {
     /// Reads a raw key from base64 with padding (TEXT-2).
     ///
     /// # Errors
-    /// [`ParseKeyError`] where the text is not base64, or the key has another length than its
+    /// [`ParseKeyError`] if the text is not base64, or the key has another length than its
     /// algorithm's.
     pub fn from_base64(algorithm: KeyAlgorithm, text: &str) -> Result<Self, ParseKeyError> {
         let bytes = BASE64.decode(text).map_err(|_| ParseKeyError::Base64)?;
@@ -142,7 +141,7 @@ impl PublicKey {
         &self.bytes.0
     }
 
-    /// SHA-256 of the raw key: what the registry remembers a used key by.
+    /// SHA-256 of the raw key, which the state uses to detect reused keys.
     #[must_use]
     pub fn fingerprint(&self) -> Digest {
         Digest::of(self.as_bytes())
@@ -160,7 +159,7 @@ impl fmt::Debug for PublicKey {
     }
 }
 
-/// The bytes are no key or signature of the named algorithm.
+/// The bytes are not a key or signature of the named algorithm.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ParseKeyError {
     /// Not base64 with padding (RFC 4648, section 4).
@@ -210,8 +209,7 @@ impl From<PublicKey> for PublicKeyText {
     }
 }
 
-/// Bytes that are shared by all copies, which compare without a look at them: a replay hands each
-/// signature on some five times.
+/// Shared bytes that can be compared by pointer. Replay clones each signature about five times.
 #[derive(Clone, PartialOrd, Eq, Ord, Hash)]
 #[allow(
     clippy::derived_hash_with_manual_eq,
@@ -225,7 +223,7 @@ impl PartialEq for SharedBytes {
     }
 }
 
-/// A signature that nobody has checked yet, written as base64 with padding (TEXT-2).
+/// An unverified signature, written as base64 with padding (TEXT-2).
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Signature(SharedBytes);
 
@@ -285,7 +283,7 @@ impl FromStr for Signature {
 
 super::text::serde_as_text!(Signature, "a signature in base64 with padding");
 
-/// Checks signatures for the rules, which know no cryptography themselves.
+/// Verifies signatures for the rules, which contain no cryptography themselves.
 ///
 /// An implementation must be pure: the same arguments always give the same answer, on every
 /// machine. Production code uses `MlDsaVerifier`.

@@ -1,4 +1,4 @@
-//! Text from outside that people will read: short labels and longer prose, both capped.
+//! User-supplied text with size limits: short labels and longer prose.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,7 +6,7 @@ use std::str::FromStr;
 use super::display_text;
 use super::text::serde_as_text;
 
-/// The text can't stand where it was given.
+/// The text is not allowed in this field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ParseTextError {
     /// Nothing, or nothing but spaces.
@@ -15,7 +15,7 @@ pub enum ParseTextError {
     /// Longer than allowed.
     #[error("expected at most {max} bytes, found {found}")]
     TooLong {
-        /// The cap, in bytes.
+        /// The limit, in bytes.
         max: usize,
         /// The length found, in bytes.
         found: usize,
@@ -96,7 +96,7 @@ capped_text! {
 }
 
 capped_text! {
-    /// A description or rationale: at most 16 KiB, any characters, may be empty (TEXT-4, TEXT-4).
+    /// A description or rationale: at most 16 KiB of any characters, and possibly empty (TEXT-4).
     Prose, 16 * 1024, |_| Ok(()), "text of at most 16384 bytes"
 }
 

@@ -52,10 +52,10 @@ impl fmt::Display for ScopeKey {
     }
 }
 
-/// Why something is no scope, or no context.
+/// The reason why a scope or context is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ParseScopeError {
-    /// A key with other characters, or of another length.
+    /// A key has invalid characters or an invalid length.
     #[error("expected a key of 1 to 64 of a-z, 0-9, '_', '.' and '-', found {0:?}")]
     Key(String),
     /// An empty value, or one that is too long or not printable.
@@ -75,7 +75,7 @@ pub enum ParseScopeError {
     /// More dimensions than [`Scope::MAX_KEYS`].
     #[error("expected at most 64 keys")]
     TooManyKeys,
-    /// A second value where there is one.
+    /// A context has two values for one key.
     #[error("expected one value for {0}, found two")]
     Twice(ScopeKey),
 }
@@ -109,7 +109,7 @@ fn check_value(key: &ScopeKey, value: &str) -> Result<(), ParseScopeError> {
 pub enum ScopeDimension {
     /// The values that a context may have under this key.
     Values(BTreeSet<String>),
-    /// A number that the caller must keep to; it comes back as an obligation.
+    /// An upper limit, which is returned to the caller as an obligation.
     Limit(u64),
 }
 
@@ -118,7 +118,7 @@ pub enum ScopeDimension {
 #[serde(transparent)]
 pub struct Scope(BTreeMap<ScopeKey, ScopeDimension>);
 
-/// The circumstances in which somebody wants to act: one value a key.
+/// The context of a request, with one value per key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Context(BTreeMap<ScopeKey, String>);
@@ -197,8 +197,8 @@ impl Scope {
         self.keys_outside(context).next().is_none()
     }
 
-    /// The keys of which `context` has no allowed value. Whoever asks about an `artifact` is not told yes by a scope that
-    /// names none: nobody has approved these weights.
+    /// Iterates over the keys for which `context` has no allowed value. If the context names an `artifact` and the
+    /// scope lists none, that key is included, because those weights were never approved.
     pub fn keys_outside<'a>(&'a self, context: &'a Context) -> impl Iterator<Item = &'a ScopeKey> {
         let outside = |(key, dimension): &(&ScopeKey, &ScopeDimension)| {
             let value = context.get(key);
@@ -240,7 +240,7 @@ impl Scope {
             })
     }
 
-    /// The limits that a caller takes on by acting under this scope.
+    /// The limits that a caller must enforce under this scope.
     pub fn obligations(&self) -> impl Iterator<Item = (&ScopeKey, u64)> {
         self.0
             .iter()

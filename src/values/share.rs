@@ -1,11 +1,11 @@
-//! Parts of a weight that a vote has to reach.
+//! Thresholds, as shares of a weight.
 
 use std::fmt;
 use std::str::FromStr;
 
 use super::weight::{Fraction, ParseFractionError};
 
-/// A part of some weight: at least `2/3` of it, or more than `>1/2`.
+/// A share of a weight, either inclusive (`2/3`) or exclusive (`>1/2`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Share {
     fraction: Fraction,
@@ -31,7 +31,7 @@ impl Share {
         }
     }
 
-    /// Returns whether `part` is so much of `whole`. Nothing is a share of nothing.
+    /// Returns whether `part` reaches this share of `whole`. It never does if `whole` is zero.
     #[must_use]
     pub const fn is_met(self, part: u64, whole: u64) -> bool {
         part > 0

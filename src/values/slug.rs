@@ -1,4 +1,4 @@
-//! Names in which no two look alike.
+//! Names from a restricted alphabet, so that they can't be spoofed.
 
 use std::fmt;
 use std::str::FromStr;
@@ -18,7 +18,7 @@ impl Slug {
     }
 }
 
-/// The text is no such name.
+/// The text is not a valid name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected 1 to 64 characters from a-z, 0-9, '.' and '-'")]
 pub struct ParseSlugError;

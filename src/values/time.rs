@@ -1,4 +1,4 @@
-//! Instants and durations. The core never asks a clock: time is an input.
+//! Timestamps and durations. The core never reads a clock; the time is always an argument.
 
 use std::fmt;
 use std::str::FromStr;
@@ -60,12 +60,11 @@ impl Timestamp {
         }
     }
 
-    /// Reads any RFC 3339 instant (other offsets, fewer fraction digits), for input by people; of a date alone the first
-    /// one in UTC.
+    /// Parses an RFC 3339 time with any offset and up to six fractional digits. A date alone means midnight UTC.
     ///
     /// # Errors
-    /// [`ParseTimestampError`] where the text is no RFC 3339 instant, names a leap second, lies
-    /// outside the range, or has digits below the microsecond.
+    /// [`ParseTimestampError`] if the text is not RFC 3339, is a leap second, is out of range, or is more precise than
+    /// a microsecond.
     pub fn parse_rfc3339(text: &str) -> Result<Self, ParseTimestampError> {
         let midnight = format!("{text}T00:00:00Z");
         let text = if text.len() == 10 { &midnight } else { text };

@@ -1,4 +1,4 @@
-//! Voting weights and exact fractions of them. Never a float, never a division.
+//! Voting weights and exact fractions of them, without floats or division.
 
 use std::fmt;
 use std::str::FromStr;
@@ -33,7 +33,7 @@ impl Weight {
     }
 }
 
-/// The number is no weight.
+/// The number is not a valid weight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected a weight from 1 to 9007199254740991")]
 pub struct ParseWeightError;
@@ -128,9 +128,8 @@ impl fmt::Display for TotalWeight {
 
 /// A threshold: a fraction from 0 to 1, written `2/3`.
 ///
-/// It is only ever compared, by cross-multiplication in 128 bits, which is exact for every pair of
-/// 53-bit factors. Two fractions are equal when their texts are: `4/6` asks for as much as `2/3`,
-/// but an event that says one is not an event that says the other.
+/// Comparisons use 128-bit cross-multiplication, which is exact for 53-bit factors. Equality is textual: `4/6` is the
+/// same threshold as `2/3`, but they are different values in an event.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Fraction {
     numerator: u64,
@@ -138,7 +137,7 @@ pub struct Fraction {
 }
 
 impl Fraction {
-    /// `numerator/denominator`; `None` where the denominator is zero, the fraction exceeds one, or
+    /// `numerator/denominator`; `None` if the denominator is zero, the fraction exceeds one, or
     /// a part exceeds 2^53 − 1.
     #[must_use]
     pub const fn new(numerator: u64, denominator: u64) -> Option<Self> {
@@ -165,7 +164,7 @@ impl Fraction {
     }
 }
 
-/// The text is no fraction.
+/// The text is not a fraction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected a fraction from 0 to 1 such as 2/3, in digits without leading zeros")]
 pub struct ParseFractionError;

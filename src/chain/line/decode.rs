@@ -1,4 +1,4 @@
-//! Reading one line: strict, total, without a copy.
+//! Strict, zero-copy decoding of one line. It never panics.
 
 use super::{
     BatchPosition, ENTRY_HASH_BYTES, ENTRY_HASH_KEY, MAX_LINE_BYTES, MAX_OPERATION_BYTES,
@@ -15,14 +15,13 @@ pub(crate) const LINE_START: &[u8] = b"{\"v\":1,\"seq\":";
 
 /// A decoded line, borrowed from its bytes.
 ///
-/// Decoding checks the form only. Whether the line carries its own hash is
-/// [`hash_matches`](Self::hash_matches); whether it continues a chain is
-/// [`ChainVerifier`](crate::chain::verify::ChainVerifier)'s to say.
+/// Decoding checks only the syntax. [`hash_matches`](Self::hash_matches) checks the line's hash, and
+/// [`ChainVerifier`](crate::chain::verify::ChainVerifier) checks that it continues a chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Line<'a> {
     /// The line's number in its ledger, from 1.
     pub seq: u64,
-    /// The line's place in its batch.
+    /// The line's position in its batch.
     pub batch: BatchPosition,
     /// When it happened.
     pub timestamp: Timestamp,
@@ -41,7 +40,7 @@ impl<'a> Line<'a> {
     /// Decodes a line, given without its line feed. Any bytes may be passed in (LINE-1).
     ///
     /// # Errors
-    /// [`LineError`] with the first thing that is not as it must be.
+    /// [`LineError`] for the first problem.
     pub fn decode(raw: &'a [u8]) -> Result<Self, LineError> {
         let line = Self::decode_envelope(raw)?;
         if let Err(error) = check_data(&line)
@@ -131,13 +130,13 @@ fn is_first_release_prediction(line: &Line<'_>) -> bool {
         && serde_json::from_str::<serde::de::IgnoredAny>(line.data).is_ok()
 }
 
-/// Why bytes are not a line, and where. Offsets count from the start of the line.
+/// The reason why bytes are not a valid line. Offsets are relative to the start of the line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum LineError {
-    /// Something else stands where `expected` must stand.
+    /// The bytes differ from `expected`.
     #[error("malformed at byte {offset}: expected {expected}")]
     Malformed {
-        /// The place.
+        /// The byte offset.
         offset: usize,
         /// The expected bytes.
         expected: &'static str,
@@ -148,7 +147,7 @@ pub enum LineError {
     /// Not UTF-8.
     #[error("invalid UTF-8 at byte {offset}")]
     Utf8 {
-        /// The place.
+        /// The byte offset.
         offset: usize,
     },
     /// A line of another format version.
@@ -160,7 +159,7 @@ pub enum LineError {
     /// The data is not canonical JSON.
     #[error("data is not canonical JSON at byte {offset}: {problem}")]
     Data {
-        /// The place.
+        /// The byte offset.
         offset: usize,
         /// The problem there.
         problem: CanonicalProblem,
@@ -168,7 +167,7 @@ pub enum LineError {
 }
 
 impl LineError {
-    /// A stable identifier of the kind of error.
+    /// The stable error code.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {

@@ -13,7 +13,7 @@ use crate::values::canonical::{self, NotCanonical};
 use crate::values::digest::Digest;
 use crate::values::time::Timestamp;
 
-/// An event that is to become a line.
+/// An event to be encoded as a line.
 #[derive(Debug, Clone)]
 pub struct NewEntry {
     /// When it happened.
@@ -27,7 +27,7 @@ pub struct NewEntry {
 /// Why entries can't be written as a batch. `entry` counts from 0 within the batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum EncodeError {
-    /// There is nothing to write.
+    /// The batch is empty.
     #[error("a batch needs at least one entry")]
     Empty,
     /// The operation is not 1 to 64 lowercase letters and underscores.
@@ -44,7 +44,7 @@ pub enum EncodeError {
         /// The problem with it.
         problem: NotCanonical,
     },
-    /// The data is canonical JSON but no object.
+    /// The data is canonical JSON, but not an object.
     #[error("entry {entry}: data must be a JSON object")]
     NotAnObject {
         /// The entry.
@@ -55,7 +55,7 @@ pub enum EncodeError {
     TooLong {
         /// The entry.
         entry: usize,
-        /// Time that its line would be, the line feed not counted.
+        /// The line's length in bytes, without the line feed.
         bytes: usize,
     },
     /// The lines together would be longer than [`MAX_BATCH_BYTES`].
@@ -73,7 +73,7 @@ pub enum EncodeError {
 }
 
 impl EncodeError {
-    /// Returns which entry it is about, counted from 0 within the batch.
+    /// Returns the index of the affected entry within the batch.
     #[must_use]
     pub const fn entry(&self) -> Option<usize> {
         match self {
@@ -86,7 +86,7 @@ impl EncodeError {
         }
     }
 
-    /// A stable identifier of the kind of error.
+    /// The stable error code.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
@@ -108,14 +108,14 @@ pub struct EncodedEntry {
     pub seq: u64,
     /// Its entry hash.
     pub hash: Digest,
-    /// Its place in the batch's bytes, its line feed not included.
+    /// Its range in the batch's bytes, without the line feed.
     pub range: Range<usize>,
 }
 
 /// The bytes of one durable write, and the head before and after it.
 ///
-/// Made only by [`encode_batch`], and of lines that were verified by
-/// [`BatchAssembler`](crate::chain::batches::BatchAssembler), so that whatever is appended decodes again.
+/// Only [`encode_batch`] and [`BatchAssembler`](crate::chain::batches::BatchAssembler) can create one, so everything
+/// that is appended can be decoded again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EncodedBatch {
     pub(in crate::chain) bytes: Vec<u8>,
@@ -145,7 +145,7 @@ impl EncodedBatch {
         &self.bytes
     }
 
-    /// The lines' numbers, hashes and places; never empty.
+    /// The lines' numbers, hashes and ranges. Never empty.
     #[must_use]
     pub fn entries(&self) -> &[EncodedEntry] {
         &self.entries
@@ -163,7 +163,7 @@ impl EncodedBatch {
         &self.head
     }
 
-    /// The time of the first line, which must not lie before that of the line it follows.
+    /// The time of the first line, which must not be earlier than the previous line's.
     #[must_use]
     pub const fn first_timestamp(&self) -> Timestamp {
         self.first_timestamp
@@ -179,8 +179,7 @@ impl EncodedBatch {
 /// Encodes `entries` as the batch that follows `head`.
 ///
 /// # Errors
-/// [`EncodeError`] where a line would not decode again: nothing is ever written that a reader
-/// would refuse.
+/// [`EncodeError`] if a reader would refuse one of the lines.
 pub fn encode_batch(head: &Head, entries: &[NewEntry]) -> Result<EncodedBatch, EncodeError> {
     for (place, entry) in entries.iter().enumerate() {
         entry.check(place)?;

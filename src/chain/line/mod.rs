@@ -1,12 +1,12 @@
-//! The bytes of one line of a ledger (LINE-1, LINE-1).
+//! The format of one line of a ledger (LINE-1).
 //!
 //! ```text
 //! {"v":1,"seq":12,"batch":[1,3],"timestamp":"2026-05-04T09:30:00.000000Z","operation":"vote_cast","data":{…},"prev_hash":"<64 hex>","entry_hash":"<64 hex>"}
 //! ```
 //!
-//! The keys stand in exactly this order, without spaces; a line feed ends the line. `entry_hash` is
-//! the SHA-256 of every byte before the last 81, which are `,"entry_hash":"…"}`: found by length,
-//! never by searching, so that `head -c -82 | sha256sum` checks a line, line feed included.
+//! The keys appear in exactly this order, without spaces, and a line feed ends the line. `entry_hash` is the SHA-256 of
+//! every byte before the last 81, which are `,"entry_hash":"…"}`. That suffix is located by its length, so `head -c -82
+//! | sha256sum` checks a line that includes its line feed.
 
 mod decode;
 mod encode;
@@ -27,13 +27,13 @@ pub use encode::{EncodeError, EncodedBatch, EncodedEntry, NewEntry, encode_batch
 /// The only line version that is written and read.
 pub const VERSION: u64 = 1;
 
-/// The longest line, its line feed not counted: 1 MiB (LINE-2, LINE-2).
+/// The maximum length of a line, without its line feed: 1 MiB (LINE-2).
 pub const MAX_LINE_BYTES: usize = 1 << 20;
 
-/// The longest batch, its line feeds counted: 64 MiB. Whatever a crash left of one is no longer (LINE-4).
+/// The maximum length of a batch, with its line feeds: 64 MiB. This also bounds a torn tail (LINE-4).
 pub const MAX_BATCH_BYTES: usize = 64 << 20;
 
-/// The longest operation name (LINE-2, LINE-2).
+/// The maximum length of an operation name (LINE-2).
 pub const MAX_OPERATION_BYTES: usize = 64;
 
 /// The text between the hashed bytes and the hash.
@@ -45,12 +45,12 @@ const ENTRY_HASH_BYTES: usize = ENTRY_HASH_KEY.len() + 64 + 2;
 /// The length of `,"prev_hash":"<64 hex>"`.
 const PREV_HASH_BYTES: usize = ",\"prev_hash\":\"".len() + 64 + 1;
 
-/// The last line of a chain: what the next line continues.
+/// The last line of a chain, which the next line must link to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Head {
-    /// The sequence number of the last line, 0 where there is none.
+    /// The sequence number of the last line, 0 if there is none.
     pub seq: u64,
-    /// The entry hash of the last line, zeros where there is none.
+    /// The entry hash of the last line, zeros if there is none.
     pub hash: Digest,
 }
 
@@ -74,12 +74,12 @@ impl fmt::Display for Head {
     }
 }
 
-/// A line's place in its batch: the `index`-th of `count` lines that were written as one (LINE-4).
+/// A line's position in its batch: number `index` of `count` lines that were written atomically (LINE-4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct BatchPosition {
     /// From 1 to `count`.
     pub index: u64,
-    /// Number of lines that the batch has.
+    /// The number of lines in the batch.
     pub count: u64,
 }
 

@@ -1,11 +1,10 @@
 //! The Merkle tree of RFC 6962: roots, and proofs that anyone can check (CKPT-1).
 //!
-//! Two trees are built of it. Over a chain, leaf data are the 32 raw bytes of each `entry_hash`, and
-//! the leaf of line `seq` has index `seq − 1`. Over the live grants, leaf data are canonical JSON.
+//! Althing uses two such trees. In the ledger's tree, each leaf is the 32 raw bytes of an `entry_hash`, and line `seq`
+//! has index `seq − 1`. In the tree of live grants, each leaf is canonical JSON.
 //!
-//! Our own code rather than a crate, because what it has to be is small and exact: pure, total for
-//! every input, with proofs whose lengths are checked before anything is hashed, and made in one
-//! pass over leaves that never have to be in memory together.
+//! It is implemented here because it has to be pure, never panic, check a proof's length before hashing, and build
+//! proofs in one pass without holding the leaves in memory.
 
 mod proof;
 mod whole;
@@ -22,7 +21,7 @@ pub use whole::WholeTree;
 /// The most leaves that a tree may have: as large as any integer that JSON carries exactly.
 pub const MAX_SIZE: u64 = super::MAX_INTEGER;
 
-/// The hash of a leaf, which is never to be mistaken for its data or for an inner node.
+/// The hash of a leaf, as a distinct type from its data and from inner nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeafHash(Digest);
 
@@ -52,8 +51,8 @@ impl LeafHash {
     }
 }
 
-/// A tree as far as proofs are concerned. A proof says nothing about a size that does not come with
-/// the root, from whoever vouches for both (CKPT-1).
+/// A tree's size and root. Both must come from the same trusted source, because a proof does not authenticate the size
+/// (CKPT-1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TreeRoot {
     /// Number of leaves.
@@ -62,10 +61,9 @@ pub struct TreeRoot {
     pub root: Digest,
 }
 
-/// The tree's root after each push, from a state that grows with the logarithm of the size.
+/// Computes a tree's root incrementally, in logarithmic space.
 ///
-/// The state is the roots of the perfect subtrees that the binary digits of the size name, the
-/// largest first.
+/// It stores the roots of the perfect subtrees, one for each bit that is set in the size, largest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MerkleAccumulator {
     peaks: Vec<Digest>,
@@ -108,7 +106,7 @@ impl MerkleAccumulator {
         self.peaks.iter().copied().zip(peak_sizes(self.size))
     }
 
-    /// The tree that these make up.
+    /// Rebuilds the accumulator from its peaks.
     pub fn from_peaks(peaks: impl IntoIterator<Item = (Digest, u64)>) -> Self {
         let mut tree = Self::new();
         for (root, leaves) in peaks {

@@ -1,8 +1,7 @@
 //! Proofs of inclusion and consistency: RFC 6962, section 2.1; verified as in RFC 9162, section 2.1.
 //!
-//! The recursion of the RFC names the subtrees whose roots make up a proof. They are named first,
-//! from the sizes alone; a prover then takes the leaves one by one and keeps the growing tops of
-//! those subtrees only.
+//! The subtrees that make up a proof are computed first, from the sizes alone. A prover then streams the leaves and
+//! accumulates only those subtrees.
 
 use std::ops::Range;
 
@@ -11,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{LeafHash, MAX_SIZE, MerkleAccumulator, TreeRoot, node_hash};
 use crate::values::digest::Digest;
 
-/// Why there is no such proof.
+/// The reason why a proof can't be built.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ProofError {
     /// A tree larger than any ledger.
@@ -20,7 +19,7 @@ pub enum ProofError {
         /// The size found.
         found: u64,
     },
-    /// A leaf behind the last.
+    /// The leaf index is out of range.
     #[error("expected an index below {size}, found {found}")]
     Index {
         /// The size of the tree.
@@ -36,7 +35,7 @@ pub enum ProofError {
         /// The size of the older one.
         found: u64,
     },
-    /// Another number of hashes than the sizes call for.
+    /// The proof has the wrong number of hashes for the sizes.
     #[error("expected {expected} hashes, found {found}")]
     Length {
         /// The expected number.
@@ -54,7 +53,7 @@ pub enum ProofError {
     },
 }
 
-/// That a leaf stands at an index of a tree (CKPT-1).
+/// A proof that a leaf is at a given index of a tree (CKPT-1).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "InclusionParts", into = "InclusionParts")]
 pub struct InclusionProof {
@@ -67,7 +66,7 @@ impl InclusionProof {
     /// A proof from its parts; `path` from the leaf's sibling up.
     ///
     /// # Errors
-    /// [`ProofError`] where the tree has no such leaf, or the path another length than it must have.
+    /// [`ProofError`] if the tree has no such leaf, or the path has the wrong length.
     pub fn new(index: u64, size: u64, path: Vec<Digest>) -> Result<Self, ProofError> {
         check_length(inclusion_subtrees(index, size)?.len(), path.len())?;
         Ok(Self { index, size, path })
@@ -85,13 +84,13 @@ impl InclusionProof {
         self.size
     }
 
-    /// The roots of the subtrees beside the way from the leaf to the root, from the leaf up.
+    /// The sibling hashes on the path from the leaf to the root, from the leaf up.
     #[must_use]
     pub fn path(&self) -> &[Digest] {
         &self.path
     }
 
-    /// Returns whether `leaf` stands at the index in exactly the tree that `tree` names.
+    /// Returns whether this proves that `leaf` is at the index in `tree`.
     #[must_use]
     pub fn proves(&self, leaf: &LeafHash, tree: &TreeRoot) -> bool {
         self.size == tree.size && self.root_from(leaf) == tree.root
@@ -106,14 +105,14 @@ impl InclusionProof {
         self.way().fold(*leaf.digest(), up)
     }
 
-    /// The path, from the leaf up: each node with the side of the way on which it stands.
+    /// The sibling hashes from the leaf up, each with its side.
     pub fn way(&self) -> impl Iterator<Item = (ProofSide, &Digest)> {
         let mut way = Way::new(self.index, self.size - 1);
         self.path.iter().map(move |sibling| (way.step(), sibling))
     }
 }
 
-/// That a tree continues an older one: the older one's leaves are its first leaves (CKPT-1).
+/// A proof that an older tree is a prefix of a newer one (CKPT-1).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "ConsistencyParts", into = "ConsistencyParts")]
 pub struct ConsistencyProof {
@@ -129,8 +128,7 @@ impl ConsistencyProof {
     /// A proof from its parts, in the order of RFC 6962.
     ///
     /// # Errors
-    /// [`ProofError`] where the sizes are no sizes of an older and a newer tree, or the path has
-    /// another length than it must have.
+    /// [`ProofError`] if the sizes are out of order, or the path has the wrong length.
     pub fn new(from: u64, to: u64, path: Vec<Digest>) -> Result<Self, ProofError> {
         check_length(consistency_subtrees(from, to)?.len(), path.len())?;
         Ok(Self { from, to, path })
@@ -178,12 +176,12 @@ impl ConsistencyProof {
     }
 }
 
-/// On which side of the way from a leaf to the root a node stands.
+/// The side of a sibling hash in an inclusion proof.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProofSide {
-    /// It is the left one of the two that are hashed together.
+    /// It is the left input of the parent's hash.
     Left,
-    /// It is the right one.
+    /// It is the right input.
     Right,
 }
 
@@ -235,18 +233,18 @@ impl InclusionProver {
     /// A prover for the leaf at `index` in a tree of `size` leaves.
     ///
     /// # Errors
-    /// [`ProofError`] where the tree has no such leaf.
+    /// [`ProofError`] if the tree has no such leaf.
     pub fn new(index: u64, size: u64) -> Result<Self, ProofError> {
         let subtrees = Subtrees::new(inclusion_subtrees(index, size)?, size);
         Ok(Self { index, subtrees })
     }
 
-    /// Takes the next leaf. Leaves behind the tree's last are left out.
+    /// Adds the next leaf. Leaves beyond the tree's size are ignored.
     pub fn push(&mut self, leaf: LeafHash) {
         self.subtrees.push(leaf);
     }
 
-    /// Takes the next leaves as one perfect subtree. They come before the one that is proved.
+    /// Adds the next leaves as one perfect subtree. They must precede the leaf that is being proved.
     pub fn push_subtree(&mut self, root: Digest, leaves: u64) {
         let next = self.subtrees.seen;
         if let Some(tree) = self.subtrees.growing_at(next) {
@@ -258,7 +256,7 @@ impl InclusionProver {
     /// The proof.
     ///
     /// # Errors
-    /// [`ProofError::Leaves`] where there were too few.
+    /// [`ProofError::Leaves`] if there were too few.
     pub fn finish(self) -> Result<InclusionProof, ProofError> {
         let size = self.subtrees.size;
         InclusionProof::new(self.index, size, self.subtrees.roots()?)
@@ -273,16 +271,16 @@ pub struct ConsistencyProver {
 }
 
 impl ConsistencyProver {
-    /// A prover that a tree of `to` leaves continues its own first `from`.
+    /// Starts a proof that the first `from` leaves are a prefix of a tree with `to` leaves.
     ///
     /// # Errors
-    /// [`ProofError`] where `from` is 0 or larger than `to`.
+    /// [`ProofError`] if `from` is 0 or larger than `to`.
     pub fn new(from: u64, to: u64) -> Result<Self, ProofError> {
         let subtrees = Subtrees::new(consistency_subtrees(from, to)?, to);
         Ok(Self { from, subtrees })
     }
 
-    /// Takes the next leaf. Leaves behind the tree's last are left out.
+    /// Adds the next leaf. Leaves beyond the tree's size are ignored.
     pub fn push(&mut self, leaf: LeafHash) {
         self.subtrees.push(leaf);
     }
@@ -290,7 +288,7 @@ impl ConsistencyProver {
     /// The proof.
     ///
     /// # Errors
-    /// [`ProofError::Leaves`] where there were too few.
+    /// [`ProofError::Leaves`] if there were too few.
     pub fn finish(self) -> Result<ConsistencyProof, ProofError> {
         let size = self.subtrees.size;
         ConsistencyProof::new(self.from, size, self.subtrees.roots()?)

@@ -44,10 +44,10 @@ impl WholeTree {
         }
     }
 
-    /// That the leaf at `index` stands in this tree.
+    /// Returns the inclusion proof for the leaf at `index`.
     ///
     /// # Errors
-    /// [`ProofError`] where the tree has no such leaf.
+    /// [`ProofError`] if the tree has no such leaf.
     pub fn prove(&self, index: u64) -> Result<InclusionProof, ProofError> {
         let size = self.size();
         let out_of_range = ProofError::Index { size, found: index };
