@@ -1,4 +1,4 @@
-//! Public key exports: what a member hands to others so that they know its key.
+//! Public key files, which members exchange.
 
 use std::io::{self, Read};
 
@@ -13,7 +13,7 @@ use crate::values::key::PublicKey;
 pub struct PublicKeyExport {
     /// The key.
     pub key: PublicKey,
-    /// The key that signs for its holder's machines.
+    /// The holder's machine key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine_key: Option<PublicKey>,
     /// The holder's name for it.
@@ -22,13 +22,13 @@ pub struct PublicKeyExport {
     pub node: NodeId,
 }
 
-/// A text is no export.
+/// The text is not a public key export.
 #[derive(Debug, thiserror::Error)]
 pub enum ExportError {
     /// Longer than any export.
     #[error("expected a public key of at most 16384 bytes")]
     TooLong,
-    /// Something else.
+    /// It is malformed.
     #[error("expected a public key, as key show prints it: {0}")]
     Malformed(String),
     /// The text could not be read.
@@ -37,7 +37,7 @@ pub enum ExportError {
 }
 
 impl ExportError {
-    /// A stable code for programs.
+    /// The stable error code.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
@@ -63,10 +63,10 @@ impl PublicKeyExport {
         }
     }
 
-    /// Reads an export, never more than it needs.
+    /// Reads an export, up to the size limit.
     ///
     /// # Errors
-    /// [`ExportError`] where the text is too long or something else.
+    /// [`ExportError`] if the text is too long or malformed.
     pub fn read(source: impl Read) -> Result<Self, ExportError> {
         let mut text = Vec::new();
         let mut source = source.take(Self::MAX_BYTES as u64 + 1);
@@ -84,7 +84,7 @@ impl PublicKeyExport {
         Ok(export)
     }
 
-    /// The text with a line feed, as it stands in a file.
+    /// Returns the file's content, with a final line feed.
     #[must_use]
     pub fn to_line(&self) -> String {
         // Its parts are texts, which always have a JSON form.

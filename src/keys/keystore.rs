@@ -37,11 +37,11 @@ pub struct StoredKey {
     pub name: String,
     /// The checked export, with the algorithm, the public key and the node id.
     pub export: PublicKeyExport,
-    /// The way the private key is kept.
+    /// How the private key is stored.
     pub secret: StoredSecret,
 }
 
-/// The way a private key is kept.
+/// How a private key is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StoredSecret {
     /// In a file that needs no passphrase.
@@ -55,7 +55,7 @@ pub enum StoredSecret {
 /// A key can't be stored or read.
 #[derive(Debug, thiserror::Error)]
 pub enum KeyStoreError {
-    /// The name could not be a file name everywhere.
+    /// The name is not a portable file name.
     #[error(
         "expected a key name of 1 to {MAX_NAME_BYTES} letters, digits, '.', '_' or '-' that does \
          not start with '.' or '-', found {0:?}"
@@ -75,7 +75,7 @@ pub enum KeyStoreError {
         /// The mode that it should have.
         mode: u32,
     },
-    /// An empty passphrase protects nothing.
+    /// The passphrase is empty.
     #[error("the passphrase must not be empty")]
     EmptyPassphrase,
     /// The key is encrypted and no passphrase was given.
@@ -84,15 +84,15 @@ pub enum KeyStoreError {
     /// The passphrase does not open the key.
     #[error("the passphrase for the key {0} is wrong, or its file is damaged")]
     WrongPassphrase(String),
-    /// A file does not hold what its name promises.
+    /// A key file is malformed.
     #[error("{}: {problem}", path.display())]
     Malformed {
         /// The file.
         path: PathBuf,
-        /// The expectation.
+        /// What was expected.
         problem: String,
     },
-    /// The private key belongs to another public key than the one beside it.
+    /// The private key does not match the public key file.
     #[error("the files {0}.pem and {0}.pub.json do not belong together")]
     Mismatch(String),
     /// The key can't be made, written or used.
@@ -103,13 +103,13 @@ pub enum KeyStoreError {
     Io {
         /// The file or directory.
         path: PathBuf,
-        /// The system's reason.
+        /// The underlying error.
         source: io::Error,
     },
 }
 
 impl KeyStoreError {
-    /// A stable code for programs.
+    /// The stable error code.
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {
@@ -180,8 +180,8 @@ impl KeyStore {
         &self.dir
     }
 
-    /// The keys that sign for machines, each by the name of the one that votes. They have no passphrase: nobody is there to
-    /// type one (KEY-3).
+    /// The store of machine keys, each named after its voting key. They have no passphrase, because servers run
+    /// unattended (KEY-3).
     #[must_use]
     pub fn machine_keys(&self) -> Self {
         Self {
@@ -190,10 +190,10 @@ impl KeyStore {
         }
     }
 
-    /// Generates a key that votes and stores it, encrypted where there is a passphrase, and one for its holder's machines.
+    /// Generates and stores a voting key and a machine key. The voting key is encrypted if there is a passphrase.
     ///
     /// # Errors
-    /// As [`import`](Self::import), and `key.crypto` where the system gives no randomness.
+    /// As [`import`](Self::import), and `key.crypto` if the system gives no randomness.
     pub fn create(
         &self,
         name: &str,
@@ -207,7 +207,7 @@ impl KeyStore {
         self.store(name, &key, Some(&machine_key), passphrase)
     }
 
-    /// Stores a key under a new name, encrypted where there is a passphrase.
+    /// Stores a key under a new name, encrypted if there is a passphrase.
     ///
     /// Both files are durable when this returns; after an error neither is left. A crash in between
     /// can leave the public file alone, which [`list`](Self::list) shows as a missing secret.
@@ -224,7 +224,8 @@ impl KeyStore {
         self.store(name, key, None, passphrase)
     }
 
-    /// Reads a PEM private key from outside any store, whatever the file's mode, for [`import`](Self::import).
+    /// Reads a PEM private key for [`import`](Self::import), whatever the file's mode. OpenSSL's default forms are
+    /// accepted, plain or encrypted.
     ///
     /// # Errors
     /// `key.io`, `key.malformed` or `key.passphrase`.
@@ -235,7 +236,8 @@ impl KeyStore {
         let file = files::open(&files::resolve(path)).map_err(private_files::io_error(path))?;
         let text = read_secret(file, path)?;
         let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
-        decode(&path.to_string_lossy(), path, text.trim_ascii(), passphrase)
+        let pem = PrivateKeyPem::parse_foreign(text.trim_ascii());
+        decode(&path.to_string_lossy(), path, pem, passphrase)
     }
 
     fn store(
@@ -246,7 +248,7 @@ impl KeyStore {
         passphrase: Option<&str>,
     ) -> Result<PublicKeyExport, KeyStoreError> {
         check_name(name)?;
-        if passphrase.is_some_and(str::is_empty) {
+        if passphrase.map(pem::without_mark) == Some("") {
             return Err(KeyStoreError::EmptyPassphrase);
         }
         private_files::ensure_dir(&self.dir)?;
@@ -290,7 +292,7 @@ impl KeyStore {
     /// The keys by name. Reads the public files, and of private ones no more than the first line.
     ///
     /// # Errors
-    /// `key.malformed` where a public file is no export, `key.permissions`, `key.io`.
+    /// `key.malformed` if a public key file is malformed; `key.permissions` or `key.io`.
     pub fn list(&self) -> Result<Vec<StoredKey>, KeyStoreError> {
         self.names()?
             .into_iter()
@@ -317,12 +319,11 @@ impl KeyStore {
         })
     }
 
-    /// Reads a private key. Asks for the passphrase only where the key is encrypted; `None` stands
-    /// for "there is none to be had".
+    /// Loads a private key. `passphrase` is called only if the key is encrypted, and returns `None` if there is none.
     ///
     /// # Errors
     /// `key.name`, `key.not-found`, `key.permissions`, `key.passphrase`, `key.malformed`,
-    /// `key.io`, and `key.mismatch` where the private key is not that of the public file.
+    /// `key.io`, and `key.mismatch` if the private key is not that of the public file.
     pub fn load(
         &self,
         name: &str,
@@ -332,7 +333,7 @@ impl KeyStore {
         let path = self.secret_path(name)?;
         let file = private_files::open_key(&path).map_err(|error| not_found_error(name, error))?;
         let text = read_secret(file, &path)?;
-        let key = decode(name, &path, &text, passphrase)?;
+        let key = decode(name, &path, PrivateKeyPem::parse(&text), passphrase)?;
         if *key.public_key() != export.key {
             return Err(KeyStoreError::Mismatch(name.to_owned()));
         }
@@ -349,7 +350,7 @@ impl KeyStore {
         key: &SigningKey,
         passphrase: Option<&str>,
     ) -> Result<(), KeyStoreError> {
-        if passphrase.is_some_and(str::is_empty) {
+        if passphrase.map(pem::without_mark) == Some("") {
             return Err(KeyStoreError::EmptyPassphrase);
         }
         if self.public(name)?.key != *key.public_key() {
@@ -366,7 +367,7 @@ impl KeyStore {
         Ok(replace().map_err(private_files::io_error(&path))?)
     }
 
-    /// The name of a public key, where the store has it; the first in order of several.
+    /// Returns the name under which a public key is stored. If there are several, it returns the first.
     ///
     /// # Errors
     /// As [`list`](Self::list).
@@ -478,7 +479,7 @@ fn secret_status(path: &Path) -> Result<StoredSecret, KeyStoreError> {
 fn decode(
     name: &str,
     path: &Path,
-    text: &[u8],
+    pem: Result<PrivateKeyPem, PemError>,
     passphrase: impl FnOnce() -> io::Result<Option<Zeroizing<String>>>,
 ) -> Result<SigningKey, KeyStoreError> {
     let failed = |error: PemError| match error {
@@ -489,7 +490,7 @@ fn decode(
             problem: error.to_string(),
         },
     };
-    let secret = PrivateKeyPem::parse(text).map_err(failed)?;
+    let secret = pem.map_err(failed)?;
     if !secret.is_encrypted() {
         return secret.into_key().map_err(failed);
     }

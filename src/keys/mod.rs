@@ -1,9 +1,8 @@
-//! Keys and what is done with them: ML-DSA signing and checking, key files, public key exports
-//! and the signing journal.
+//! ML-DSA signing and verification, key files, and the signing journal.
 //!
-//! The rules know signatures only through [`SignatureVerifier`](crate::values::key::SignatureVerifier),
-//! which [`MlDsaVerifier`] implements. Whoever signs does so through a [`SigningJournal`], so that
-//! a retry, a restored backup or a changed mind never turns an honest node into an equivocator.
+//! The rules verify signatures through [`SignatureVerifier`](crate::values::key::SignatureVerifier), which
+//! [`MlDsaVerifier`] implements. Signing goes through a [`SigningJournal`], so that a retry, a restored backup or a
+//! changed vote never makes an honest member equivocate.
 
 #![allow(
     clippy::disallowed_methods,

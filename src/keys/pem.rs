@@ -16,13 +16,18 @@ mod passphrase;
 /// RFC 7468, section 11.
 const ENCRYPTED_LABEL: &str = "ENCRYPTED PRIVATE KEY";
 
+const BYTE_ORDER_MARK: &str = "\u{feff}";
+
 /// Why a private key can't be written or read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum PemError {
     #[error("expected PEM with a PRIVATE KEY or an ENCRYPTED PRIVATE KEY")]
     Pem,
     #[cfg(feature = "passphrases")]
-    #[error("expected PBES2 encryption with AES-256-CBC and scrypt (N = 16384, r = 8, p = 5)")]
+    #[error(
+        "expected PBES2 encryption with AES-256-CBC and scrypt (N = 16384, r = 8, p = 5); \
+        `openssl pkey -in FILE -out PLAIN` decrypts other schemes"
+    )]
     Scheme,
     #[cfg(feature = "passphrases")]
     #[error("the system random number generator failed")]
@@ -36,18 +41,23 @@ pub(super) enum PemError {
     #[cfg(feature = "passphrases")]
     #[error("the passphrase is wrong, or the file is damaged")]
     Passphrase,
+    #[error(
+        "expected an ML-DSA private key that includes its seed; create one with \
+         `openssl genpkey -algorithm ML-DSA-65 -provparam ml-dsa.output_formats=seed-only`"
+    )]
+    Foreign,
     #[error(transparent)]
     Key(#[from] SigningKeyError),
 }
 
-/// Writes a key as PEM, encrypted where there is a passphrase.
+/// Writes a key as PEM, encrypted if there is a passphrase.
 pub(super) fn encode(
     key: &SigningKey,
     passphrase: Option<&str>,
 ) -> Result<Zeroizing<String>, PemError> {
     let der = key.to_pkcs8_der()?;
     let (label, document) = match passphrase {
-        Some(passphrase) => (ENCRYPTED_LABEL, encrypt(&der, passphrase)?),
+        Some(passphrase) => (ENCRYPTED_LABEL, encrypt(&der, without_mark(passphrase))?),
         None => (
             PrivateKeyInfoRef::PEM_LABEL,
             SecretDocument::try_from(der.as_slice()).map_err(|_| SigningKeyError::Encode)?,
@@ -58,7 +68,12 @@ pub(super) fn encode(
         .map_err(|_| SigningKeyError::Encode.into())
 }
 
-/// Returns whether PEM text starts like an encrypted key; `None` where it starts like no key.
+/// An editor's byte-order mark is not part of the passphrase in a file.
+pub(super) fn without_mark(passphrase: &str) -> &str {
+    passphrase.trim_start_matches(BYTE_ORDER_MARK)
+}
+
+/// Returns whether PEM text starts like an encrypted key; `None` if it starts like no key.
 pub(super) fn is_encrypted(start: &[u8]) -> Option<bool> {
     [
         (PrivateKeyInfoRef::PEM_LABEL, false),
@@ -73,6 +88,8 @@ pub(super) fn is_encrypted(start: &[u8]) -> Option<bool> {
 pub(super) struct PrivateKeyPem {
     der: SecretDocument,
     encrypted: bool,
+    /// Another program may have written it, in a form that a key store never holds.
+    is_foreign: bool,
 }
 
 impl PrivateKeyPem {
@@ -84,7 +101,17 @@ impl PrivateKeyPem {
         if !encrypted && label != PrivateKeyInfoRef::PEM_LABEL {
             return Err(PemError::Pem);
         }
-        Ok(Self { der, encrypted })
+        Ok(Self {
+            der,
+            encrypted,
+            is_foreign: false,
+        })
+    }
+
+    /// Like [`parse`](Self::parse), but also accepts OpenSSL's defaults.
+    pub(super) fn parse_foreign(text: &[u8]) -> Result<Self, PemError> {
+        let is_foreign = true;
+        Self::parse(text).map(|pem| Self { is_foreign, ..pem })
     }
 
     /// Returns whether the key needs a passphrase.
@@ -94,17 +121,28 @@ impl PrivateKeyPem {
 
     /// The key of a plain file.
     pub(super) fn into_key(self) -> Result<SigningKey, PemError> {
-        Ok(SigningKey::from_pkcs8_der(self.der.as_bytes())?)
+        self.key_in(&self.der)
     }
 
     /// The key of an encrypted file.
     pub(super) fn decrypt(self, passphrase: &str) -> Result<SigningKey, PemError> {
-        let der = decrypt(self.der.as_bytes(), passphrase)?;
-        Ok(SigningKey::from_pkcs8_der(der.as_bytes())?)
+        let open = |passphrase: &str| decrypt(self.der.as_bytes(), passphrase, self.is_foreign);
+        let passphrase = without_mark(passphrase);
+        // Earlier releases and OpenSSL encrypt with the mark.
+        let marked = Zeroizing::new([BYTE_ORDER_MARK, passphrase].concat());
+        self.key_in(&open(passphrase).or_else(|_| open(&marked))?)
+    }
+
+    fn key_in(&self, der: &SecretDocument) -> Result<SigningKey, PemError> {
+        if self.is_foreign {
+            SigningKey::from_foreign_pkcs8_der(der.as_bytes()).map_err(|_| PemError::Foreign)
+        } else {
+            Ok(SigningKey::from_pkcs8_der(der.as_bytes())?)
+        }
     }
 }
 
-/// Programs that have no keys under a passphrase do without the cryptography for them.
+/// Stubs for builds without the `passphrases` feature.
 #[cfg(not(feature = "passphrases"))]
 mod without {
     use super::{PemError, SecretDocument};
@@ -113,7 +151,7 @@ mod without {
         Err(PemError::Unsupported)
     }
 
-    pub(super) const fn decrypt(_: &[u8], _: &str) -> Result<SecretDocument, PemError> {
+    pub(super) const fn decrypt(_: &[u8], _: &str, _: bool) -> Result<SecretDocument, PemError> {
         Err(PemError::Unsupported)
     }
 }

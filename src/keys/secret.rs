@@ -1,4 +1,4 @@
-//! Secrets of a user: files of 32 random bytes that nobody else can read.
+//! Private files that hold a random 32-byte secret.
 
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
@@ -37,13 +37,13 @@ pub enum SecretError {
     Io {
         /// The file or directory.
         path: PathBuf,
-        /// The system's reason.
+        /// The underlying error.
         source: io::Error,
     },
 }
 
 impl SecretError {
-    /// A stable code for programs.
+    /// The stable error code.
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {
@@ -64,10 +64,10 @@ impl From<PrivateFileError> for SecretError {
     }
 }
 
-/// The secret with a name in a directory; both are made where they are missing.
+/// Reads the named secret, and creates it and its directory if they are missing.
 ///
 /// # Errors
-/// [`SecretError`] where it can't be read, made, or is open to others.
+/// [`SecretError`] if it can't be read, made, or is open to others.
 pub fn existing_or_new(dir: &Path, name: &str) -> Result<SecretBytes, SecretError> {
     let dir = files::resolve(dir);
     private_files::ensure_dir(&dir)?;

@@ -1,4 +1,4 @@
-//! Keys from seeds, for tests and simulations: real ones, and stand-ins where very much is signed.
+//! Keys derived from seeds, for tests and simulations. They make real signatures, or fast stand-ins.
 
 #![allow(
     clippy::expect_used,
@@ -22,10 +22,10 @@ use crate::values::key::{KeyAlgorithm, PublicKey, Signature, SignatureVerifier};
 pub enum SignatureMode {
     /// Digests that anybody could compute: fast, and refused by every real verifier.
     StandIn,
-    /// ML-DSA, as nodes sign: another signature each time.
+    /// Real, randomized ML-DSA signatures.
     MlDsa(KeyAlgorithm),
-    /// The deterministic variant of ML-DSA (FIPS 204, section 3.4): the same bytes each time, which
-    /// every verifier accepts. For ledgers that are written once more and must come out the same.
+    /// The deterministic variant of ML-DSA (FIPS 204, section 3.4), which every verifier accepts. Use it for ledgers
+    /// that must be reproducible.
     Deterministic(KeyAlgorithm),
 }
 
@@ -39,7 +39,7 @@ impl SignatureMode {
         }
     }
 
-    /// The same verifier for any thread, as a ledger takes it.
+    /// The same verifier as a shared value, for opening a ledger.
     #[must_use]
     pub fn shared_verifier(self) -> Arc<dyn SignatureVerifier + Send + Sync> {
         match self {
@@ -51,8 +51,7 @@ impl SignatureMode {
 
 /// Accepts stand-in signatures: SHA-256 of the raw public key and the message.
 ///
-/// Anybody can make one for any key. What it keeps of a signature is that it fits one key and one
-/// message only, which is all that the rules rely on.
+/// Anyone can forge them. They are bound to one key and one message, which is the only property that the rules rely on.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct StandInVerifier;
 
@@ -93,7 +92,7 @@ type SignBytes = dyn Fn(&[u8]) -> Vec<u8> + Send + Sync;
 static SIGNERS: Mutex<BTreeMap<(SignatureMode, usize), SeededKey>> = Mutex::new(BTreeMap::new());
 
 impl SeededKey {
-    /// The signer of a number, always with the same key.
+    /// Returns the signer with this number. Its key is always the same.
     ///
     /// # Panics
     /// If the cryptographic library refuses the seed.
@@ -205,10 +204,10 @@ impl SeededKey {
         statement.with_signature(signature)
     }
 
-    /// As [`sign`](Self::sign), for content that somebody else chose.
+    /// Like [`sign`](Self::sign), but returns an error for invalid content.
     ///
     /// # Errors
-    /// [`StatementError`] where the content has no canonical form or is too long.
+    /// [`StatementError`] if the content has no canonical form or is too long.
     pub fn try_sign<T: StatementContent>(&self, content: T) -> Result<Signed<T>, StatementError> {
         Ok(self.sign_statement(Statement::new(content)?))
     }

@@ -25,7 +25,7 @@ pub struct SigningKey {
 /// The cryptographic library refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SigningKeyError {
-    /// No key could be made, for instance because the system gives no randomness.
+    /// Key generation failed, for example because the system has no randomness.
     #[error("could not generate a {0} key")]
     Generate(KeyAlgorithm),
     /// The bytes are not PKCS#8 in seed form.
@@ -46,7 +46,7 @@ impl SigningKey {
     /// Makes a new key from the system's randomness.
     ///
     /// # Errors
-    /// [`SigningKeyError::Generate`] where the system gives none.
+    /// [`SigningKeyError::Generate`] if the system gives none.
     pub fn generate(algorithm: KeyAlgorithm) -> Result<Self, SigningKeyError> {
         let pair = PqdsaKeyPair::generate(signing(algorithm))
             .map_err(|_| SigningKeyError::Generate(algorithm))?;
@@ -55,11 +55,11 @@ impl SigningKey {
 
     /// Derives the key of a seed, always the same one.
     ///
-    /// For tests and simulations: whoever knows or guesses the seed has the key. Real keys come
-    /// from [`generate`](Self::generate).
+    /// Use this only in tests and simulations, because anyone who knows the seed has the key. Real keys come from
+    /// [`generate`](Self::generate).
     ///
     /// # Errors
-    /// [`SigningKeyError::Generate`] where the library refuses the seed.
+    /// [`SigningKeyError::Generate`] if the library refuses the seed.
     pub fn from_seed(
         algorithm: KeyAlgorithm,
         seed: &[u8; SEED_BYTES],
@@ -75,23 +75,29 @@ impl SigningKey {
     /// [`SigningKeyError::Malformed`] for anything else: other algorithms, expanded keys,
     /// attributes, bytes after the end.
     pub fn from_pkcs8_der(der: &[u8]) -> Result<Self, SigningKeyError> {
+        let key = Self::from_foreign_pkcs8_der(der)?;
+        if key.to_pkcs8_der()?.as_slice() != der {
+            return Err(SigningKeyError::Malformed);
+        }
+        Ok(key)
+    }
+
+    /// Also reads the form with both the seed and the expanded key, which OpenSSL writes by default.
+    pub(super) fn from_foreign_pkcs8_der(der: &[u8]) -> Result<Self, SigningKeyError> {
         let malformed = SigningKeyError::Malformed;
         let info = PrivateKeyInfoRef::try_from(der).map_err(|_| malformed)?;
         let algorithm = algorithm_of(info.algorithm.oid).ok_or(malformed)?;
         let pair = PqdsaKeyPair::from_pkcs8(signing(algorithm), der).map_err(|_| malformed)?;
         let key = Self::of_pair(algorithm, pair)?;
-        // The library also reads other forms and overlooks what follows the key.
-        let canonical = key.to_pkcs8_der().map_err(|_| malformed)?;
-        if canonical.as_slice() != der {
-            return Err(malformed);
-        }
+        // A key without its seed could sign, but could not be stored.
+        key.to_pkcs8_der().map_err(|_| malformed)?;
         Ok(key)
     }
 
     /// Writes the key as PKCS#8 DER in seed form (RFC 9881, section 6), which OpenSSL 3.5 reads.
     ///
     /// # Errors
-    /// [`SigningKeyError::Encode`] where the library can't.
+    /// [`SigningKeyError::Encode`] if the library can't.
     pub fn to_pkcs8_der(&self) -> Result<Zeroizing<Vec<u8>>, SigningKeyError> {
         let document = self
             .pair
@@ -121,11 +127,10 @@ impl SigningKey {
     /// Signs bytes as they are, with the empty FIPS 204 context. Randomized: every call gives
     /// another signature.
     ///
-    /// Returns what a node says in a ledger is signed as a [`Statement`] instead, which binds the signature
-    /// to a purpose.
+    /// For a ledger, sign a [`Statement`] instead, which binds the signature to its purpose.
     ///
     /// # Errors
-    /// [`SigningKeyError::Sign`] where the library can't.
+    /// [`SigningKeyError::Sign`] if the library can't.
     pub fn sign_message(&self, message: &[u8]) -> Result<Signature, SigningKeyError> {
         let mut bytes = vec![0; self.public_key.algorithm().signature_bytes()];
         let written = self
@@ -142,7 +147,7 @@ impl SigningKey {
     /// journal](super::SigningJournal) instead, which calls this.
     ///
     /// # Errors
-    /// [`SigningKeyError::Sign`] where the library can't.
+    /// [`SigningKeyError::Sign`] if the library can't.
     pub fn sign<T: StatementContent>(
         &self,
         statement: Statement<T>,
@@ -267,6 +272,8 @@ mod tests {
             let der = pkcs8(&key, &private_key);
             assert!(PqdsaKeyPair::from_pkcs8(&ML_DSA_44_SIGNING, &der).is_ok());
             assert_eq!(SigningKey::from_pkcs8_der(&der).is_ok(), accepted);
+            let imported = SigningKey::from_foreign_pkcs8_der(&der);
+            assert_eq!(imported.is_ok(), private_key[0] != 0x04, "needs the seed");
         }
     }
 

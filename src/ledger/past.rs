@@ -25,7 +25,7 @@ impl FromStr for HistoryPoint {
         if let Ok(seq) = text.parse() {
             return Ok(Self::Seq(seq));
         }
-        Timestamp::parse_rfc3339(text).map(Self::Time).map_err(|_| {
+        Timestamp::parse_typed(text).map(Self::Time).map_err(|_| {
             "expected an entry number such as 12, or a time such as 2026-05-04T09:30:00Z".to_owned()
         })
     }

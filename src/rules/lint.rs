@@ -1,5 +1,5 @@
-//! Remarks on a group's weights and requirements, made before founders sign, before each decision that changes them, and
-//! whenever somebody asks.
+//! Warnings about a group's weights and policy. They are shown before founding, before decisions that change either,
+//! and on request.
 
 use std::collections::BTreeSet;
 
@@ -13,8 +13,9 @@ use super::preview::percent;
 use super::state::State;
 use crate::values::id::{ProposalId, Subject};
 use crate::values::scope::{ScopeDimension, ScopeKey};
+use crate::values::time::Timestamp;
 
-/// Something that a group should know about itself, in a sentence (CON-26).
+/// A risk in a group's weights or policy. It displays as a sentence (CON-26).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Remark {
     /// One member has more than half of the weight.
@@ -24,7 +25,7 @@ pub enum Remark {
     Indispensable {
         /// The member.
         name: String,
-        /// Its part of the weight.
+        /// Its share of the weight.
         share: String,
     },
     /// The others can't replace a member's key.
@@ -33,7 +34,7 @@ pub enum Remark {
         /// The member.
         name: String,
     },
-    /// One member can stop grants, and its own removal.
+    /// One member can veto every grant, and its own removal.
     #[error("{name} alone can block every grant and its own removal.")]
     Veto {
         /// The member.
@@ -45,7 +46,7 @@ pub enum Remark {
         /// The member.
         name: String,
     },
-    /// Whoever writes the ledger has left.
+    /// The host is no longer a member.
     #[error("{name} is still the host but no longer a member: fail over to another host.")]
     Host {
         /// Its name.
@@ -68,7 +69,7 @@ pub enum Remark {
 }
 
 impl State {
-    /// Returns what follows from the weights, the members and the policy of today.
+    /// Returns the risks in the current members, weights and policy.
     #[must_use]
     pub fn remarks(&self) -> Vec<Remark> {
         let total = self.members.total_weight();
@@ -79,6 +80,37 @@ impl State {
             .chain(self.missing_roles())
             .chain(self.absent_host())
             .collect()
+    }
+
+    /// Returns the [remarks](Self::remarks) as sentences, followed by the vetoes that roles give.
+    #[must_use]
+    pub fn lint(&self) -> Vec<String> {
+        let remarks = self.remarks().into_iter().map(|remark| remark.to_string());
+        remarks.chain(self.role_vetoes()).collect()
+    }
+
+    /// If a requirement needs every holder of a role, each of them has a veto, whatever its weight.
+    fn role_vetoes(&self) -> Vec<String> {
+        let mut vetoes = Vec::new();
+        if self.members.iter().count() < 2 {
+            return vetoes;
+        }
+        for requirement in &self.policy.requirements {
+            for (role, needed) in &requirement.roles {
+                let members = self.members.iter().map(|(_, member)| member);
+                let holders = members.filter(|member| member.roles.contains(role));
+                let names: Vec<&str> = holders.map(|member| member.name.as_str()).collect();
+                if names.is_empty() || names.len() != *needed as usize {
+                    continue;
+                }
+                let who = if names.len() == 1 { "has" } else { "have" };
+                let (names, name) = (names.join(" and "), &requirement.name);
+                vetoes.push(format!(
+                    "Only {names} {who} the role {role}, which is a veto on every grant that the requirement {name} covers."
+                ));
+            }
+        }
+        vetoes
     }
 
     fn absent_host(&self) -> Option<Remark> {
@@ -112,6 +144,7 @@ impl State {
             return stopped
                 .chain(self.unknown_values(terms))
                 .chain(uncounted)
+                .chain(terms.expires_at.and_then(midnight_expiry))
                 .collect();
         }
         if let Some(subject) = stopped_by(action).filter(|it| self.never_heard_of(it)) {
@@ -128,8 +161,8 @@ impl State {
         };
         let mut after = self.clone();
         after.carry_out(&event);
-        let known = self.remarks();
-        let new = after.remarks().into_iter().filter(|it| !known.contains(it));
+        let known = self.lint();
+        let new = after.lint().into_iter().filter(|it| !known.contains(it));
         new.map(|it| format!("If this passes: {it}")).collect()
     }
 
@@ -210,6 +243,15 @@ impl State {
             })
         })
     }
+}
+
+/// An end date without a time is read as the start of that day, while people often mean its end.
+fn midnight_expiry(end: Timestamp) -> Option<String> {
+    let end = end.to_string();
+    let day = end.strip_suffix("T00:00:00.000000Z")?;
+    Some(format!(
+        "This ends at the start of {day} (UTC), so it does not cover that day."
+    ))
 }
 
 /// The subject whose grants an action ends or suspends.

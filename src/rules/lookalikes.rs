@@ -94,10 +94,16 @@ fn list_warnings(proposed: &[&Scope], required: &[&Scope]) -> Vec<String> {
             missed = missed.or(listed);
             pairs.push(format!("{key}={}", listed.unwrap_or(part)));
         }
-        if let Some(missed) = missed {
-            let pairs = pairs.join(", ");
-            found.push(format!("The {key} {value:?} is one value, so the requirements for {missed:?} do not apply to it. If you meant a list, write: {pairs}"));
-        }
+        let consequence = match missed {
+            Some(missed) => format!(", so the requirements for {missed:?} do not apply to it"),
+            // A distinguished name, such as `cn=a,ou=b`, is not a list.
+            None if value.contains('=') => continue,
+            None => String::new(),
+        };
+        let pairs = pairs.join(", ");
+        found.push(format!(
+            "The {key} {value:?} is one value{consequence}. If you meant a list, write: {pairs}"
+        ));
     }
     found
 }

@@ -1,4 +1,4 @@
-//! Previews of actions in words, made from the terms that are signed, never from a title.
+//! Describes actions for signers. The text comes from the signed terms, never from the title.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
@@ -17,7 +17,7 @@ use crate::values::scope::{Scope, ScopeDimension};
 use crate::values::slug::Slug;
 use crate::values::time::Seconds;
 
-/// A preview that everybody sees before signing (CON-25).
+/// What a member sees before signing (CON-25).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct Preview {
@@ -25,11 +25,11 @@ pub struct Preview {
     pub sentence: String,
     /// Its changes.
     pub changes: Vec<PreviewedChange>,
-    /// Sentences about what it would mean for the group, and what looks like a mistake.
+    /// Warnings about consequences for the group and about likely mistakes.
     pub warnings: Vec<String>,
 }
 
-/// A row of a preview. A dash stands for nothing.
+/// A row of a preview's table. A dash means that there is no value.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct PreviewedChange {
@@ -266,7 +266,7 @@ impl State {
         let find = |policy: &Policy, name: &Slug| {
             let mut all = policy.requirements.iter();
             all.find(|it| it.name == *name)
-                .map_or_else(|| NOTHING.to_owned(), said)
+                .map_or_else(|| NOTHING.to_owned(), ToString::to_string)
         };
         let all = &names(&self.policy) | &names(policy);
         let rows = all
@@ -282,7 +282,7 @@ impl State {
     }
 }
 
-/// The fingerprint of a key for people who compare it: enough of it that nobody makes another key with the same.
+/// Returns a 64-bit fingerprint of a key, for people to compare.
 #[must_use]
 pub fn fingerprint(key: &PublicKey) -> String {
     let digits = key.fingerprint().to_string();
@@ -326,17 +326,19 @@ fn limits(scope: &Scope) -> impl Iterator<Item = String> {
     })
 }
 
-/// A requirement in words.
-fn said(requirement: &Requirement) -> String {
-    let kinds: Vec<&str> = requirement.kinds.iter().map(|it| it.name()).collect();
-    let mut said = format!("for {}", kinds.join(", "));
-    for limit in limits(&requirement.scope) {
-        let _ = write!(said, ", {limit}");
+/// Describes where the requirement applies and everything that it requires.
+impl fmt::Display for Requirement {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kinds: Vec<&str> = self.kinds.iter().map(|kind| kind.name()).collect();
+        write!(f, "for {}", kinds.join(", "))?;
+        for limit in limits(&self.scope) {
+            write!(f, ", {limit}")?;
+        }
+        write!(f, ": {}", self.rule())
     }
-    format!("{said}: {}", requirement.rule())
 }
 
-/// All that the rule asks for, in words.
+/// Describes all of the rule's conditions.
 impl fmt::Display for Rule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut approval = Vec::new();
@@ -372,7 +374,7 @@ impl fmt::Display for Rule {
     }
 }
 
-/// A length of time in its largest whole unit.
+/// Formats a duration in the largest unit that divides it.
 #[must_use]
 pub fn duration(time: Seconds) -> String {
     let units = [
@@ -388,7 +390,7 @@ pub fn duration(time: Seconds) -> String {
     format!("{count} {name}{plural}")
 }
 
-/// A part in percent with one digit, rounded down: nobody is shown more than there is.
+/// Formats a share as a percentage with one decimal, rounded down so that it never overstates.
 #[must_use]
 pub fn percent(part: u64, whole: u64) -> String {
     let thousandths = u128::from(part) * 1_000 / u128::from(whole.max(1));

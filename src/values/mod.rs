@@ -1,6 +1,6 @@
-//! Values that everything else speaks in: ids, times, weights, scopes, digests, canonical JSON, Merkle trees.
+//! Basic value types: ids, times, weights, scopes, digests, canonical JSON and Merkle trees.
 //!
-//! A value that exists is well-formed: it can't be made from anything else.
+//! Constructors validate their input, so every value is well-formed.
 
 pub(crate) mod artifact_scope;
 pub mod canonical;
@@ -16,6 +16,7 @@ pub mod share;
 pub mod slug;
 pub mod text;
 pub mod time;
+mod typed_time;
 pub mod weight;
 
 /// The largest integer anywhere in a ledger: 2^53 − 1, which JavaScript and `jq` read exactly (TEXT-1).

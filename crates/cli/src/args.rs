@@ -78,7 +78,7 @@ pub struct GlobalArgs {
     #[arg(long, global = true, value_name = "FILE")]
     pub passphrase_file: Option<PathBuf>,
     /// Use this time instead of the clock: for rehearsals, or to confirm the time without a prompt.
-    #[arg(long, global = true, value_name = "RFC3339", value_parser = Timestamp::parse_rfc3339)]
+    #[arg(long, global = true, value_name = "RFC3339", value_parser = Timestamp::parse_typed)]
     pub now: Option<Timestamp>,
     /// The timeout for the write lock, in seconds.
     #[arg(long, global = true, value_name = "SECONDS")]
@@ -131,7 +131,7 @@ pub enum CliCommand {
     /// Review and sign a founding.
     #[command(subcommand, after_long_help = help!("  althing founding show founding.json\n  althing founding sign founding.json --as clinic"))]
     Founding(commands::founding::FoundingCommand),
-    /// Propose something to the group.
+    /// Propose to allow, renew, revoke or freeze something, or to change the group.
     #[command(subcommand, after_long_help = commands::propose::EXAMPLES)]
     Propose(Box<commands::propose::ProposeCommand>),
     /// Vote on a proposal, or change your vote.
@@ -146,8 +146,11 @@ pub enum CliCommand {
     #[command(subcommand, after_long_help = help!("  althing proposal list --status open\n  althing proposal show 3f2a91c0"))]
     Proposal(commands::proposal::ProposalCommand),
     /// List and show members.
-    #[command(subcommand, after_long_help = help!("  althing node list\n  althing node show clinic"))]
-    Node(commands::node::NodeCommand),
+    #[command(visible_alias = "node", after_long_help = help!("  althing members\n  althing members show clinic"))]
+    Members {
+        #[command(subcommand)]
+        command: Option<commands::node::NodeCommand>,
+    },
     /// Check a model or agent: exit code 0 means allowed, 3 denied.
     Check(commands::check::CheckArgs),
     /// Run a command, and stop it when its model or agent is no longer allowed.
@@ -162,9 +165,12 @@ pub enum CliCommand {
     Override(commands::operator::OverrideArgs),
     /// Print the digest of a model's files, for use in a grant.
     Artifact(artifact::ArtifactArgs),
-    /// List grants.
-    #[command(subcommand, after_long_help = help!("  althing authorization list"))]
-    Authorization(commands::authorization::AuthorizationCommand),
+    /// List the grants: what may run, where and until when.
+    #[command(visible_alias = "authorization", after_long_help = help!("  althing grants\n  althing grants list --at 2026-05-04"))]
+    Grants {
+        #[command(subcommand)]
+        command: Option<commands::authorization::AuthorizationCommand>,
+    },
     /// Show the requirements for grants, and what they mean for the group.
     #[command(subcommand, after_long_help = help!("  althing policy show\n  althing policy lint policy.json"))]
     Policy(commands::policy::PolicyCommand),

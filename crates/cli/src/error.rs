@@ -121,7 +121,7 @@ impl From<Refusal> for CliError {
         let here = match refusal {
             Refusal::NothingChanges => Some("say what changes: --weight, --name, --role, --domain"),
             Refusal::NotFrozen => Some("`althing status` shows what is frozen"),
-            Refusal::UnknownGrant => Some("`althing authorization list` shows the grants"),
+            Refusal::UnknownGrant => Some("`althing grants` shows the grants"),
             _ => None,
         };
         failure.hint = refusal.hint().or(here).map(str::to_owned);
@@ -138,7 +138,7 @@ impl From<SignError> for CliError {
                 let hint = if was_known {
                     "sign with the replacement key: `althing key list`"
                 } else {
-                    "`althing node list` shows the members, `althing key list` your keys"
+                    "`althing members` shows the members, `althing key list` your keys"
                 };
                 Self::new(ExitReason::NoAuthority, code, text).hint(hint)
             }

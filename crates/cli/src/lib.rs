@@ -9,6 +9,7 @@
     reason = "the command line is where clock, files, environment and chance come in"
 )]
 
+mod address;
 mod args;
 mod artifact;
 mod commands;
@@ -54,7 +55,12 @@ pub fn main_with_version(version: &'static str) -> ExitCode {
     if let Some(code) = enforcement::helpers::main() {
         return code;
     }
-    let matches = overview::command().version(version).try_get_matches();
+    // Clap answers `help` and `--help` alike, but only the former lists every command.
+    let command = match std::env::args_os().any(|argument| argument == "help") {
+        true => overview::complete(),
+        false => overview::daily(),
+    };
+    let matches = command.version(version).try_get_matches();
     let arguments = match matches.and_then(|matches| CliArgs::from_arg_matches(&matches)) {
         Ok(arguments) => arguments,
         Err(rejection) => match first_release::retry(rejection) {
@@ -84,7 +90,7 @@ fn usage_error(usage: &clap::Error) -> ExitCode {
         let _ = write!(
             anstream::stderr(),
             "{}",
-            overview::command().render_help().ansi()
+            overview::daily().render_help().ansi()
         );
         return ExitReason::Usage.into();
     }
@@ -123,7 +129,7 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         CliCommand::RotateKey(it) => commands::rotate_key::run(&it, session, output),
         CliCommand::Submit(it) => commands::submit::run(&it, session, output),
         CliCommand::Proposal(it) => commands::proposal::run(&it, session, output),
-        CliCommand::Node(it) => commands::node::run(&it, session, output),
+        CliCommand::Members { command } => commands::node::run(command.as_ref(), session, output),
         CliCommand::Check(it) => commands::check::run(&it, session, output),
         CliCommand::Run(args) => enforcement::run::run(&args, session),
         CliCommand::Mcp(args) => enforcement::mcp::run(&args, session),
@@ -131,7 +137,9 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         CliCommand::Unblock(args) => commands::operator::unblock(&args, session, output),
         CliCommand::Override(args) => commands::operator::set_override(&args, session, output),
         CliCommand::Artifact(it) => artifact::run(&it, output),
-        CliCommand::Authorization(it) => commands::authorization::run(&it, session, output),
+        CliCommand::Grants { command } => {
+            commands::authorization::run(command.as_ref(), session, output)
+        }
         CliCommand::Policy(it) => commands::policy::run(&it, session, output),
         CliCommand::Evidence(it) => commands::evidence::run(&it, session, output),
         CliCommand::Log(it) => commands::log::run(&it, session, output),

@@ -8,7 +8,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("Get started", "demo key init founding join invite"),
     ("Decide", "status propose vote withdraw submit inventory"),
     ("Enforce", "check run mcp block unblock artifact receipt"),
-    ("Inspect", "proposal node authorization policy evidence log"),
+    ("Inspect", "proposal members grants policy evidence log"),
     ("Record usage", "record records"),
     ("Audit", "verify report checkpoint replay diff export"),
     (
@@ -17,36 +17,89 @@ const GROUPS: [(&str, &str); 7] = [
     ),
 ];
 
-/// The argument parser, with the grouped list in place of clap's flat one.
-pub fn command() -> Command {
+const DAILY: [(&str, &str); 2] = [
+    (
+        "Daily work",
+        "status propose vote proposal grants members check run block",
+    ),
+    ("Get started", "demo key init join serve"),
+];
+
+const FIRST_STEPS: &str = "\
+Examples:
+  # Found a group. Founders on other machines: see `althing init --help`.
+  althing key new ada    # and likewise bea and cid
+  althing init --name Clinics --founder ada --founder bea --founder cid
+
+  # Approve a model for production. Members vote until it has passed.
+  althing propose authorize-model triage --scope environment=prod --duration 90d \\
+      --title 'Triage 1.2' --approve --as ada
+  althing vote triage approve --as bea
+  althing check triage --kind model --context environment=prod
+
+  # Renew it, or stop it for good. Each is another vote.
+  althing propose renew triage --approve --as ada
+  althing propose revoke-model triage --title 'Unsafe' --approve --as ada
+
+Common options:
+  --ledger DIR   The ledger's directory [default: ./althing-ledger]
+  --json         Print JSON instead of text
+  --version      Print the version
+
+`althing COMMAND --help` explains a command, with examples.
+`althing help` lists all commands, global options and exit codes.";
+
+/// The argument parser, whose help shows only the commands of daily work.
+pub fn daily() -> Command {
     let command = CliArgs::command();
-    let styles = command.get_styles();
-    let (header, literal) = (styles.get_header(), styles.get_literal());
-    let section = |title: &str, commands: &[&Command]| {
-        let mut text = format!("{header}{title}:{header:#}\n");
-        for command in commands {
-            let name = command.get_name();
-            let about = command.get_about().unwrap_or_default();
-            text += &format!("  {literal}{name:<14}{literal:#} {about}\n");
-        }
-        text + "\n"
-    };
-    let mut rest: Vec<&Command> = command.get_subcommands().collect();
-    rest.retain(|command| !command.is_hide_set());
-    let mut list = String::new();
-    for (title, names) in GROUPS {
-        let group = names.split(' ').filter_map(|name| {
-            let index = rest.iter().position(|command| command.get_name() == name)?;
-            Some(rest.remove(index))
-        });
-        list += &section(title, &group.collect::<Vec<_>>());
-    }
-    list += &section("Other", &rest);
+    let list: String = DAILY
+        .iter()
+        .map(|(title, names)| section(&command, title, names.split(' ')))
+        .collect();
+    command.help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{list}{FIRST_STEPS}"
+    ))
+}
+
+/// The argument parser, whose help lists every command.
+pub fn complete() -> Command {
+    let command = CliArgs::command();
+    let mut list: String = GROUPS
+        .iter()
+        .map(|(title, names)| section(&command, title, names.split(' ')))
+        .collect();
+    let grouped: Vec<&str> = GROUPS
+        .iter()
+        .flat_map(|(_, names)| names.split(' '))
+        .collect();
+    let visible = command
+        .get_subcommands()
+        .filter(|subcommand| !subcommand.is_hide_set());
+    let rest = visible
+        .map(Command::get_name)
+        .filter(|name| !grouped.contains(name));
+    list += &section(&command, "Other", rest);
+    let header = command.get_styles().get_header();
     let template = format!(
         "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{list}\
          {header}Global options:{header:#}\n{{options}}{{after-help}}"
     );
     command.help_template(template)
+}
+
+fn section<'a>(root: &Command, title: &str, names: impl Iterator<Item = &'a str>) -> String {
+    let (header, literal) = (
+        root.get_styles().get_header(),
+        root.get_styles().get_literal(),
+    );
+    let mut text = format!("{header}{title}:{header:#}\n");
+    for command in names.filter_map(|name| root.find_subcommand(name)) {
+        let (name, about) = (command.get_name(), command.get_about().unwrap_or_default());
+        let aliases = command.get_visible_aliases();
+        let aliases: String = aliases.map(|alias| format!(" [alias: {alias}]")).collect();
+        text += &format!("  {literal}{name:<14}{literal:#} {about}{aliases}\n");
+    }
+    text + "\n"
 }
 
 #[cfg(test)]
@@ -55,7 +108,7 @@ mod tests {
 
     #[test]
     fn every_command_is_listed_once_under_its_task() {
-        let help = command().render_help().to_string();
+        let help = complete().render_help().to_string();
         for command in CliArgs::command().get_subcommands() {
             let row = format!("\n  {} ", command.get_name());
             let rows = help.split("Global options:").next().unwrap().matches(&row);

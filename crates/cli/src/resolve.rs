@@ -31,7 +31,7 @@ pub fn grant(state: &State, text: &str) -> Result<GrantId, CliError> {
     let all = state.grants.iter().map(|(id, _)| id);
     let matching = all.filter(|id| id.to_string().starts_with(text));
     unique("grant", text, matching.collect(), GrantId::to_string)
-        .map_err(|failure| failure.hint("`althing authorization list` shows them"))
+        .map_err(|failure| failure.hint("`althing grants` shows them"))
 }
 
 /// The member with this name, or whoever is or was a member and has an id that starts with `text`.
@@ -46,7 +46,7 @@ pub fn member(state: &State, text: &str) -> Result<NodeId, CliError> {
     });
     let matching = matching.map(|(node, _)| node).collect();
     unique("member", text, matching, NodeId::to_string)
-        .map_err(|failure| failure.hint("`althing node list` shows the members"))
+        .map_err(|failure| failure.hint("`althing members` shows the members"))
 }
 
 fn unique<T>(

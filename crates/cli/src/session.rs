@@ -7,7 +7,6 @@ mod ledger;
 mod past;
 
 use std::cell::{Cell, RefCell};
-use std::fs;
 use std::io::{self, BufRead, IsTerminal as _, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -248,10 +247,7 @@ impl CliSession {
     /// A passphrase from the file that was named, or from the user.
     pub fn passphrase(&self, prompt: &str) -> Result<Option<Zeroizing<String>>, CliError> {
         if let Some(path) = &self.global.passphrase_file {
-            let text = fs::read_to_string(path).map_err(|error| CliError::file(path, &error))?;
-            let text = Zeroizing::new(text);
-            let first = text.lines().next().unwrap_or_default().to_owned();
-            return Ok(Some(Zeroizing::new(first)));
+            return crate::statement_file::read_passphrase(path).map(Some);
         }
         if self.global.no_input || !io::stdin().is_terminal() {
             return Ok(None);

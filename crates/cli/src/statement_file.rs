@@ -6,6 +6,8 @@ use std::fs;
 use std::io::Read as _;
 use std::path::Path;
 
+use zeroize::Zeroizing;
+
 use super::error::CliError;
 use super::exit::ExitReason;
 use super::output::CliOutput;
@@ -57,6 +59,16 @@ pub fn read_text(path: &Path) -> Result<String, CliError> {
         return Err(CliError::usage("file.too-large", message));
     }
     althing_logs::unicode_text(&text).map_err(|error| CliError::file(path, &error))
+}
+
+/// Reads the first line of a file, in UTF-8 or with a byte-order mark.
+pub fn read_passphrase(path: &Path) -> Result<Zeroizing<String>, CliError> {
+    let bytes = fs::read(path).map(Zeroizing::new);
+    let text = bytes.and_then(|bytes| althing_logs::unicode_text(&bytes));
+    let text = Zeroizing::new(text.map_err(|error| CliError::file(path, &error))?);
+    Ok(Zeroizing::new(
+        text.lines().next().unwrap_or_default().to_owned(),
+    ))
 }
 
 /// Reads every statement of a file, or of standard input for `-`.

@@ -59,6 +59,27 @@ impl GrantView {
         }
     }
 
+    /// How long a renewal lasts: the signed duration, or else the time until the signed end, in whole days.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn term(&self) -> Option<Seconds> {
+        self.terms.duration_seconds.or_else(|| {
+            let micros = self.expires_at?.as_micros();
+            let micros = micros.saturating_sub(self.granted_at.as_micros());
+            Seconds::new(micros.div_ceil(86_400_000_000) * 86_400)
+        })
+    }
+
+    /// The status for people. The rules call every ended grant revoked, also one that another grant replaced.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn status_name(&self, is_grant: impl Fn(&GrantId) -> bool) -> &'static str {
+        match self.status {
+            CheckReason::Revoked if self.ended_by.as_ref().is_some_and(is_grant) => "replaced",
+            status => status.name(),
+        }
+    }
+
     /// Returns whether its time is over.
     #[must_use]
     pub fn is_over(&self, at: Timestamp) -> bool {
@@ -119,7 +140,7 @@ pub fn table(state: &SettledState<'_>) -> String {
         text += &csv_line([
             grant.terms.subject.as_str(),
             grant.kind.name(),
-            grant.status.name(),
+            grant.status_name(|id| state.grants.get(*id).is_some()),
             &grant.granted_at.to_string(),
             &at(grant.expires_at),
             &at(grant.ended_at),

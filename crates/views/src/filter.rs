@@ -53,8 +53,8 @@ impl EntryFilter {
             "operation" => self.operations.push(value.to_owned()),
             "proposal" => self.proposal = Some(value.to_owned()),
             "actor" => self.actor = Some(value.to_owned()),
-            "since" => self.since = Some(Timestamp::parse_rfc3339(value)?),
-            "until" => self.until = Some(Timestamp::parse_rfc3339(value)?),
+            "since" => self.since = Some(Timestamp::parse_typed(value)?),
+            "until" => self.until = Some(Timestamp::parse_typed(value)?),
             _ => return Ok(false),
         }
         Ok(true)

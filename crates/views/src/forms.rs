@@ -330,11 +330,7 @@ impl ProposalForm {
     #[must_use]
     pub fn renew(grant: &GrantView) -> Self {
         let terms = &grant.terms;
-        let lasted = grant.expires_at.map(|end| {
-            let micros = end.as_micros().saturating_sub(grant.granted_at.as_micros());
-            Seconds::new(micros.div_ceil(86_400_000_000) * 86_400).unwrap_or_default()
-        });
-        let lasts = terms.duration_seconds.or(lasted).map(duration);
+        let lasts = grant.term().map(duration);
         let values = [
             ("subject", terms.subject.to_string()),
             ("scope", lines(&terms.scope)),

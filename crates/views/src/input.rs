@@ -5,7 +5,7 @@
 use althing::Timestamp;
 use althing::values::slug::Slug;
 
-/// Reads an RFC 3339 time, or a date such as `2027-03-31` or `31.03.2027` (midnight UTC).
+/// Reads a time as Althing prints it, or a date such as `2027-03-31` or `31.03.2027` (midnight UTC).
 ///
 /// # Errors
 /// A message for the user. `03/04/2027` is refused, because its day and month are ambiguous.
@@ -48,7 +48,7 @@ fn without_month_name(date: &str) -> Option<String> {
 
 pub(crate) fn time_in_order(text: &str, day_first: Option<bool>) -> Result<Timestamp, String> {
     let text = text.trim();
-    if let Ok(time) = Timestamp::parse_rfc3339(text) {
+    if let Ok(time) = Timestamp::parse_typed(text) {
         return Ok(time);
     }
     let invalid = || {

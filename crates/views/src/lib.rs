@@ -18,6 +18,7 @@ pub mod filter;
 pub mod forms;
 pub mod input;
 pub mod nodes;
+mod overlap;
 pub mod overview;
 pub mod pages;
 pub mod proposals;

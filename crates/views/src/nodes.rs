@@ -160,12 +160,11 @@ impl NodeList {
         let ever = state.members.ever();
         let ever = ever.map(|it| NodeView::with(state, it, total, &decided));
         let (nodes, former) = ever.partition(|node| node.left_at.is_none());
-        let remarks = state.remarks();
         Self {
             nodes,
             former,
             total_weight: total,
-            remarks: remarks.iter().map(ToString::to_string).collect(),
+            remarks: state.lint(),
         }
     }
 }

@@ -1,9 +1,8 @@
-//! Consensus votes in a journal: of each ledger's heights a node signs one history.
+//! A journal of consensus votes, which prevents a node from equivocating.
 //!
-//! Whatever made a node lose its memory (a crash before its last write, a restored backup, a second
-//! process), it must not sign another value where it has signed one. Heights only grow, so that the
-//! journal holds the signatures of one height and refuses all below it. It belongs to a node and a
-//! ledger, whichever key signs.
+//! A node must never sign a second value in a slot, even after a crash, a restore or the start of a second process.
+//! Heights only increase, so the journal stores the signatures of one height and refuses all lower ones. It belongs to
+//! a node and a ledger, not to a key.
 
 use std::fs::File;
 use std::io::{self, BufReader, Seek as _, SeekFrom, Write as _};
@@ -20,7 +19,7 @@ use crate::storage::{files, hard_links};
 use crate::values::id::LedgerId;
 use crate::values::key::Signature;
 
-/// The place at which a node signs one message.
+/// A slot in which a node may sign only one message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ConsensusSlot {
     /// The height.
@@ -50,8 +49,7 @@ impl ConsensusRecord {
     }
 }
 
-/// Signatures of a node at the last height of a ledger that it signed at. One process at a time
-/// has it.
+/// A node's signatures at the highest height that it has signed. Only one process can open it at a time.
 #[derive(Debug)]
 pub struct ConsensusJournal {
     path: PathBuf,
@@ -62,12 +60,11 @@ pub struct ConsensusJournal {
 }
 
 impl ConsensusJournal {
-    /// Opens the journal of a ledger in the directory of the keys, and creates it where it is
+    /// Opens the journal of a ledger in the directory of the keys, and creates it if it is
     /// missing.
     ///
     /// # Errors
-    /// `journal.permissions`, `journal.malformed`, `journal.io`; the latter too where another process
-    /// has it.
+    /// `journal.permissions`, `journal.malformed` or `journal.io`, which also means that another process has it open.
     pub fn open(key_dir: &Path, ledger: LedgerId) -> Result<Self, JournalError> {
         let path = dir_of(key_dir)?.join(format!("consensus-{ledger}.jsonl"));
         let lock = path.with_extension("lock");
@@ -102,13 +99,13 @@ impl ConsensusJournal {
         (self.records.iter()).map(|record| (record.step, record.intent.as_str()))
     }
 
-    /// Signs `message`, which says `intent`, unless something was signed in this slot. The same
-    /// thing again gives the very signature recorded then, whatever key is used now.
+    /// Signs `message`, which expresses `intent`, unless this slot is already signed. Repeating the same intent returns
+    /// the recorded signature, even with a different key.
     ///
     /// The signature is on disk before this returns.
     ///
     /// # Errors
-    /// `already-signed` where something else was signed in the slot, or anything at a later height;
+    /// `already-signed` if something else was signed in the slot, or anything at a later height;
     /// `journal.io`, `key.crypto`.
     pub fn sign_once(
         &mut self,

@@ -1,4 +1,4 @@
-//! Why a journal does not sign.
+//! Errors of the signing journal.
 
 use std::io;
 use std::path::PathBuf;
@@ -18,7 +18,7 @@ pub enum JournalError {
          not sign \"{requested}\""
     )]
     AlreadySigned {
-        /// The scope in question.
+        /// The affected scope.
         scope: String,
         /// The domain tag of the recorded statement.
         kind: String,
@@ -38,7 +38,7 @@ pub enum JournalError {
         /// The tree that it was asked to sign.
         requested: TreeRoot,
     },
-    /// Nothing shows that the tree continues the one that the key signed before.
+    /// There is no proof that the tree extends the one that the key signed before.
     #[error(
         "this key has signed a checkpoint of {} entries, and there is no proof that the one of {} entries extends it", signed.size, requested.size
     )]
@@ -57,7 +57,7 @@ pub enum JournalError {
         /// The term.
         term: u64,
     },
-    /// A line of the journal can't be read, so nobody knows what the key has signed.
+    /// A line of the journal can't be read, so it is unknown what the key has signed.
     #[error("{} line {line}: {problem}; not signing anything with this key", path.display())]
     Malformed {
         /// The journal.
@@ -87,7 +87,7 @@ pub enum JournalError {
     /// The statement can't be written.
     #[error(transparent)]
     Statement(#[from] StatementError),
-    /// The key does not sign.
+    /// Signing failed.
     #[error(transparent)]
     Key(#[from] SigningKeyError),
     /// The system refused to read or write; nothing was signed.
@@ -95,13 +95,13 @@ pub enum JournalError {
     Io {
         /// The file or directory.
         path: PathBuf,
-        /// The system's reason.
+        /// The underlying error.
         source: io::Error,
     },
 }
 
 impl JournalError {
-    /// A stable code for programs.
+    /// The stable error code.
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {

@@ -1,4 +1,4 @@
-//! A journal on disk: read to its end, appended to, and never believed where it was replaced.
+//! The journal's file. It is read in full, only appended to, and refused if it is replaced while in use.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -252,7 +252,7 @@ fn note(
 /// Longer than any line of a journal.
 const MAX_LINE_BYTES: u64 = 4 << 20;
 
-/// Reads the next line, its line feed included; false where none is whole.
+/// Reads the next line, its line feed included; false if none is whole.
 pub(super) fn next_line(reader: &mut impl BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
     line.clear();
     let read = reader.take(MAX_LINE_BYTES).read_until(b'\n', line)?;

@@ -1,15 +1,15 @@
-//! The signing journal: what a key has signed, written down before the signature leaves.
+//! The signing journal, which records what a key signs before the signature is released.
 //!
-//! A member that signs two ballots for one instant, or two histories, contradicts itself, whatever made it do so: a
-//! restored backup of the ledger, a wrong clock, two programs with the same key. So every signature that has to fit the
-//! ones before it goes through the journal of its key, one line of JSON each:
+//! A member that signs two ballots with one timestamp, or two histories, has equivocated, even if the cause was a
+//! restored ledger, a wrong clock or two programs with the same key. So every signature that must be consistent with
+//! earlier ones goes through its key's journal, as one line of JSON:
 //!
 //! ```text
 //! {"kind":"althing/ballot/v1","scope":"ballot/…/…","signature":…,"statement":{…}}
 //! ```
 //!
-//! The journal protects as far as it is kept: whoever restores an old copy of the key directory itself loses the entries
-//! since.
+//! The protection lasts only as long as the journal does. Restoring an old copy of the key directory loses the later
+//! entries.
 
 mod consensus;
 mod error;
@@ -42,7 +42,7 @@ pub struct SigningJournal {
 }
 
 impl SigningJournal {
-    /// Opens the journal of a key in the directory of the keys, and creates it where it is missing.
+    /// Opens the journal of a key in the directory of the keys, and creates it if it is missing.
     ///
     /// # Errors
     /// `journal.permissions`, `journal.malformed`, `journal.io`.
@@ -77,14 +77,14 @@ impl SigningJournal {
         Self::open(dir, public_key)
     }
 
-    /// Signs the statement that `next` makes of the last one that this key has signed in the same scope, such as
+    /// Signs the statement that `next` derives from the key's last statement in the same scope, such as
     /// `ballot/<ledger>/<proposal>`.
     ///
     /// The signature is on disk before this returns.
     ///
     /// # Errors
     /// `journal.wrong-key`, `journal.malformed`, `journal.replaced`, `journal.io`, `key.crypto`, and
-    /// `statement.malformed` where the statement can't be written.
+    /// `statement.malformed` if the statement can't be written.
     pub fn sign_next<T: StatementContent>(
         &mut self,
         key: &SigningKey,

@@ -1,5 +1,5 @@
-//! Checkpoints and hosts in a journal: of each ledger's tree a key signs one history, and no host but the last one that it
-//! chose.
+//! Checkpoints and elections in a journal. A key signs only one history of a ledger, and only for the latest host that
+//! it voted for.
 
 use serde::{Deserialize, Serialize};
 
@@ -27,17 +27,17 @@ struct SignedTree {
 }
 
 impl SigningJournal {
-    /// Signs a tree head if it continues the last one of the ledger that the key has signed, and no later host was chosen
-    /// with it (CKPT-6). The same tree gets a new signature once a minute.
+    /// Signs a tree head if it extends the last one that the key signed for this ledger, and the key has not voted for
+    /// a later host (CKPT-6). An unchanged tree is signed again at most once a minute.
     ///
-    /// `consistency` gives the proof that the requested tree continues the one of the given size; it
-    /// is asked only where there is something to prove.
+    /// `consistency` returns the proof that the requested tree extends the one of the given size. It is called only if
+    /// a proof is needed.
     ///
     /// The signature is on disk before this returns.
     ///
     /// # Errors
-    /// `already-signed` where the tree is smaller than the last one, or has its size and another root;
-    /// `checkpoint.no-consistency` where the proof is missing or shows something else; `host.promised` where the key has
+    /// `already-signed` if the tree is smaller than the last one, or has its size and another root;
+    /// `checkpoint.no-consistency` if the proof is missing or shows something else; `host.promised` if the key has
     /// signed for a later host; `journal.wrong-key`, `journal.malformed`, `journal.replaced`, `journal.io`, `key.crypto`.
     pub fn sign_tree_head(
         &mut self,
@@ -87,8 +87,8 @@ impl SigningJournal {
         })
     }
 
-    /// Signs that another member writes the ledger from a certain entry on, if that continues everything that the key has
-    /// signed of the ledger, and the key has signed for no other host of this term or a later one (CON-28).
+    /// Signs a failover, if its history extends everything that the key has signed of this ledger, and the key has not
+    /// voted for another host in this or a later term (CON-28).
     ///
     /// # Errors
     /// As [`sign_tree_head`](Self::sign_tree_head).

@@ -13,6 +13,8 @@ const SCRYPT_COST: u64 = 1 << 14;
 const SCRYPT_BLOCK_SIZE: u16 = 8;
 /// scrypt's parallelization p, which makes up for the modest N (OWASP's minimum for this N).
 const SCRYPT_PARALLELIZATION: u16 = 5;
+/// For imported keys. OpenSSL uses 2,048 by default, and OWASP recommends 600,000.
+const MAX_PBKDF2_ITERATIONS: u32 = 1_000_000;
 /// The length of a salt and of an initialization vector, in bytes.
 const SALT_BYTES: usize = 16;
 
@@ -44,19 +46,27 @@ const fn scrypt_parameters(salt: Salt) -> ScryptParams {
 }
 
 /// The private key in an encrypted one.
-pub(super) fn decrypt(der: &[u8], passphrase: &str) -> Result<SecretDocument, PemError> {
+pub(super) fn decrypt(
+    der: &[u8],
+    passphrase: &str,
+    is_foreign: bool,
+) -> Result<SecretDocument, PemError> {
     let info = EncryptedPrivateKeyInfoRef::try_from(der).map_err(|_| PemError::Pem)?;
-    check_scheme(&info.encryption_algorithm)?;
+    check_scheme(&info.encryption_algorithm, is_foreign)?;
     info.decrypt(passphrase).map_err(|_| PemError::Passphrase)
 }
 
-/// Only the parameters that we write: a file must not choose how much memory and time it costs.
-fn check_scheme(scheme: &EncryptionScheme) -> Result<(), PemError> {
+/// A file must not choose how much memory and time it costs.
+fn check_scheme(scheme: &EncryptionScheme, is_foreign: bool) -> Result<(), PemError> {
     match scheme {
         EncryptionScheme::Pbes2(pbes2::Parameters {
             kdf: Kdf::Scrypt(scrypt),
             encryption: pbes2::EncryptionScheme::Aes256Cbc { .. },
         }) if *scrypt == scrypt_parameters(scrypt.salt) => Ok(()),
+        EncryptionScheme::Pbes2(pbes2::Parameters {
+            kdf: Kdf::Pbkdf2(pbkdf2),
+            ..
+        }) if is_foreign && pbkdf2.iteration_count <= MAX_PBKDF2_ITERATIONS => Ok(()),
         _ => Err(PemError::Scheme),
     }
 }
@@ -92,6 +102,18 @@ mod tests {
         );
         // Salt and initialization vector are new each time.
         assert_ne!(encrypted, encode(&key(), Some("open sesame")).unwrap());
+    }
+
+    #[test]
+    fn a_key_that_was_encrypted_with_a_byte_order_mark_still_opens() {
+        let der = encrypt(&key().to_pkcs8_der().unwrap(), "\u{feff}sesame").unwrap();
+        let pem = der.to_pem("ENCRYPTED PRIVATE KEY", Default::default());
+        let pem = pem.unwrap();
+        for passphrase in ["\u{feff}sesame", "sesame"] {
+            let read = PrivateKeyPem::parse(pem.as_bytes()).unwrap();
+            let read = read.decrypt(passphrase).unwrap();
+            assert_eq!(read.public_key(), key().public_key());
+        }
     }
 
     #[test]
@@ -148,6 +170,7 @@ mod tests {
             let pem = PrivateKeyPem {
                 der,
                 encrypted: true,
+                is_foreign: true,
             };
             assert_eq!(pem.decrypt("p").map(drop), result);
         }
@@ -160,6 +183,6 @@ mod tests {
             kdf: Kdf::Scrypt(zero),
             encryption: aes_256,
         });
-        assert_eq!(check_scheme(&scheme), Err(PemError::Scheme));
+        assert_eq!(check_scheme(&scheme, true), Err(PemError::Scheme));
     }
 }

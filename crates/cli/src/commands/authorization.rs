@@ -1,4 +1,6 @@
-//! `althing authorization`: the grants that there are.
+//! `althing grants`: list the grants.
+
+use std::collections::BTreeSet;
 
 use clap::Subcommand;
 
@@ -15,7 +17,7 @@ use althing_views::{View, text};
 pub enum AuthorizationCommand {
     /// List the grants.
     #[command(after_long_help = help!(
-        "  althing authorization list\n  althing authorization list --at 2026-05-04T09:30:00Z"
+        "  althing grants list\n  althing grants list --at 2026-05-04T09:30:00Z"
     ))]
     List(PastArgs),
 }
@@ -26,8 +28,9 @@ pub fn table(grants: &[GrantView]) -> String {
         return "no grants\n".to_owned();
     }
     let mut grid = TextGrid::new(&["id", "status", "until (UTC)", "grant"]);
+    let ids: BTreeSet<_> = grants.iter().map(|grant| grant.id).collect();
     for grant in grants {
-        let status = grant.status.name().to_owned();
+        let status = grant.status_name(|id| ids.contains(id)).to_owned();
         let end = grant.ended_at.or(grant.expires_at);
         let until = end.map_or_else(|| "–".to_owned(), text::time);
         grid.row([grant.id.short(), status, until, escaped(&grant.sentence)]);
@@ -43,13 +46,13 @@ impl CommandReport for AuthorizationList {
     }
 }
 
-/// Runs `althing authorization`.
+/// Runs `althing grants`.
 pub fn run(
-    command: &AuthorizationCommand,
+    command: Option<&AuthorizationCommand>,
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let AuthorizationCommand::List(past) = command;
-    output.show(&AuthorizationList::of(&session.state(*past)?.settled()))?;
+    let past = command.map_or_else(PastArgs::default, |AuthorizationCommand::List(past)| *past);
+    output.show(&AuthorizationList::of(&session.state(past)?.settled()))?;
     Ok(ExitReason::Ok)
 }

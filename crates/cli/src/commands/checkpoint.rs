@@ -78,6 +78,7 @@ pub struct WitnessArgs {
     /// The checkpoint, signed in place.
     file: PathBuf,
     /// The address of the witness.
+    #[arg(value_parser = crate::address::url::<String>)]
     url: String,
 }
 

@@ -6,20 +6,25 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 
+use super::policy;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file::{read_text, write_text};
-use crate::style::{bold, escaped, fields, plural};
+use crate::style::{TextGrid, bold, escaped, fields, plural};
 use althing::keys::SigningKey;
+use althing::rules::policy::Policy;
+use althing::rules::preview::fingerprint;
 use althing::rules::statement::Statement;
-use althing::rules::statements::{Founding, Genesis};
+use althing::rules::statements::{Founder, Founding, Genesis};
 use althing::rules::{Constitution, State};
 use althing::values::id::{LedgerId, NodeId};
 use althing::values::key::Signature;
+use althing::values::time::Timestamp;
 use althing_views::SettledState;
 use althing_views::nodes::NodeList;
+use althing_views::text::time;
 
 /// Look at a founding, and sign it.
 #[derive(Debug, Subcommand)]
@@ -170,6 +175,9 @@ impl FoundingFile {
             },
             members,
             requirements: founding.policy.requirements.len(),
+            policy: founding.policy.clone(),
+            created_at: founding.created_at,
+            founders: founding.founders.clone(),
             missing: self.missing(),
             is_known: false,
             is_migration: althing_legacy::is_migration(founding),
@@ -186,6 +194,10 @@ pub struct FoundingReport {
     #[serde(flatten)]
     members: NodeList,
     requirements: usize,
+    policy: Policy,
+    created_at: Timestamp,
+    #[serde(skip)]
+    founders: Vec<Founder>,
     missing: Vec<String>,
     /// True once whoever reads this has been shown the terms.
     #[serde(skip)]
@@ -210,13 +222,31 @@ impl FoundingReport {
             ("group", bold(&escaped(&self.name))),
             ("ledger id", self.ledger.to_string()),
             ("host", escaped(&self.host)),
+            ("created", time(self.created_at) + " UTC"),
             ("policy", requirements),
         ]);
-        text += &format!("\n{}", CommandReport::text(&self.members));
+        text += &policy::describe(&self.policy);
+        text += &format!("\n{}\n{}", CommandReport::text(&self.members), self.keys());
         for remark in &self.members.remarks {
             text += &format!("\n! {}\n", escaped(remark));
         }
         text + "\n"
+    }
+
+    /// A member's id covers only its voting key, but its machine key cosigns in its name.
+    fn keys(&self) -> String {
+        let mut grid = TextGrid::new(&["name", "voting key", "machine key", "domain"]);
+        for founder in &self.founders {
+            let machine_key = founder.machine_key.as_ref().map(fingerprint);
+            let domain = founder.domain.as_ref().map(ToString::to_string);
+            grid.row([
+                founder.name.to_string(),
+                fingerprint(&founder.voting_key),
+                machine_key.unwrap_or_else(|| "–".to_owned()),
+                domain.unwrap_or_else(|| "–".to_owned()),
+            ]);
+        }
+        grid.text()
     }
 }
 

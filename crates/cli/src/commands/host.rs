@@ -53,7 +53,7 @@ Otherwise the ledger forks."
 #[derive(Debug, Args)]
 pub struct StandArgs {
     /// The address at which this machine will serve the ledger.
-    #[arg(long)]
+    #[arg(long, value_parser = crate::address::url::<Label>)]
     url: Label,
     /// The name of your key. [default: the only one]
     #[arg(long = "as", value_name = "NAME")]
@@ -64,6 +64,7 @@ pub struct StandArgs {
 #[derive(Debug, Args)]
 pub struct SignHostArgs {
     /// The address of the candidate's server.
+    #[arg(value_parser = crate::address::url::<String>)]
     url: String,
     /// The name of your key. [default: the only one]
     #[arg(long = "as", value_name = "NAME")]

@@ -55,7 +55,7 @@ pub struct InitArgs {
     #[arg(long, value_name = "FOUNDER")]
     host: Option<Slug>,
     /// The address at which the host will serve the ledger to the others.
-    #[arg(long)]
+    #[arg(long, value_parser = crate::address::url::<Label>)]
     url: Option<Label>,
     /// Additional requirements for grants, in the format of `althing policy show`.
     #[arg(long, value_name = "FILE")]

@@ -56,7 +56,8 @@ pub struct InviteArgs {
 }
 
 /// WebAuthn rejects IP addresses, but accepts `localhost`.
-fn parse_url(text: &str) -> Result<String, &'static str> {
+fn parse_url(text: &str) -> Result<String, String> {
+    let text: String = crate::address::url(text)?;
     text.parse::<PublicUrl>()?;
     Ok(text
         .trim_end_matches('/')

@@ -32,6 +32,7 @@ After a failover, join the new host; the replica is kept."
 ))]
 pub struct JoinArgs {
     /// The address of the host's server.
+    #[arg(value_parser = crate::address::url::<String>)]
     url: String,
     /// Accept only the ledger with this id. Get it from another member.
     #[arg(long, value_name = "LEDGER-ID", value_parser = parse_ledger)]

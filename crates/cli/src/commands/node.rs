@@ -1,4 +1,4 @@
-//! `althing node`: look at the members.
+//! `althing members`: look at the members.
 
 use clap::{Args, Subcommand};
 
@@ -17,14 +17,14 @@ use althing_views::{View, text};
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
     /// List the members in the order in which they joined.
-    #[command(after_long_help = help!("  althing node list"))]
+    #[command(after_long_help = help!("  althing members list"))]
     List(PastArgs),
     /// Show one member.
-    #[command(after_long_help = help!("  althing node show clinic"))]
+    #[command(after_long_help = help!("  althing members show clinic"))]
     Show(ShowNodeArgs),
 }
 
-/// Arguments of `node show`.
+/// Arguments of `members show`.
 #[derive(Debug, Args)]
 pub struct ShowNodeArgs {
     /// The member's name, id or id prefix.
@@ -89,13 +89,13 @@ impl CommandReport for NodeView {
     }
 }
 
-/// Runs `althing node`.
+/// Runs `althing members`.
 pub fn run(
-    command: &NodeCommand,
+    command: Option<&NodeCommand>,
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    match command {
+    match command.unwrap_or(&NodeCommand::List(PastArgs::default())) {
         NodeCommand::List(past) => {
             output.show(&NodeList::of(&session.state(*past)?.settled()))?;
         }

@@ -11,7 +11,7 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, PastArgs};
 use crate::statement_file::read_text;
-use crate::style::{escaped, fields};
+use crate::style::{bold, escaped, fields};
 use althing::rules::action::Action;
 use althing::rules::policy::Policy;
 use althing::rules::{Constitution, State};
@@ -38,7 +38,7 @@ A policy that wants two doctors for production:
 /// Arguments of `policy lint`.
 #[derive(Debug, Args)]
 pub struct LintArgs {
-    /// A policy file to check instead of the current policy.
+    /// A policy file to check instead of the current policy. This also works before founding.
     file: Option<PathBuf>,
 }
 
@@ -52,6 +52,15 @@ pub fn read_policy(path: &Path) -> Result<Policy, CliError> {
         serde_json::from_str(&read_text(path)?).map_err(|error| malformed(error.to_string()))?;
     policy.validate().map_err(|it| malformed(it.to_string()))?;
     Ok(policy)
+}
+
+/// Each requirement in words, after an empty line.
+pub fn describe(policy: &Policy) -> String {
+    let lines = policy.requirements.iter().map(|requirement| {
+        let terms = escaped(&requirement.to_string());
+        format!("\n  {} {terms}\n", bold(requirement.name.as_str()))
+    });
+    lines.collect()
 }
 
 /// Consequences of a policy for a group.
@@ -70,14 +79,35 @@ impl LintReport {
             members: state.members.iter().count(),
             total_weight: state.members.total_weight(),
             remarks: state
-                .remarks()
-                .iter()
-                .map(ToString::to_string)
+                .lint()
+                .into_iter()
                 .chain(state.spelling_warnings(&Action::UpdatePolicy {
                     policy: state.policy.clone(),
                 }))
                 .collect(),
             changes,
+        }
+    }
+
+    /// Before a group is founded, only the policy itself can be checked.
+    fn without_group(policy: &Policy) -> Self {
+        let mut remarks = policy.spelling_warnings();
+        for requirement in &policy.requirements {
+            let roles = requirement.roles.iter().filter(|(_, needed)| **needed > 0);
+            remarks.extend(roles.map(|(role, needed)| {
+                let name = &requirement.name;
+                format!("The requirement {name} needs {needed} with the role {role}. Unless more members have that role, each has a veto.")
+            }));
+        }
+        remarks.push(
+            "There is no ledger here, so weights and roles were not checked. `althing init --policy FILE` checks them before you sign."
+                .to_owned(),
+        );
+        Self {
+            members: 0,
+            total_weight: 0,
+            remarks,
+            changes: describe(policy),
         }
     }
 }
@@ -127,7 +157,13 @@ pub fn run(
             output.text(&(written.unwrap_or_default() + "\n"))?;
         }
         PolicyCommand::Lint(lint) => {
-            let mut state = session.state(PastArgs::default())?.state.as_ref().clone();
+            let mut state = match (session.state(PastArgs::default()), &lint.file) {
+                (Err(error), Some(file)) if error.code == "ledger.not-found" => {
+                    output.show(&LintReport::without_group(&read_policy(file)?))?;
+                    return Ok(ExitReason::Ok);
+                }
+                (found, _) => found?.state.as_ref().clone(),
+            };
             let mut changes = String::new();
             if let Some(file) = &lint.file {
                 let policy = read_policy(file)?;

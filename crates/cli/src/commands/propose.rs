@@ -1,6 +1,7 @@
 //! `althing propose`: put something to the vote. Each kind has a form of its own.
 
 mod group;
+mod renewal;
 mod terms;
 
 use clap::{Args, Subcommand};
@@ -20,12 +21,14 @@ use althing::rules::{Command, State};
 use althing::values::label::{Prose, Title};
 
 use group::{AddNodeArgs, ChangeNodeArgs, RemoveNodeArgs, ReplaceKeyArgs, UpdatePolicyArgs};
+use renewal::RenewalArgs;
 use terms::{DelegationArgs, FreezeArgs, GrantArgs, LiftArgs, RevocationArgs};
 
 /// Examples of every kind.
 pub const EXAMPLES: &str = help!(
     "  althing propose authorize-model did:example:triage --title 'Triage 1.2' --as clinic \\
       --scope environment=prod --scope max_rate_qps=50 --duration 90d
+  althing propose renew did:example:triage --as clinic
   althing propose revoke-model did:example:triage --title 'Too many errors' --as clinic
   althing propose emergency-freeze did:example:triage --duration 12h --title 'Incident' --approve
   althing propose add-node newcomer.claim.json --weight 2 --title 'Join' --as clinic
@@ -68,6 +71,12 @@ pub enum ProposeCommand {
         "  althing propose revoke-delegation did:example:helper --title 'Ward 7 is closed' --as clinic"
     ))]
     RevokeDelegation(Proposed<RevocationArgs>),
+    /// Replace a grant with a new one that has the same scope.
+    #[command(after_long_help = help!(
+        "  althing propose renew triage --approve --as clinic
+  althing propose renew triage --grant 3f2a --duration 180d --title 'Second half-year'"
+    ))]
+    Renew(RenewalArgs),
     /// Stop a model or agent, or everything, for a while.
     #[command(after_long_help = help!(
         "  althing propose emergency-freeze did:example:triage --duration 12h --title 'Incident' --approve
@@ -150,6 +159,12 @@ pub fn run(
         Kind::RevokeDelegation(args) => {
             desk.revoke(args, GrantKind::Delegation, Action::RevokeDelegation)
         }
+        Kind::Renew(args) => {
+            let case = (&args.title, &args.description);
+            desk.sign(case, args.approve, &args.signing, |state| {
+                args.action(state)
+            })
+        }
         Kind::EmergencyFreeze(args) => desk.propose(args, FreezeArgs::action),
         Kind::LiftFreeze(args) => desk.propose(args, LiftArgs::action),
         Kind::AddNode(it) => desk.propose(it, |it, state| it.action(state, session)),
@@ -192,12 +207,25 @@ impl Desk<'_> {
         proposed: &Proposed<T>,
         action: impl Fn(&T, &State) -> Result<Action, CliError>,
     ) -> Result<ExitReason, CliError> {
+        let case = (&proposed.title, &proposed.description);
+        self.sign(case, proposed.approve, &proposed.signing, |state| {
+            action(&proposed.terms, state)
+        })
+    }
+
+    fn sign(
+        &self,
+        (title, description): (&Title, &Prose),
+        approve: bool,
+        signing: &SigningArgs,
+        action: impl Fn(&State) -> Result<Action, CliError>,
+    ) -> Result<ExitReason, CliError> {
         sign_both(
-            &proposed.signing,
+            signing,
             self.session,
             self.output,
             |signer, state, now| {
-                let action = action(&proposed.terms, state)?;
+                let action = action(state)?;
                 let mut shown = preview::text("You propose this:", &action, state);
                 if !self.session.has_shown() {
                     for warning in state.spelling_warnings(&action) {
@@ -211,17 +239,17 @@ impl Desk<'_> {
                 }
                 let draft = ProposalDraft {
                     action,
-                    title: proposed.title.clone(),
-                    description: proposed.description.clone(),
+                    title: title.clone(),
+                    description: description.clone(),
                     parameters: serde_json::Map::new(),
                 };
                 let command = Command::Propose(signer.propose(draft, state, now)?);
-                proposed.signing.judge(&command, state, now)?;
+                signing.judge(&command, state, now)?;
                 self.session.confirm(&shown)?;
                 Ok(command)
             },
             |signer, state, proposed_by| match proposed_by {
-                Command::Propose(signed) if proposed.approve => approval(signer, state, signed),
+                Command::Propose(signed) if approve => approval(signer, state, signed),
                 _ => Ok(None),
             },
         )

@@ -25,15 +25,24 @@ use althing::values::time::Timestamp;
 Vote again to change your vote. Your latest ballot before the decision counts."
 ))]
 pub struct VoteArgs {
-    /// The proposal's id or id prefix.
+    /// The proposal's id or id prefix, or the model or agent that it is about.
     proposal: String,
-    /// approve, reject or abstain.
+    /// approve (or yes), reject (or no), or abstain.
+    #[arg(value_parser = parse_decision)]
     decision: Decision,
     /// Your reason, visible to everyone who can read the ledger.
     #[arg(long, default_value = "", hide_default_value = true)]
     rationale: Prose,
     #[command(flatten)]
     signing: SigningArgs,
+}
+
+fn parse_decision(text: &str) -> Result<Decision, String> {
+    match text.trim().to_ascii_lowercase().as_str() {
+        "yes" => Ok(Decision::Approve),
+        "no" => Ok(Decision::Reject),
+        word => word.parse::<Decision>().map_err(|error| error.to_string()),
+    }
 }
 
 /// Refuses a ballot that comes too late, before it is signed: every later one bears a later date, so that a clock which runs

@@ -45,11 +45,11 @@ enum ReadCommand {
         #[arg(long)]
         checkpoint: Option<PathBuf>,
     },
-    #[command(subcommand)]
+    #[command(subcommand, alias = "members")]
     Node(List),
     #[command(subcommand)]
     Proposal(List),
-    #[command(subcommand)]
+    #[command(subcommand, alias = "grants")]
     Authorization(List),
 }
 
@@ -71,9 +71,9 @@ struct LogArgs {
     proposal: Option<String>,
     #[arg(long)]
     actor: Option<String>,
-    #[arg(long, value_parser = Timestamp::parse_rfc3339)]
+    #[arg(long, value_parser = Timestamp::parse_typed)]
     since: Option<Timestamp>,
-    #[arg(long, value_parser = Timestamp::parse_rfc3339)]
+    #[arg(long, value_parser = Timestamp::parse_typed)]
     until: Option<Timestamp>,
     #[arg(long)]
     limit: Option<usize>,

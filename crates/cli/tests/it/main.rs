@@ -14,6 +14,7 @@ mod authorization;
 #[cfg(target_os = "linux")]
 mod board;
 mod consortium;
+mod daily;
 mod enforcement;
 mod first_release;
 mod gate;
@@ -24,3 +25,4 @@ mod operations;
 mod records;
 mod released;
 mod story;
+mod typed;

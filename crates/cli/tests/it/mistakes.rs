@@ -23,7 +23,7 @@ const MISTAKES: &[(&str, i32, &str, &str)] = &[
         "vote ID approve --as stranger",
         4,
         "key.no-member",
-        "`althing node list`",
+        "`althing members`",
     ),
     (
         "rotate-key bea --as ada",
@@ -92,13 +92,13 @@ const MISTAKES: &[(&str, i32, &str, &str)] = &[
         "propose revoke-model did:example:x --grant 1 --title T --as ada",
         3,
         "grant.unknown",
-        "`althing authorization list`",
+        "`althing grants`",
     ),
     (
         "propose delegation did:example:x --parent 1 --title T --as ada",
         3,
         "grant.unknown",
-        "`althing authorization list`",
+        "`althing grants`",
     ),
     (
         "propose emergency-freeze * --duration 4d --title T --as ada",
@@ -146,7 +146,7 @@ const MISTAKES: &[(&str, i32, &str, &str)] = &[
         "propose remove-node nobody --title T --as ada",
         3,
         "member.unknown",
-        "`althing node list`",
+        "`althing members`",
     ),
     (
         "propose update-policy stranger.pub.json --title T --as ada",
@@ -249,7 +249,7 @@ const MISTAKES: &[(&str, i32, &str, &str)] = &[
         "--weight",
     ),
     (
-        "vote ID yes --as ada",
+        "vote ID maybe --as ada",
         2,
         "usage",
         "approve, reject or abstain",

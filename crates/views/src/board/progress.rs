@@ -132,7 +132,9 @@ pub fn freeze_status(state: &State, proposal: &ProposalState) -> Option<String> 
 pub fn warning(state: &State, action: &Action, at: Timestamp) -> Option<String> {
     match action {
         Action::EmergencyFreeze { .. } => Some(freeze_rule(state, at)),
-        _ => replica_warning(state, action).or_else(|| surviving_grant(state, action, at)),
+        _ => replica_warning(state, action)
+            .or_else(|| surviving_grant(state, action, at))
+            .or_else(|| crate::overlap::warning(state, action, at)),
     }
 }
 

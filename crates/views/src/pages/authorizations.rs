@@ -12,7 +12,7 @@ use crate::proposals::ProposalView;
 use crate::why::{GrantOrigin, WhyView};
 use althing::rules::grants::CheckReason;
 use althing::values::scope::{ScopeDimension, ScopeKey};
-use althing::{GrantKind, Timestamp};
+use althing::{GrantId, GrantKind, Timestamp};
 
 /// Grants as of `at`, and where each comes from.
 #[must_use]
@@ -21,14 +21,19 @@ pub fn page(at: Timestamp, grants: &[GrantView], trees: &[WhyView], links: LinkS
         p.quiet { "As of " (parts::utc(at)) ". These answers assume no context, so a grant that is limited to an environment or version shows as out of scope." }
         @if grants.is_empty() { p { "Nothing has been approved yet." } }
         @else {
-            (list(grants.iter(), links))
+            (list(grants, links))
             @if links == LinkStyle::Paths { p { a href="/grants.csv" { "All grants as a table" } } }
         }
         @for why in trees { (tree(why, &html! {}, links)) }
     }
 }
 
-pub(super) fn list<'a>(grants: impl Iterator<Item = &'a GrantView>, links: LinkStyle) -> Markup {
+fn status(grant: &GrantView, is_grant: impl Fn(&GrantId) -> bool) -> Markup {
+    parts::named_grant_status(grant.status, grant.status_name(is_grant))
+}
+
+fn list(grants: &[GrantView], links: LinkStyle) -> Markup {
+    let ids: BTreeSet<GrantId> = grants.iter().map(|grant| grant.id).collect();
     html! {
         div.scroll tabindex="0" role="group" aria-label="List of grants" {
             table {
@@ -37,7 +42,7 @@ pub(super) fn list<'a>(grants: impl Iterator<Item = &'a GrantView>, links: LinkS
                     @for grant in grants {
                         tr {
                             th scope="row" { a href=(links.grant(grant.id)) { (grant.sentence) } }
-                            td { (parts::grant_status(grant.status)) }
+                            td { (status(grant, |id| ids.contains(id))) }
                             td { @match grant.ended_at.or(grant.expires_at) { Some(at) => (parts::time(at)), None => "never" } }
                         }
                     }
@@ -150,8 +155,10 @@ pub fn proposable(why: &WhyView) -> Vec<(&'static str, ProposalForm)> {
 }
 
 fn grant(origin: &GrantOrigin, links: LinkStyle) -> Markup {
+    let ending = origin.ended_by.as_ref();
+    let is_replaced = ending.is_some_and(|decision| decision.action.grants().is_some());
     html! {
-        p { (parts::grant_status(origin.grant.status)) " " (origin.grant.sentence) }
+        p { (status(&origin.grant, |_| is_replaced)) " " (origin.grant.sentence) }
         ul {
             @if let Some(given) = &origin.granted_by { li { (decision("Approved", given, links)) } }
             @if let Some(ended) = &origin.ended_by { li { (decision("Ended", ended, links)) } }

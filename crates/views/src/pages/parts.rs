@@ -70,12 +70,16 @@ pub fn status(status: ProposalStatus) -> Markup {
 
 /// The answer that a grant leads to.
 pub(super) fn grant_status(status: CheckReason) -> Markup {
+    named_grant_status(status, status.name())
+}
+
+pub(super) fn named_grant_status(status: CheckReason, name: &str) -> Markup {
     let class = match status {
         CheckReason::Granted => "good",
         CheckReason::Frozen | CheckReason::ParentNotLive => "bad",
         _ => "over",
     };
-    badge(class, &status.name().replace('-', " "))
+    badge(class, &name.replace('-', " "))
 }
 
 /// Forms that people may want to fill in now. A single file has none.

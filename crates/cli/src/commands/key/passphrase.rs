@@ -1,6 +1,5 @@
 //! `althing key passphrase`: set, change or remove a key's passphrase.
 
-use std::fs;
 use std::path::PathBuf;
 
 use clap::Args;
@@ -11,6 +10,7 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::CliOutput;
 use crate::session::CliSession;
+use crate::statement_file::read_passphrase;
 
 /// Arguments of `key passphrase`.
 #[derive(Debug, Args)]
@@ -53,11 +53,7 @@ fn new_passphrase(
     session: &CliSession,
 ) -> Result<Zeroizing<String>, CliError> {
     if let Some(path) = &args.new_passphrase_file {
-        let text = fs::read_to_string(path).map_err(|error| CliError::file(path, &error))?;
-        let text = Zeroizing::new(text);
-        return Ok(Zeroizing::new(
-            text.lines().next().unwrap_or_default().to_owned(),
-        ));
+        return read_passphrase(path);
     }
     let failed = |message: &str| CliError::new(ExitReason::NoAuthority, "key.passphrase", message);
     if !session.may_ask() {

@@ -22,7 +22,7 @@ use althing_views::input;
 pub struct GrantArgs {
     /// The model or agent: a name such as gpt-4o, a DID or a URN.
     subject: SubjectName,
-    /// An allowed value, or a limit (names that begin with max_). Repeatable.
+    /// An allowed value, or a limit (names that begin with max_). Repeat it for each value.
     #[arg(long, value_name = "KEY=VALUE")]
     scope: Vec<String>,
     /// The version that may run. Repeatable.
@@ -34,7 +34,7 @@ pub struct GrantArgs {
     /// How long the grant lasts after the decision: 12h, 30d.
     #[arg(long, value_name = "DURATION", conflicts_with = "expires")]
     duration: Option<Seconds>,
-    /// When the grant ends.
+    /// When the grant ends. A date alone means its start, in UTC.
     #[arg(long, value_name = "DATE", value_parser = input::time)]
     expires: Option<Timestamp>,
     /// When the grant begins.
@@ -150,7 +150,7 @@ impl RevocationArgs {
     }
 }
 
-fn name_error(error: NameError) -> CliError {
+pub(super) fn name_error(error: NameError) -> CliError {
     CliError::usage("usage", error.to_string())
 }
 

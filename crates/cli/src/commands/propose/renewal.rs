@@ -1,0 +1,108 @@
+//! `althing propose renew`: the same grant again, in place of the old one.
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+
+use super::terms::name_error;
+use crate::commands::signing::SigningArgs;
+use crate::error::CliError;
+use crate::exit::ExitReason;
+use crate::resolve;
+use althing::rules::action::{Action, GrantTerms};
+use althing::rules::grants::CheckReason;
+use althing::values::label::{Prose, Title};
+use althing::values::time::{Seconds, Timestamp};
+use althing::{Grant, GrantId, GrantKind, State, SubjectName};
+use althing_views::authorizations::GrantView;
+use althing_views::{SettledState, input};
+
+/// Arguments of `propose renew`.
+#[derive(Debug, Args)]
+pub struct RenewalArgs {
+    /// The model or agent.
+    subject: SubjectName,
+    /// The grant to renew, if the subject has several: its id, or a prefix.
+    #[arg(long, value_name = "GRANT")]
+    grant: Option<String>,
+    /// How long the new grant lasts after the decision: 12h, 30d. [default: as long as the old one]
+    #[arg(long, value_name = "DURATION", conflicts_with = "expires")]
+    duration: Option<Seconds>,
+    /// When the new grant ends. A date alone means its start, in UTC.
+    #[arg(long, value_name = "DATE", value_parser = input::time)]
+    expires: Option<Timestamp>,
+    /// A one-line summary.
+    #[arg(long, default_value = "Renewal")]
+    pub title: Title,
+    /// The reasons for the proposal.
+    #[arg(long, default_value = "", hide_default_value = true)]
+    pub description: Prose,
+    /// Approve it at once.
+    #[arg(long, conflicts_with = "out")]
+    pub approve: bool,
+    #[command(flatten)]
+    pub signing: SigningArgs,
+}
+
+impl RenewalArgs {
+    pub fn action(&self, state: &State) -> Result<Action, CliError> {
+        let (id, old) = self.old_grant(state)?;
+        let lasted = GrantView::of(&SettledState::new(state, state.now), id, old).term();
+        let terms = GrantTerms {
+            duration_seconds: self.duration.or(lasted).filter(|_| self.expires.is_none()),
+            expires_at: self.expires,
+            not_before: old.terms.not_before.filter(|start| *start > state.now),
+            replaces: BTreeSet::from([id]),
+            ..old.terms.clone()
+        };
+        Ok(match (old.kind, old.parent) {
+            (_, Some(parent)) => Action::Delegation {
+                parent: latest_renewal(state, parent),
+                terms,
+            },
+            (GrantKind::Model, None) => Action::AuthorizeModel(terms),
+            (_, None) => Action::AuthorizeAgent(terms),
+        })
+    }
+
+    /// Expired grants are considered only if no other is left, and revoked ones never.
+    fn old_grant<'a>(&self, state: &'a State) -> Result<(GrantId, &'a Grant), CliError> {
+        let (_, subject) = self.subject.resolve(state).map_err(name_error)?;
+        let chosen = self.grant.as_ref().map(|text| resolve::grant(state, text));
+        let chosen = chosen.transpose()?;
+        let kinds = GrantKind::ALL.iter();
+        let standing = kinds.flat_map(|kind| state.grants.standing(*kind, &subject));
+        let (expired, current): (Vec<_>, Vec<_>) = standing
+            .filter(|id| chosen.is_none_or(|chosen| chosen == *id))
+            .filter_map(|id| Some((id, state.grants.get(id)?)))
+            .partition(|(_, grant)| grant.state(state.now) == CheckReason::Expired);
+        let candidates = if current.is_empty() { expired } else { current };
+        let (code, message, hint) = match candidates[..] {
+            [only] => return Ok(only),
+            [] => (
+                "unknown",
+                format!("{subject} has no such grant, or it was revoked or replaced"),
+                "`althing grants` lists them; `althing propose authorize-model` or `authorize-agent` makes a new one",
+            ),
+            _ => {
+                let ids: Vec<String> = candidates.iter().map(|(id, _)| id.short()).collect();
+                (
+                    "ambiguous",
+                    format!("{subject} has several grants: {}", ids.join(", ")),
+                    "choose one with --grant; `althing grants` shows their terms",
+                )
+            }
+        };
+        Err(CliError::new(ExitReason::Refused, format!("grant.{code}"), message).hint(hint))
+    }
+}
+
+/// A delegation follows its parent through that agent's own renewals.
+fn latest_renewal(state: &State, grant: GrantId) -> GrantId {
+    let renewals = std::iter::successors(Some(grant), |id| {
+        let old = state.grants.get(*id)?;
+        let (by, _) = old.ended?;
+        (state.grants.get(by)?.terms.subject == old.terms.subject).then_some(by)
+    });
+    renewals.last().unwrap_or(grant)
+}

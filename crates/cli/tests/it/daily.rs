@@ -1,0 +1,168 @@
+//! The commands of daily work: their names, their help, renewals, and what signers are shown.
+
+use serde_json::json;
+
+use crate::harness::{Place, TRIAGE, ran};
+
+fn help(place: &Place, line: &str) -> String {
+    ran(line, place.command(line).output().unwrap())
+        .exits(0)
+        .stdout
+}
+
+fn preview(place: &Place, what: &str) -> String {
+    place
+        .ok(&format!("propose {what} --title Test --as ada"))
+        .stderr
+}
+
+#[test]
+fn the_first_help_is_short_and_its_examples_do_the_whole_job() {
+    let place = Place::empty();
+    let text = help(&place, "--help");
+    assert!(text.lines().count() <= 60, "{text}");
+    assert!(!text.contains("migrate") && help(&place, "help").contains("  migrate "));
+
+    place.ok("key new bea");
+    place.ok("key new cid");
+    let joined = text.replace("\\\n", " ");
+    let lines = joined
+        .lines()
+        .filter_map(|line| line.strip_prefix("  althing "));
+    for line in lines.map(|line| line.split(" #").next().unwrap()) {
+        place.ok(line);
+        if line.contains("renew") || line.contains("revoke") {
+            place.ok("vote triage approve --as bea");
+        }
+    }
+    let grants = place.ok("grants").stdout;
+    let statuses = grants
+        .lines()
+        .skip(1)
+        .map(|row| row.split_whitespace().nth(1).unwrap());
+    assert_eq!(statuses.collect::<Vec<_>>(), ["replaced", "revoked"]);
+    assert_eq!(grants.matches("environment prod, for 90 days").count(), 2);
+}
+
+#[test]
+fn the_released_names_give_the_same_answers() {
+    let place = Place::founded();
+    place.pass(&format!("authorize-model {TRIAGE}"));
+    for (old, new) in [
+        ("node list", "members"),
+        ("node show dan", "members show dan"),
+        ("authorization list", "grants"),
+        ("authorization list --at 1", "grants list --at 1"),
+    ] {
+        assert_eq!(place.ok(old).stdout, place.ok(new).stdout, "{new}");
+    }
+}
+
+#[test]
+fn a_renewal_keeps_every_limit_and_never_revives_a_revoked_grant() {
+    let place = Place::founded();
+    let limits = "--scope environment=prod --scope max_rate_qps=5 --version 1.2 --fresh-within 1h";
+    let old = place.pass(&format!("authorize-model triage {limits} --duration 30d"));
+    place.wait_days(31);
+    place.pass("renew triage");
+    let grants = &place.json("grants")["authorizations"];
+    let mut expected = grants[0]["terms"].clone();
+    expected["replaces"] = json!([old]);
+    assert_eq!(grants[1]["terms"], expected);
+    assert_eq!(grants[1]["status"], "granted");
+
+    let other = place.pass("authorize-model triage --scope environment=test");
+    let refusal = |line: &str| {
+        let ran = place.run(&format!("propose renew triage {line} --as ada --json"));
+        ran.exits(3).json()["error"]["code"].clone()
+    };
+    assert_eq!(refusal(""), "grant.ambiguous");
+    assert_eq!(refusal(&format!("--grant {old}")), "grant.unknown");
+    let shown = preview(
+        &place,
+        &format!("renew triage --grant {other} --duration 20d"),
+    );
+    assert!(shown.contains("environment test, for 20 days"), "{shown}");
+    place.pass("revoke-model triage");
+    assert_eq!(refusal(""), "grant.unknown");
+}
+
+#[test]
+fn a_delegation_is_renewed_after_its_parent() {
+    let place = Place::founded();
+    let parent = place.pass("authorize-agent porter");
+    place.pass(&format!("delegation helper --parent {parent}"));
+    let shown = preview(&place, "renew porter --duration 20d");
+    assert!(shown.contains("renewed too: urn:agent:helper"), "{shown}");
+    place.pass("renew porter");
+    place.run("check helper --kind delegation").exits(3);
+    place.pass("renew helper");
+    place.ok("check helper --kind delegation");
+}
+
+#[test]
+fn a_preview_compares_a_grant_with_those_in_force() {
+    let place = Place::founded();
+    let old = place.pass("authorize-model triage --scope environment=prod");
+    let (stays, widens) = ("stays in force", "allows more than");
+    for (terms, expected) in [
+        (
+            "--scope environment=prod --version 2".to_owned(),
+            Some(stays),
+        ),
+        (
+            format!("--scope environment=prod --version 2 --replaces {old}"),
+            None,
+        ),
+        ("--scope environment=test".to_owned(), None),
+        ("--duration 90d".to_owned(), Some(widens)),
+        (format!("--replaces {old}"), Some(widens)),
+    ] {
+        let shown = preview(&place, &format!("authorize-model triage {terms}"));
+        let found: Vec<_> = [stays, widens]
+            .into_iter()
+            .filter(|text| shown.contains(text))
+            .collect();
+        assert_eq!(found, Vec::from_iter(expected), "{shown}");
+    }
+}
+
+#[test]
+fn founders_see_the_whole_policy_and_who_gets_a_veto() {
+    let place = Place::empty();
+    let policy = json!([{
+        "name": "gate", "kinds": ["authorize-model"], "scope": {"environment": ["prod"]}, "roles": {"chair": 1},
+        "approvers": 3, "weight": "3/4", "voting_seconds": 7_776_000, "early": false,
+    }]);
+    place.file("policy.json", policy.to_string());
+    let terms = "for authorize-model, environment prod: approval by at least 3/4 of the weight, by 3 members, \
+        by 1 with the role chair, 90 days for voting, no decision before the deadline";
+    let early = place.ok("policy lint policy.json").stdout;
+    assert!(
+        early.contains(terms) && early.contains("each has a veto"),
+        "{early}"
+    );
+
+    for name in ["ada", "bea", "cid"] {
+        place.ok(&format!("key new {name}"));
+    }
+    let founders = "--founder ada --founder bea --founder cid --role ada=chair";
+    let veto = "Only ada has the role chair";
+    for line in [
+        &format!("init --name N {founders} --policy policy.json --out f.json"),
+        "founding sign f.json --as bea",
+        "genesis sign f.json --as cid",
+    ] {
+        let shown = place.ok(line).stderr;
+        assert!(shown.contains(terms) && shown.contains(veto), "{shown}");
+    }
+    assert_eq!(place.json("founding show f.json")["policy"], policy);
+
+    place.ok("init --from f.json");
+    assert!(place.ok("policy lint").stdout.contains(veto));
+    let id = place.propose("change-node bea --role chair");
+    for name in ["ada", "bea"] {
+        place.ok(&format!("vote {id} approve --as {name}"));
+    }
+    assert!(!place.ok("policy lint").stdout.contains("Only ada"));
+}

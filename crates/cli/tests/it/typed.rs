@@ -1,0 +1,106 @@
+//! Input as people type it, copy it from the output, or get it from other tools.
+
+use crate::harness::Place;
+
+#[test]
+fn a_decision_is_read_in_any_case_and_as_yes_or_no() {
+    let place = Place::founded();
+    let id = place.propose("authorize-model triage");
+    for (typed, decision) in [
+        ("Approve", "approve"),
+        ("NO", "reject"),
+        ("yes", "approve"),
+        ("Abstain", "abstain"),
+    ] {
+        let report = place.json(&format!("vote {id} {typed} --as ada"));
+        assert_eq!(report["decision"], decision);
+    }
+    place.run(&format!("vote {id} maybe --as ada")).exits(2);
+}
+
+#[test]
+fn a_printed_time_works_wherever_a_time_is_asked_for() {
+    let place = Place::founded();
+    let member = place.ok("members show ada").stdout;
+    let joined = member.lines().find_map(|line| line.strip_prefix("joined"));
+    let joined = joined.unwrap().trim();
+    for option in ["members list --at", "members --now", "log --since"] {
+        assert!(!place.ok(&format!("{option} '{joined}'")).stdout.is_empty());
+    }
+}
+
+#[test]
+fn a_list_and_a_bare_end_date_are_explained_before_signing() {
+    let place = Place::founded();
+    let propose = |terms: &str| {
+        let line = format!("propose authorize-model triage {terms} --title T --as ada");
+        place.ok(&line).stderr
+    };
+    let shown = propose("--scope environment=prod,test --expires 2021-03-31");
+    assert!(
+        shown.contains(
+            "is one value. If you meant a list, write: environment=prod, environment=test"
+        )
+    );
+    assert!(shown.contains("ends at the start of 2021-03-31 (UTC)"));
+    let shown =
+        propose("--scope 'environment=prod, environment=test' --expires '2021-03-31 23:59'");
+    assert!(
+        shown.contains("environment prod or test") && !shown.contains("\n! "),
+        "{shown}"
+    );
+}
+
+#[test]
+fn an_address_needs_no_scheme() {
+    let place = Place::empty();
+    place.ok("key new ada");
+    let founded = place.json("init --name N --founder ada --url localhost:8460");
+    assert_eq!(founded["url"], "http://localhost:8460");
+}
+
+#[test]
+fn a_byte_order_mark_is_not_part_of_a_passphrase() {
+    let place = Place::empty();
+    let utf16 = "\u{feff}sesame\r\n"
+        .encode_utf16()
+        .flat_map(u16::to_le_bytes);
+    let files = [
+        place.file("plain", "sesame"),
+        place.file("marked", "\u{feff}sesame\r\n"),
+        place.file("utf16", utf16.collect::<Vec<_>>()),
+    ];
+    for (name, other) in files.iter().zip(files.iter().cycle().skip(1)) {
+        place.ok(&format!(
+            "key new {name} --passphrase --passphrase-file {name}"
+        ));
+        place.ok(&format!(
+            "key passphrase {name} --remove --passphrase-file {other}"
+        ));
+    }
+}
+
+/// The files hold one test key: `openssl genpkey -algorithm ML-DSA-44`, converted with `openssl pkey`.
+#[test]
+fn openssl_keys_are_imported_if_they_have_a_seed() {
+    let place = Place::empty();
+    place.file("passphrase", "sesame\n");
+    let import = |name: &str| {
+        let file = format!("{}/tests/it/openssl/{name}.pem", env!("CARGO_MANIFEST_DIR"));
+        place.run(&format!(
+            "key import {name} '{file}' --passphrase-file passphrase --json"
+        ))
+    };
+    let expected = import("seed-only").exits(0).json()["fingerprint"].clone();
+    assert!(expected.is_string());
+    for name in ["default", "encrypted"] {
+        assert_eq!(import(name).exits(0).json()["fingerprint"], expected);
+    }
+    place.ok("init --name N --founder default");
+    assert!(
+        import("no-seed")
+            .exits(1)
+            .stdout
+            .contains("ml-dsa.output_formats=seed-only")
+    );
+}
