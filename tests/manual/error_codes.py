@@ -30,8 +30,14 @@ def message(match):
     return "“" + re.sub(r"(\{[^}]*\})+", "…", re.sub(r"\\\s*", "", text[1])).replace("|", r"\|") + "”"
 
 
+def description(cell: str, message: str) -> str:
+    """Brings a cell's quoted message up to date and keeps the advice after it. A cell without one stays as it is."""
+    quoted = re.match("“.*”", cell)
+    return (message + cell[quoted.end() :]).strip() if quoted else cell or message
+
+
 def generate():
-    described = dict(re.findall(r"^\| \[`(.*?)`\]\S* \| ([^“\n].*) \|$", PAGE.read_text(), re.M))
+    cells = dict(re.findall(r"^\| \[`(.*?)`\]\S* \| (.+) \|$", PAGE.read_text(), re.M))
     rows = {}
     for path, match in code_literals(ROOT):
         code, text = match[1], message(match)
@@ -42,7 +48,7 @@ def generate():
         page += f"\n## {area}\n\n| Code | Meaning |\n| --- | --- |\n"
         for code in codes:
             path, text = rows[code]
-            page += f"| [`{code}`](../{path}) | {described.get(code, text)} |\n"
+            page += f"| [`{code}`](../{path}) | {description(cells.get(code, ''), text)} |\n"
     return page
 
 

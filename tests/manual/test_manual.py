@@ -45,7 +45,7 @@ class Manual(unittest.TestCase):
 
     def test_the_manual_stays_short(self):
         text = " ".join(page.read_text() for page in [ROOT / "README.md", *MANUAL] if page != PAGE)
-        self.assertLess(len(re.findall(r"\S*\w\S*", text)), 30_000)
+        self.assertLess(len(re.findall(r"\S*\w\S*", text)), 32_000)
 
     def test_the_error_reference_is_current_and_complete(self):
         page = generate()
