@@ -11,7 +11,7 @@ class Provider(ThreadingHTTPServer):
     def __init__(self, port=0):
         super().__init__(("127.0.0.1", port), Handler)
         self.models, self.headers, self.open_streams = [], [], set()
-        self.completed_streams = []
+        self.completed_streams, self.requests = [], []
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -19,12 +19,21 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
     def do_GET(self):
+        self.server.requests.append(self.path)
+        if self.headers["Upgrade"] == "websocket" and self.headers["Connection"].lower() == "upgrade":
+            self.wfile.write(b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n")
+            self.wfile.write(self.rfile.readline())
+            return
         self.send_response(200)
         self.end_headers()
 
     def do_POST(self):
-        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        model = request["model"]
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        self.server.requests.append(f"{self.path} {self.headers} {body}")
+        request = json.loads(body) if body.startswith(b"{") else {}
+        model = request.get("model")
+        if model == "slow":
+            time.sleep(70)
         self.server.models.append(model)
         self.server.headers.append(self.headers)
         self.send_response(500 if model == "broken" else 200)

@@ -1,5 +1,8 @@
 """The shipped proxy configurations, with only their ports and token filled in."""
 
+import socket
+from concurrent.futures import ThreadPoolExecutor
+
 import openai
 import pytest
 from conftest import MESSAGES, ROOT, client_for, free_port, status_of, wait_until
@@ -18,15 +21,59 @@ def traefik(config, port):
     return ["traefik", *offline, f"--entrypoints.web.address=127.0.0.1:{port}", f"--providers.file.filename={config}"]
 
 
-@pytest.mark.parametrize(("proxy", "file"), [(nginx, "nginx.conf"), (traefik, "traefik.yml")])
-def test_a_proxy_forwards_only_while_the_model_is_allowed(proxy, file, clinic, provider, start, tmp_path):
-    port, text = free_port(), (ROOT / "examples/gateway" / file).read_text()
-    for shipped, actual in {8460: clinic.port, 8080: port, 8000: provider.server_port}.items():
-        text = text.replace(f":{shipped}", f":{actual}")
-    (tmp_path / file).write_text(text.replace("REPLACE_WITH_TOKEN", clinic.token("check")))
+PROXIES = {nginx: "nginx.conf", traefik: "traefik-routes.yml"}
+
+
+@pytest.fixture
+def start_proxy(clinic, provider, start, tmp_path):
+    """Starts a proxy in the folder of its configuration, and returns its port."""
     clinic.propose("authorize-model", "triage", "--scope", "environment=prod")
+    token = clinic.token("check")
+
+    def started(proxy):
+        port, config = free_port(), tmp_path / PROXIES[proxy]
+        text = (ROOT / "examples/gateway" / config.name).read_text()
+        for shipped, actual in {8460: clinic.port, 8080: port, 8000: provider.server_port}.items():
+            text = text.replace(f":{shipped}", f":{actual}")
+        config.write_text(text.replace("REPLACE_WITH_TOKEN", token))
+        wait_until(lambda: status_of(port, "/") == 200, start(*proxy(config, port), cwd=tmp_path))
+        return port
+
+    return started
+
+
+def test_a_response_may_take_70_seconds_through_nginx_and_traefik(start_proxy):
+    def chat(port):
+        return client_for(port).chat.completions.create(model="slow", messages=MESSAGES).choices[0].message.content
+
+    with ThreadPoolExecutor() as threads:
+        assert list(threads.map(chat, map(start_proxy, PROXIES))) == ["private answer"] * 2
+
+
+@pytest.mark.parametrize("proxy", PROXIES)
+def test_a_websocket_opens_only_while_the_model_is_allowed(proxy, start_proxy, clinic):
+    port = start_proxy(proxy)
+
+    def upgrade():
+        with socket.create_connection(("127.0.0.1", port), 60) as connection, connection.makefile("rb") as response:
+            connection.sendall(b"GET / HTTP/1.1\r\nHost: model\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n")
+            status = int(response.readline().split()[1])
+            if status == 101:
+                while response.readline().strip():
+                    pass
+                connection.sendall(b"echo\n")
+                assert response.readline() == b"echo\n"
+            return status
+
+    assert upgrade() == 101
+    clinic.propose("revoke-model", "triage")
+    assert upgrade() == 403
+
+
+@pytest.mark.parametrize("proxy", PROXIES)
+def test_a_proxy_forwards_only_while_the_model_is_allowed(proxy, start_proxy, clinic, provider):
+    port = start_proxy(proxy)
     clinic.propose("authorize-model", "other")
-    wait_until(lambda: status_of(port, "/") == 200, start(*proxy(tmp_path / file, port)))
 
     def chat(messages=MESSAGES):
         # Nothing that the client sends may change the question.

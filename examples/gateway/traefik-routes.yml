@@ -1,4 +1,5 @@
 # Traefik in front of a model server. Load this file with --providers.file.filename.
+# Don't name it traefik.yml, which Traefik would read as its static configuration.
 http:
   routers:
     model:
