@@ -1,16 +1,20 @@
 """A callback for the LiteLLM proxy: `callbacks: althing_ledger.litellm.callback` under `litellm_settings`.
 
-It checks the deployment that routing chose. The name in a request says nothing about aliases, pools and fallbacks.
+It checks the deployment that routing chose, and every other model in the request that goes to the provider. The name in
+a client's request says nothing about aliases, pools and fallbacks.
 """
 
 import asyncio
 import os
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Iterable
 from datetime import datetime
+from functools import partial
 from importlib import import_module
 from typing import Any
+from urllib.parse import unquote
 
-from ._question import Question
+from ._model_names import named_models, parsed
+from ._question import Question, UnknownSubject
 from ._server import NotAllowed, Unreachable
 from ._spool import send_or_keep
 from ._streams import Watch, close_async
@@ -19,21 +23,39 @@ from ._values import members
 __all__ = ["callback"]
 
 # Imported by name, so that the package type-checks without its optional dependencies.
+_fastapi: Any = import_module("fastapi")
 _httpx: Any = import_module("httpx")
 _litellm: Any = import_module("litellm")
 _CustomLogger: Any = import_module("litellm.integrations.custom_logger").CustomLogger
 
 _PREFIXES = {getattr(provider, "value", provider) for provider in _litellm.provider_list} | {"responses"}
-_CHOSEN = "althing_model"
+_CHOSEN, _ALLOWED = "althing_model", "althing_allowed"
+
+# Parts of the call types that choose their models later, in a file or a session, or that bypass the router.
+_UNCHECKABLE = ("create_batch", "pass_through", "passthrough", "realtime", "websocket")
+
+
+def _spellings(model: str) -> list[str]:
+    """The name with each number of provider prefixes removed. Some, such as `openai`, are also publishers."""
+    prefix, slash, rest = model.partition("/")
+    return [model, *_spellings(rest)] if slash and prefix in _PREFIXES else [model]
 
 
 def _without_providers(model: str) -> str:
-    """Strips every prefix, because LiteLLM strips one itself when it translates between APIs."""
-    prefix, slash, rest = model.partition("/")
-    while slash and prefix in _PREFIXES:
-        model = rest
-        prefix, slash, rest = model.partition("/")
-    return model
+    return _spellings(model)[-1]
+
+
+def _is_same(one: str, other: str) -> bool:
+    """Whether two names differ only in a prefix, which LiteLLM adds or removes for some providers."""
+    one, other = f"/{_without_providers(one)}", f"/{_without_providers(other)}"
+    return one.endswith(other) or other.endswith(one)
+
+
+def _is_configured(model: str, model_id: object) -> bool:
+    """Whether the operator gave this `model_id` to the model, as for a Bedrock inference profile."""
+    router = import_module("litellm.proxy.proxy_server").llm_router
+    deployments = [deployment["litellm_params"] for deployment in (router and router.get_model_list()) or []]
+    return any(params.get("model_id") == model_id and _is_same(params["model"], model) for params in deployments)
 
 
 def _pairs(variable: str) -> dict[str, str]:
@@ -67,54 +89,112 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         for model, subject in _pairs("ALTHING_SUBJECTS").items():
             if self._subjects.setdefault(_without_providers(model), subject) != subject:
                 raise ValueError(f"ALTHING_SUBJECTS: {model} has two subjects, because provider prefixes are ignored")
+        self._unchecked = {name.strip() for name in os.environ.get("ALTHING_UNCHECKED", "").split(",")}
 
-    def _question(self, model: str) -> Question:
-        name = _without_providers(model)
-        return Question(self._subjects.get(name, name), "model", self._context)
+    def _check(self, model: str, is_attempt: bool = True) -> list[Question]:
+        """Returns a question for each spelling that the ledger knows. Raises `NotAllowed` unless all are allowed."""
+        subject = self._subjects.get(_without_providers(model))
+        allowed = []
+        names = [subject] if subject else _spellings(model)
+        for name in names:
+            question = Question(name, "model", self._context)
+            try:
+                question.check()
+                allowed.append(question)
+            except NotAllowed as denial:
+                if isinstance(denial, UnknownSubject) and (allowed or name != names[-1]):
+                    continue
+                if is_attempt and not isinstance(denial, Unreachable):
+                    question.count_denial()
+                raise
+        return allowed
 
-    async def _denial(self, model: str) -> NotAllowed | None:
+    def _require(self, models: Iterable[str]) -> dict[str, list[Question]]:
+        """Checks the models of a call, and raises the error for its client."""
+        allowed = {}
+        for model in dict.fromkeys(models):
+            try:
+                allowed[model] = self._check(model)
+            except NotAllowed as denial:
+                raise _client_error(denial, model) from None
+        return allowed
+
+    def _is_allowed(self, model: str) -> bool:
         try:
-            await asyncio.to_thread(self._question(model).check)
-        except NotAllowed as denial:
-            return denial
-        return None
+            return bool(self._check(model, is_attempt=False))
+        except NotAllowed:
+            return False
 
-    async def _refuse(self, denial: NotAllowed, model: str) -> None:
-        if not isinstance(denial, Unreachable):
-            await asyncio.to_thread(self._question(model).count_denial)
-        raise _client_error(denial, model)
+    def _require_checkable(self, call_type: object) -> None:
+        name = str(getattr(call_type, "value", call_type)).lstrip("_")
+        for part in _UNCHECKABLE:
+            if part in name and part not in self._unchecked:
+                advice = f"to run it unchecked, add {part} to ALTHING_UNCHECKED on the proxy"
+                # Some of these routes turn LiteLLM's own errors into a bare 500.
+                raise _fastapi.HTTPException(403, f"Althing cannot tell which model {name} runs; {advice}")
+
+    async def async_pre_call_hook(
+        self, user_api_key_dict: object, cache: object, data: object, call_type: object
+    ) -> None:
+        self._require_checkable(call_type)
 
     async def async_filter_deployments(
         self, model: str, healthy_deployments: list[dict[str, Any]], *_: object, **__: object
     ) -> list[dict[str, Any]]:
         names = [deployment["litellm_params"]["model"] for deployment in healthy_deployments]
         distinct = list(set(names))
-        denials = dict(zip(distinct, await asyncio.gather(*map(self._denial, distinct)), strict=True))
-        allowed = [deployment for deployment, name in zip(healthy_deployments, names, strict=True) if not denials[name]]
+        answers = await asyncio.gather(*(asyncio.to_thread(self._is_allowed, name) for name in distinct))
+        allowed = {name for name, is_allowed in zip(distinct, answers, strict=True) if is_allowed}
         # An empty pool would be reported as a rate limit, without the reason.
-        if names and not allowed and (denial := denials[names[0]]):
-            await self._refuse(denial, names[0])
-        return allowed
+        if names and not allowed:
+            await asyncio.to_thread(self._require, names[:1])
+        return [deployment for deployment, name in zip(healthy_deployments, names, strict=True) if name in allowed]
 
     async def async_pre_call_deployment_hook(self, kwargs: dict[str, Any], call_type: object) -> None:
-        if not (model := kwargs.get("model")):  # File and batch management name no model.
-            return
-        if denial := await self._denial(model):
-            await self._refuse(denial, model)
-        kwargs["litellm_logging_obj"].model_call_details[_CHOSEN] = model
+        self._require_checkable(call_type)
+        model, call = kwargs.get("model"), kwargs.get("litellm_logging_obj")
+        # LiteLLM's own fallbacks name groups of deployments, and each attempt comes through this hook.
+        request = {key: value for key, value in kwargs.items() if key != "fallbacks"}
+        if model and request.get("model_id") and _is_configured(model, request["model_id"]):
+            del request["model_id"]
+        models = [model, *named_models(request)] if model else named_models(request)
+        allowed = await asyncio.to_thread(self._require, models)
+        if call:
+            call.model_call_details.update({_ALLOWED: allowed, _CHOSEN: model})
+            # Only this method sees the request that is sent. The hook that it calls cannot refuse one.
+            call.pre_call = partial(self._before_sending, call)
+
+    def _before_sending(self, call: Any, *args: object, **kwargs: Any) -> object:
+        """Catches what LiteLLM changes after its last hook: aliases, defaults and prompt templates."""
+        details, sent = call.model_call_details, kwargs.get("additional_args") or {}
+        body, allowed = parsed(sent.get("complete_input_dict")), details.get(_ALLOWED, {})
+        chosen = details.pop(_CHOSEN, None)  # A denied call is no use.
+        new = [name for name in named_models(body) if not any(_is_same(name, known) for known in allowed)]
+        # This blocks the event loop, but ordinary calls have nothing new.
+        allowed = allowed | self._require(new)
+        # The OpenAI client lets `extra_body` replace the model, and Azure and Bedrock take it from the URL.
+        name = parsed(body.get("extra_body")).get("model") or body.get("model")
+        url = f"{unquote(str(sent.get('api_base')))}/"
+        matches = [known for known in allowed if f"/{_without_providers(known)}/" in url]
+        matches += [known for known in allowed if _is_same(known, str(name))]
+        details.update({_ALLOWED: allowed, _CHOSEN: next(iter(matches), chosen)})
+        return type(call).pre_call(call, *args, **kwargs)
 
     async def async_post_call_streaming_iterator_hook(
         self, user_api_key_dict: object, response: Any, request_data: dict[str, Any]
     ) -> AsyncGenerator[Any, None]:
         call = request_data.get("litellm_logging_obj")
-        model, watch = "", None
+        allowed: dict[str, list[Question]] = {}
+        watches: list[tuple[str, Watch]] = []
         async for chunk in response:
             # A fallback can change the deployment in the middle of a stream.
-            if call and (chosen := call.model_call_details.get(_CHOSEN, model)) != model:
-                model, watch = chosen, Watch(self._question(chosen))
-            if watch and watch.is_due():
+            if call and (current := call.model_call_details.get(_ALLOWED, allowed)) is not allowed:
+                allowed = current
+                watches = [(model, Watch(question)) for model in allowed for question in allowed[model]]
+            for model, watch in watches:
                 try:
-                    await asyncio.to_thread(watch.check)
+                    if watch.is_due():
+                        await asyncio.to_thread(watch.check)
                 except NotAllowed as denial:
                     await _close(response)
                     raise _client_error(denial, model) from denial
@@ -128,8 +208,12 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         logged = kwargs.get("standard_logging_object") or {}
         fields = ("call_type", "status", "prompt_tokens", "completion_tokens", "response_cost")
         usage = {field: logged.get(field) for field in fields}
+        # The provider may have used these too, as a fallback or a tool.
+        if others := [name for name in kwargs[_ALLOWED] if not _is_same(name, model)]:
+            usage["other_models"] = others
         line = members(timestamp=start_time.timestamp(), request=kwargs.get("litellm_call_id"), model=model, **usage)
-        await asyncio.to_thread(send_or_keep, f"/v1/records/prediction?{self._question(model).query}", f"{{{line}}}")
+        target = f"/v1/records/prediction?{kwargs[_ALLOWED][model][0].query}"
+        await asyncio.to_thread(send_or_keep, target, f"{{{line}}}")
 
     async def async_log_failure_event(
         self, kwargs: dict[str, Any], response_obj: object, start_time: datetime, end_time: datetime

@@ -4,7 +4,10 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 import httpx
+import pytest
 from conftest import MESSAGES, free_port, status_of, wait_until
+from websockets.exceptions import WebSocketException
+from websockets.sync.client import connect
 
 IMAGE = [{"role": "user", "content": [{"type": "image_url", "image_url": {"url": "data:image/png;base64,AAAA"}}]}]
 CHAT = "chat/completions"
@@ -27,8 +30,51 @@ ROUTES = {
 }
 STREAMS = ["alias", "fallback target", "completions", "responses", "messages"]
 
+ASK = {"messages": MESSAGES, "max_tokens": 99}
+ADVISOR = {"type": "advisor_20260301", "name": "advisor", "model": "risky"}
+REPLACED = {"model": "safe", "extra_body": {"model": "risky"}}
 
-def start_proxy(clinic, provider, start, directory):
+# Requests for an allowed deployment, which make LiteLLM name `risky` to the provider.
+OVERRIDES = {
+    "deployment_id": (CHAT, {"model": "azure", "deployment_id": "risky", **ASK}),
+    "extra_body in chat": (CHAT, REPLACED | ASK),
+    "extra_body in responses": ("responses", REPLACED | {"input": "a"}),
+    "extra_body in completions": ("completions", REPLACED | {"prompt": "a"}),
+    "extra_body in embeddings": ("embeddings", REPLACED | {"input": "a"}),
+    "extra_body in messages": ("messages", REPLACED | ASK),
+    "extra_body in images": ("images/generations", REPLACED | {"prompt": "a"}),
+    "another letter case": (CHAT, {"model": "safe", "extra_body": {"Model": "risky"}, **ASK}),
+    "models": (CHAT, {"model": "openrouter", "models": ["risky"], **ASK}),
+    "models in extra_body": (CHAT, {"model": "openrouter", "extra_body": {"models": ["risky"]}, **ASK}),
+    "gateway options": (CHAT, {"model": "safe", "providerOptions": {"gateway": {"models": ["risky"]}}, **ASK}),
+    "model_id": (CHAT, {"model": "bedrock", "model_id": "risky", **ASK}),
+    "header": (CHAT, {"model": "safe", "extra_headers": {"azureml-model-deployment": "risky"}, **ASK}),
+    "advisor in messages": ("messages", {"model": "anthropic", "tools": [ADVISOR], **ASK}),
+    "advisor in chat": (CHAT, {"model": "anthropic", "tools": [ADVISOR], **ASK}),
+    "image tool": (
+        "responses",
+        {"model": "safe", "input": "a", "tools": [{"type": "image_generation", "model": "risky"}]},
+    ),
+    "client's fallback": (CHAT, {"model": "failing", "fallbacks": ["risky"], **ASK}),
+    "list of models": (CHAT, {"model": "safe,risky", **ASK}),
+    "model_alias_map": (CHAT, {"model": "renamed", **ASK}),
+    "Azure's route": ("../openai/deployments/risky/chat/completions", ASK),
+    "Gemini's route": ("../v1beta/models/risky:generateContent", {"contents": [{"parts": [{"text": "a"}]}]}),
+    "images": ("images/generations", {"model": "risky", "prompt": "a"}),
+    "speech": ("audio/speech", {"model": "risky", "input": "a", "voice": "alloy"}),
+    "moderations": ("moderations", {"model": "risky", "input": "a"}),
+    "rerank": ("rerank", {"model": "vllm-risky", "query": "a", "documents": ["a"]}),
+    "compaction": ("responses/compact", {"model": "risky", "input": "a"}),
+}
+
+UNCHECKABLE = {
+    "batches": {"model": "safe", "input_file_id": "file-1", "endpoint": "/v1/embeddings", "completion_window": "24h"},
+    "direct": {"model": "other"},
+    "../openai_passthrough/v1/responses": {"model": "other"},
+}
+
+
+def start_proxy(clinic, provider, start, directory, unchecked=""):
     upstream = {"api_base": f"http://127.0.0.1:{provider.server_port}/v1", "api_key": "none", "max_retries": 0}
     models = [(name, "risky") for name in ("risky", "alias", "backed", "pool")]
     models += [("pool", "safe"), ("safe", "safe"), ("broken", "broken"), ("any/*", "*")]
@@ -40,17 +86,33 @@ def start_proxy(clinic, provider, start, directory):
         }
         for i, (name, model) in enumerate(models)
     ]
+    aws = {"aws_access_key_id": "none", "aws_secret_access_key": "none", "aws_region_name": "us-east-1"}
+    others = {name: {"model": f"{name}/safe"} for name in ("azure", "openrouter", "anthropic")}
+    others |= {
+        "bedrock": {"model": "bedrock/converse/claude", "model_id": "profile", **aws},
+        "failing": {"model": "openai/broken"},
+        "renamed": {"model": "openai/old"},
+        "vllm/*": {"model": "hosted_vllm/*"},
+        "vllm-risky": {"model": "hosted_vllm/risky"},
+    }
+    deployments += [{"model_name": name, "litellm_params": params | upstream} for name, params in others.items()]
     fallbacks = [{"backed": ["safe"]}, {"broken": ["risky"]}]
     config = {
         "model_list": deployments,
         "router_settings": {"fallbacks": fallbacks, "num_retries": 0, "disable_cooldowns": True},
-        "litellm_settings": {"callbacks": "althing_ledger.litellm.callback", "telemetry": False},
+        "litellm_settings": {
+            "callbacks": "althing_ledger.litellm.callback",
+            "telemetry": False,
+            "model_alias_map": {"openai/old": "openai/risky"},
+        },
+        "general_settings": {"pass_through_endpoints": [{"path": "/v1/direct", "target": upstream["api_base"]}]},
     }
     (directory / "litellm.yaml").write_text(json.dumps(config))
     local = ("ANTHROPIC_BETA_HEADERS", "AUTOROUTER_PRESETS", "BLOG_POSTS", "MODEL_COST_MAP", "POLICY_TEMPLATES")
     env = clinic.env | {f"LITELLM_LOCAL_{name}": "True" for name in local}
     env |= {"ALTHING_URL": clinic.url, "ALTHING_TOKEN": clinic.token("record"), "LITELLM_MASTER_KEY": "sk-application"}
     env |= {"ALTHING_CONTEXT": "environment=prod", "ALTHING_SUBJECTS": "openai/safe=did:example:safe"}
+    env |= {"OPENAI_API_BASE": upstream["api_base"], "OPENAI_API_KEY": "none", "ALTHING_UNCHECKED": unchecked}
     port = free_port()
     proxy = start("litellm", "--config", directory / "litellm.yaml", "--host", "127.0.0.1", "--port", port, env=env)
     wait_until(lambda: status_of(port, "/health/liveliness") == 200, proxy)
@@ -61,7 +123,11 @@ def start_proxy(clinic, provider, start, directory):
 def test_no_route_reaches_a_revoked_model(clinic, provider, start, tmp_path):
     for model in ("risky", "did:example:safe", "broken"):
         clinic.propose("authorize-model", model, "--scope", "environment=prod")
-    client = start_proxy(clinic, provider, start, tmp_path)
+    client = start_proxy(clinic, provider, start, tmp_path, unchecked="create_batch,pass_through")
+    for path, body in UNCHECKABLE.items():
+        provider.requests.clear()
+        client.post(client.base_url.join(path), json=body)
+        assert provider.requests, path
 
     def call(route, **options):
         path, body, _ = ROUTES[route]
@@ -105,3 +171,57 @@ def test_no_route_reaches_a_revoked_model(clinic, provider, start, tmp_path):
     (status,) = clinic.run("status")
     assert status["unauthorized"] == []
     assert status["stops"][0]["denied"] >= len(ROUTES) and status["stops"][0]["stopped_at"]
+
+
+def test_no_override_or_spelling_reaches_a_revoked_model(clinic, provider, start, tmp_path):
+    for model in ("risky", "did:example:safe", "broken", "old", "converse/claude", "openai/long", "short"):
+        clinic.propose("authorize-model", model)
+    client = start_proxy(clinic, provider, start, tmp_path)
+
+    def reached(path, body, name="risky"):
+        provider.requests.clear()
+        client.post(client.base_url.join(path), json=body)
+        return any(name in request for request in provider.requests)
+
+    def subjects():
+        return [record["subject"] for record in clinic.run("records", "find") if record["kind"] == "prediction"]
+
+    for count, route in enumerate(["deployment_id", "extra_body in responses", "model_alias_map"], 1):
+        assert reached(*OVERRIDES[route])
+        wait_until(lambda count=count: len(subjects()) >= count)
+    assert subjects() == ["urn:model:risky"] * 3
+    # On some routes, LiteLLM itself drops a model in `extra_body`.
+    ignored = [route for route, request in OVERRIDES.items() if not reached(*request)]
+    assert all(route.startswith("extra_body") for route in ignored), ignored
+    clinic.propose("revoke-model", "risky")
+    assert [route for route, request in OVERRIDES.items() if reached(*request)] == []
+
+    # The operator's own `model_id`, and the word "model" in a client's data, are no overrides.
+    assert reached(CHAT, {"model": "bedrock", **ASK}, "profile")
+    function = {"name": "car", "parameters": {"type": "object", "properties": {"model": {"default": "risky"}}}}
+    tools = [{"type": "function", "function": function}]
+    assert reached(CHAT, {"model": "safe", "metadata": {"model": "risky"}, "tools": tools, **ASK})
+
+    def status(model):
+        return client.post(CHAT, json={"model": f"vllm/{model}", **ASK}).status_code
+
+    assert [status(model) for model in ("openai/long", "openai/short", "stranger/short")] == [200, 200, 403]
+    for model in ("long", "openai/short"):
+        clinic.propose("authorize-model", model)
+        clinic.propose("revoke-model", model)
+    clinic.propose("emergency-freeze", "urn:model:groq/short")
+    assert [status(model) for model in ("openai/long", "openai/short", "groq/short", "short")] == [403, 403, 403, 200]
+
+    provider.requests.clear()
+    for path, body in UNCHECKABLE.items():
+        response = client.post(client.base_url.join(path), json=body)
+        assert "ALTHING_UNCHECKED" in response.text, (path, response.text)
+    assert client.post(CHAT, json={"model": "openrouter", "preset": "mine", **ASK}).status_code == 403
+    for path in ("realtime", "responses"):
+        url = client.base_url.join(f"{path}?model=safe").copy_with(scheme="ws")
+        headers = {"Authorization": "Bearer sk-application"}
+        with pytest.raises(WebSocketException), connect(str(url), additional_headers=headers, proxy=None) as session:
+            session.send(json.dumps({"type": "response.create", "model": "risky", "input": "a"}))
+            while True:
+                session.recv(60)
+    assert provider.requests == []

@@ -1,9 +1,31 @@
-"""The official MCP client and filesystem server, both unmodified."""
+"""The official MCP clients and servers, all unmodified."""
 
 import asyncio
+import json
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any, Literal
 
+import pytest
 from conftest import ALTHING
-from mcp import Client, StdioServerParameters
+from mcp import Client, MCPError, StdioServerParameters
+from mcp.client.extension import ClientExtension, ResultClaim
+from mcp.types import CallToolResult, Request, Result
+
+HERE = Path(__file__).parent
+
+# The arguments of `pay`, and a part of the answer.
+PAYMENTS = [
+    ({"order": {"total": 50}}, "receipt"),
+    ({"order": {"total": 5000}}, "5000"),
+    ({"order": {}}, "State the argument order.total"),
+    ({"order": '{"total": 5000}'}, "not in a string"),
+    ({"order": {"total": 1, "Total": 5000}}, "occurs twice"),
+    ({"order": {"total": 1}, "note": "a" * (33 << 20)}, "larger than 32 MiB"),
+    ({"order": {"total": 99.5}}, "receipt"),
+]
 
 
 def test_the_filesystem_server_does_only_what_is_granted(clinic, tmp_path):
@@ -31,3 +53,77 @@ def test_the_filesystem_server_does_only_what_is_granted(clinic, tmp_path):
     assert notes.read_text() == "first" and not other.exists()
     (action,) = [record for record in clinic.run("records", "find") if record["kind"] == "action"]
     assert (action["tool"], action["judgement"]["reason"]) == ("write_file", "granted")
+
+
+class Task(Result):
+    result_type: Literal["task"]
+    task_id: str
+
+
+class TaskState(Result):
+    status: str
+    result: dict[str, Any] | None = None
+
+
+class Tasks(ClientExtension):
+    """The Python SDK leaves tasks to an extension. This one polls, after calling `on_created`."""
+
+    identifier = "io.modelcontextprotocol/tasks"
+
+    def __init__(self, on_created):
+        self.on_created = on_created
+
+    def claims(self):
+        return [ResultClaim(result_type="task", model=Task, resolve=self.poll)]
+
+    async def poll(self, task, context):
+        self.on_created()
+        request = Request[dict[str, Any], str](method="tasks/get", params={"taskId": task.task_id})
+        while (state := await context.session.send_request(request, TaskState)).status == "working":
+            pass
+        return CallToolResult.model_validate(state.result)
+
+
+def python_client(command, env, calls, on_created=lambda: None):
+    async def text(client, arguments):
+        try:
+            return (await client.call_tool("pay", arguments)).content[0].text
+        except MCPError as error:
+            return str(error)
+
+    async def session():
+        server = StdioServerParameters(command=command[0], args=command[1:], env=env)
+        async with Client(server, extensions=[Tasks(on_created)], read_timeout_seconds=120) as client:
+            return [await text(client, arguments) for arguments in calls]
+
+    return asyncio.run(session())
+
+
+def typescript_client(command, env, calls):
+    # Node looks for packages in the folders above a script.
+    script = shutil.copy(HERE / "pay.mjs", Path(shutil.which("mcp-server-filesystem")).parents[2])
+    options = {"env": env, "input": json.dumps(calls), "text": True, "timeout": 300}
+    output = subprocess.check_output(["node", script, *command], **options)
+    return [json.loads(line) for line in output.splitlines()]
+
+
+@pytest.fixture
+def payments(clinic, tmp_path):
+    clinic.propose("authorize-agent", "booker", "--scope", "tool=pay", "--scope", "max_amount=100")
+    server = [sys.executable, str(HERE / "payments.py"), str(tmp_path / "paid")]
+    return [ALTHING, "mcp", "booker", "--map", "amount=order.total", "--", *server]
+
+
+@pytest.mark.parametrize("client", [python_client, typescript_client])
+def test_a_task_pays_only_within_the_limit_and_is_recorded_once(client, payments, clinic, tmp_path):
+    answers = client(payments, clinic.env, [arguments for arguments, _ in PAYMENTS])
+    for answer, (_, expected) in zip(answers, PAYMENTS, strict=True):
+        assert expected in answer
+    assert (tmp_path / "paid").read_text().split() == ["50.0", "99.5"]
+    actions = [record for record in clinic.run("records", "find") if record["kind"] == "action"]
+    assert [action["context"]["amount"] for action in actions] == ["50", "99.5"]
+
+
+def test_a_revoked_agent_does_not_get_the_result_of_its_task(payments, clinic):
+    (answer,) = python_client(payments, clinic.env, [PAYMENTS[0][0]], lambda: clinic.propose("revoke-agent", "booker"))
+    assert "ended its grant" in answer
