@@ -11,10 +11,21 @@ use std::path::Path;
 
 use super::book::records_dir;
 use super::log_line::unquoted;
+use super::persons::PersonKey;
 use super::sealing::slot_of;
 use super::{RecordsError, StoredRecord};
 use crate::chain::lines::ReadLineError;
 use crate::storage::LedgerFiles;
+
+/// Marks a request that several persons have. Slots are aligned, so this bit is free.
+const SHARED: u64 = 1;
+
+/// The key slot of the latest erasable record with a request.
+#[derive(Clone, Copy)]
+pub(super) struct Owner {
+    pub(super) slot: u64,
+    pub(super) is_shared: bool,
+}
 
 /// Maps the requests of erasable records to key slots. It stays empty until the first follow-up.
 #[derive(Default)]
@@ -39,20 +50,29 @@ impl RequestIndex {
             .extend(request.map(|request| (self.slots.hasher().hash_one(request), slot)));
     }
 
-    /// Returns the key slot of the latest erasable record with this request.
-    pub(super) fn slot_of(
+    pub(super) fn owner_of(
         &mut self,
         ledger: &Path,
         request: &str,
-    ) -> Result<Option<u64>, RecordsError> {
+    ) -> Result<Option<Owner>, RecordsError> {
         if self.indexed < self.written {
             self.catch_up(ledger).map_err(ReadLineError::Io)?;
         }
-        self.slots.extend(self.drafted.drain(..));
-        Ok(self
-            .slots
-            .get(&self.slots.hasher().hash_one(request))
-            .copied())
+        for (request, slot) in std::mem::take(&mut self.drafted) {
+            self.insert(request, slot);
+        }
+        let found = self.slots.get(&self.slots.hasher().hash_one(request));
+        Ok(found.map(|slot| Owner {
+            slot: slot & !SHARED,
+            is_shared: slot & SHARED != 0,
+        }))
+    }
+
+    fn insert(&mut self, request: u64, slot: u64) {
+        let known = self.slots.entry(request).or_insert(slot);
+        // A row that was erased on arrival may repeat one of the same person.
+        let is_shared = *known != slot && ![*known, slot].contains(&PersonKey::NO_SLOT);
+        *known = slot | u64::from(is_shared);
     }
 
     fn catch_up(&mut self, ledger: &Path) -> std::io::Result<()> {
@@ -65,8 +85,7 @@ impl RequestIndex {
             if let Some(record) = StoredRecord::unhashed(&line?)
                 && let (Some(request), Some(slot)) = (record.request, slot_of(&record))
             {
-                self.slots
-                    .insert(self.slots.hasher().hash_one(&*unquoted(request)), slot);
+                self.insert(self.slots.hasher().hash_one(&*unquoted(request)), slot);
             }
         }
         self.indexed = self.written;

@@ -9,7 +9,7 @@ use super::settings::Settings;
 use super::verifying::verify_chain;
 use super::{
     EventKind, LOG, OpenedRecord, RecordEvent, RecordMark, RecordQuery, RecordsError, StoredRecord,
-    VerifiedRecords, spelling,
+    VerifiedRecords, restored, spelling,
 };
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
@@ -180,8 +180,17 @@ impl RecordLog {
         OpenedRecord::new(record, keys.as_ref())
     }
 
+    /// Checks for the effects of a restored backup of the keys, and returns a sentence for each.
+    /// Erasures that the backup predates are applied again.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the keys or the records cannot be read.
+    pub fn check_keys(&self, wait: LockTimeout) -> Result<Vec<String>, RecordsError> {
+        restored::check(&self.ledger, wait)
+    }
+
     /// Destroys a person's keys, then records the erasure without the name or the pseudonym.
-    /// Returns whether there was a key.
+    /// Returns whether there was a key. Either way, rows from before `now` are erased when they arrive.
     ///
     /// # Errors
     /// [`RecordsError`]. On a full disk, the keys may be destroyed without the record.
@@ -192,7 +201,7 @@ impl RecordLog {
         now: Timestamp,
     ) -> Result<bool, RecordsError> {
         let mut book = RecordBook::open(&self.ledger, wait)?;
-        let was_known = PersonKeys::open(&self.ledger, true)?.destroy(person)?;
+        let was_known = PersonKeys::open(&self.ledger, true)?.destroy(person, now)?;
         if was_known {
             RecordEvent::new(EventKind::Erased, now).write(&mut book, now)?;
         }

@@ -3,10 +3,12 @@
 use std::borrow::Cow;
 use std::ops::Range;
 use std::path::Path;
+use std::sync::PoisonError;
 
 use serde::Serialize;
 
 use super::LogMember::{About, Input, Model, Person, Request, Tool, Version};
+use super::calls::CallReader;
 use super::draft::{RecordDraft, RecordDrafts, SharedMembers};
 use super::follow_ups::RequestIndex;
 use super::judgement::{Judgement, RecentAnswers};
@@ -29,20 +31,61 @@ use crate::values::time::Timestamp;
 const MAX_SUBMISSION_BYTES: usize = 56 << 20;
 
 /// Everything in a record that follows from its model, version, tool, context and marks.
-struct Judged {
+pub(super) struct Judged {
     fields: SharedMembers,
     hidden_context: Option<String>,
-    denial: Option<CheckReason>,
+    pub(super) reason: Option<CheckReason>,
     unavailable: Option<Unavailable>,
+}
+
+/// Judges the calls of one submission.
+pub(super) struct Judge<'a> {
+    options: &'a LogOptions,
+    authorizer: &'a Authorizer,
+    answers: RecentAnswers<([Option<String>; 3], RowValues, Marks, RecordKind), Judged>,
+}
+
+impl<'a> Judge<'a> {
+    pub(super) const fn new(options: &'a LogOptions, authorizer: &'a Authorizer) -> Self {
+        Self {
+            options,
+            authorizer,
+            answers: RecentAnswers::new(),
+        }
+    }
+
+    pub(super) fn judge(
+        &mut self,
+        row: &Row<'_>,
+        keys: &SubjectKeys,
+        values: &RowValues,
+    ) -> &Judged {
+        let actor = [row.get(Model), row.get(Version), row.get(Tool)];
+        self.answers.answer(
+            |known| {
+                (known.2, known.3) == (row.marks, row.kind)
+                    && known.0.each_ref().map(Option::as_deref) == actor
+                    && known.1 == *values
+            },
+            row.time.unwrap_or(self.authorizer.now()),
+            || {
+                let actor = actor.map(|name| name.map(str::to_owned));
+                let question = (actor, values.clone(), row.marks, row.kind);
+                (
+                    question,
+                    judge(row, keys, values, self.options, self.authorizer),
+                )
+            },
+        )
+    }
 }
 
 /// The state of one submission.
 struct Submission<'a> {
     options: &'a LogOptions,
-    authorizer: &'a Authorizer,
+    now: Timestamp,
     contexts: ContextReader<'a>,
-    answers: RecentAnswers<([Option<String>; 3], RowValues, Marks), Judged>,
-    report: LogReport,
+    judge: Judge<'a>,
 }
 
 /// Reads logs while the write lock is held.
@@ -72,7 +115,7 @@ impl<'a> LogReader<'a> {
         })
     }
 
-    /// Adds a draft for each line that is not empty, or none at all.
+    /// Adds a draft for each call, or none at all.
     pub(super) fn read(
         &mut self,
         options: &LogOptions,
@@ -80,66 +123,58 @@ impl<'a> LogReader<'a> {
         authorizer: &Authorizer,
     ) -> Result<LogReport, RecordsError> {
         let (count, bytes) = (self.drafts.count(), self.drafts.bytes());
+        let (state, now, mut report) = (authorizer.state(), authorizer.now(), LogReport::default());
         let mut submission = Submission {
             options,
-            authorizer,
-            contexts: ContextReader::new(options, authorizer.state()),
-            answers: RecentAnswers::new(),
-            report: LogReport::default(),
+            now,
+            contexts: ContextReader::new(options, state),
+            judge: Judge::new(options, authorizer),
+        };
+        let calls = CallReader {
+            options,
+            state: Some(state),
+            now,
         };
         let read = lines_of(log).try_for_each(|line| {
-            submission.report.counts.latin1 += u64::from(matches!(line, Cow::Owned(_)));
-            self.add(&line, &mut submission)?;
+            report.counts.latin1 += u64::from(matches!(line, Cow::Owned(_)));
+            calls.read(&line, &mut report, |mut row, report| {
+                self.add(&mut row, &mut submission, report)
+            })?;
             if self.drafts.bytes() - bytes > MAX_SUBMISSION_BYTES {
-                return Err(RecordsError::TooMany(submission.report.counts.recorded));
+                return Err(RecordsError::TooMany(report.rows));
             }
             Ok(())
         });
         read.inspect_err(|_| self.drafts.truncate(count))?;
-        Ok(submission.report)
+        Ok(report)
     }
 
-    fn add(&mut self, line: &str, submission: &mut Submission<'_>) -> Result<(), RecordsError> {
-        let Submission {
-            options,
-            authorizer,
-            contexts,
-            answers,
-            report,
-        } = submission;
-        let now = authorizer.now();
-        let mut row = Row::read(options, line, now, report);
-        let (keys, values) = contexts.read(&mut row, report);
-        let person = row
-            .get(Person)
-            .map(|name| self.persons.pseudonym(&unquoted(name)))
-            .transpose()?;
-        let key = self.key_for(&row, options, report)?;
+    fn add(
+        &mut self,
+        row: &mut Row<'_>,
+        submission: &mut Submission<'_>,
+        report: &mut LogReport,
+    ) -> Result<(), RecordsError> {
+        let (options, now) = (submission.options, submission.now);
+        let (keys, values) = submission.contexts.read(row, report);
+        let owner = self.request_owner(row)?;
+        if let Some(repeats) = &options.repeats
+            && (repeats.lock().unwrap_or_else(PoisonError::into_inner))
+                .take(row, keys.subject.as_ref())?
+        {
+            report.repeated += 1;
+            return Ok(());
+        }
+        row.count(report);
+        let (person, key) = self.protect(row, owner, options, report)?;
         row.marks = row.marks.with(RecordMark::Erasable, key.is_some());
-
-        let (at, actor) = (
+        let (at, judged) = (
             row.time.unwrap_or(now),
-            [row.get(Model), row.get(Version), row.get(Tool)],
-        );
-        let judged = answers.answer(
-            |known| {
-                known.2 == row.marks
-                    && known.0.each_ref().map(Option::as_deref) == actor
-                    && known.1 == values
-            },
-            at,
-            || {
-                let question = (
-                    actor.map(|name| name.map(str::to_owned)),
-                    values.clone(),
-                    row.marks,
-                );
-                (question, judge(&row, keys, &values, options, authorizer))
-            },
+            submission.judge.judge(row, keys, &values),
         );
         let (about, request) = (row.get(About).map(name), row.get(Request).map(name));
         let mut draft = RecordDraft {
-            kind: options.form.kind,
+            kind: row.kind,
             happened_at: at,
             about: about.as_deref(),
             input: row.get(Input).map(|input| Digest::of(input.as_bytes())),
@@ -157,7 +192,10 @@ impl<'a> LogReader<'a> {
         }
         is_kept &= self.drafts.push(&draft);
 
-        if let Some(reason) = judged.denial {
+        if let Some(reason) = judged
+            .reason
+            .filter(|reason| *reason != CheckReason::Granted)
+        {
             report.counts.denied += 1;
             *report.counts.reasons.entry(reason).or_default() += 1;
         }
@@ -171,32 +209,60 @@ impl<'a> LogReader<'a> {
         Ok(())
     }
 
-    /// Returns the key that a row's content is encrypted under, if any.
-    fn key_for(
+    /// Returns the key slot of the erasable request that a follow-up is about. The follow-up is as
+    /// personal as that request, and its `user` is then only its author.
+    fn request_owner(&mut self, row: &mut Row<'_>) -> Result<Option<u64>, RecordsError> {
+        let request =
+            (row.kind == RecordKind::FollowUp).then(|| row.get(About).or(row.get(Request)));
+        let owner = match request.flatten() {
+            None => return Ok(None),
+            Some(request) if self.settings.has_erasable => {
+                self.requests.owner_of(self.ledger, &unquoted(request))?
+            }
+            Some(_) => None,
+        };
+        match owner {
+            Some(owner) if !owner.is_shared && row.is_person_a_user() => row.release_person(),
+            _ => row.marks = row.marks.with(RecordMark::Authored, row.is_person_a_user()),
+        }
+        Ok(owner.map(|owner| owner.slot))
+    }
+
+    /// Returns a row's pseudonym and the key that its content is encrypted under, if any.
+    fn protect(
         &mut self,
         row: &Row<'_>,
+        owner: Option<u64>,
         options: &LogOptions,
         report: &mut LogReport,
-    ) -> Result<Option<PersonKey>, RecordsError> {
+    ) -> Result<(Option<Digest>, Option<PersonKey>), RecordsError> {
         let is_wanted = options.is_erasable || self.settings.erasable;
-        // A follow-up is as personal as the record it is about, with or without the option.
-        let is_follow_up = options.form.kind == RecordKind::FollowUp && self.settings.has_erasable;
-        let inherited = match row.get(About).or(row.get(Request)).filter(|_| is_follow_up) {
-            Some(request) => self.requests.slot_of(self.ledger, &unquoted(request))?,
-            None => None,
+        let person = row.get(Person).map(unquoted);
+        let inherited = owner.map(|slot| self.persons.key_in(slot)).transpose()?;
+        let is_about_erased = matches!(inherited, Some(None));
+        // A row without a reliable time may be an old one, unless a running program reports it.
+        let is_doubtful = row.marks.has(RecordMark::DoubtfulTime);
+        let time = match row.time {
+            _ if is_about_erased || is_doubtful => Some(Timestamp::EARLIEST),
+            None => options.is_imported.then_some(Timestamp::EARLIEST),
+            time => time,
         };
-        let key = match (row.get(Person), inherited) {
-            (Some(person), _) if is_wanted || inherited.is_some() => {
-                Some(self.persons.key(&unquoted(person))?)
+        let is_forgotten = match &person {
+            Some(person) => time.is_some_and(|time| self.persons.is_forgotten_since(person, time)),
+            None => is_about_erased,
+        };
+        let (pseudonym, key) = match person {
+            _ if is_forgotten => {
+                report.note(Problem::Forgotten, "", || {
+                    "this row is about a forgotten person and is not known to be newer than the erasure, so its content is erased at once".into()
+                });
+                (None, Some(PersonKey::random(PersonKey::NO_SLOT)?))
             }
-            (None, Some(slot)) => Some(match self.persons.key_in(slot)? {
-                Some(key) => key,
-                None => {
-                    report.note(Problem::Forgotten, "", || "this follow-up is about a forgotten person, so its content is erased at once".into());
-                    PersonKey::random(slot)?
-                }
-            }),
-            _ => None,
+            Some(person) => {
+                let key = (is_wanted || owner.is_some()).then(|| self.persons.key(&person));
+                (Some(self.persons.pseudonym(&person)?), key.transpose()?)
+            }
+            None => (None, inherited.flatten()),
         };
         if key.is_some() && !self.settings.has_erasable {
             let settings = Settings {
@@ -207,7 +273,7 @@ impl<'a> LogReader<'a> {
             self.settings = settings;
         }
         row.check_privacy(is_wanted, key.is_some(), report);
-        Ok(key)
+        Ok((pseudonym, key))
     }
 }
 
@@ -221,9 +287,9 @@ fn judge(
     let (form, subject) = (&options.form, keys.subject.as_ref());
     let (context, hidden) = keys.merge(&form.context, values, row.marks.has(RecordMark::Erasable));
     let at = row.time.unwrap_or(authorizer.now());
-    let asked = subject.filter(|_| form.kind.is_judged());
-    let ruling = Judgement::authorize(authorizer, form.kind, asked, &context, at, row.marks);
-    let judgement = form.kind.is_judged().then_some(ruling.judgement);
+    let asked = subject.filter(|_| row.kind.is_judged());
+    let ruling = Judgement::authorize(authorizer, row.kind, asked, &context, at, row.marks);
+    let judgement = row.kind.is_judged().then_some(ruling.judgement);
     let judged = Judged {
         fields: SharedMembers {
             context: ruling.marks.encode(&context),
@@ -234,9 +300,7 @@ fn judge(
             version: json(row.get(Version).map(name)),
         },
         hidden_context: Marks::default().encode(&hidden),
-        denial: judgement
-            .map(|judgement| judgement.reason)
-            .filter(|reason| *reason != CheckReason::Granted),
+        reason: judgement.map(|judgement| judgement.reason),
         unavailable: ruling.unavailable,
     };
     (judged, ruling.period)

@@ -35,6 +35,10 @@ named_enum! {
         Erasable = "erasable",
         /// The record holds a [`RecordEvent`](super::RecordEvent).
         Event = "event",
+        /// A limited amount is unreadable, which fails the limit, or stands in an unknown place.
+        DoubtfulAmount = "doubtful-amount",
+        /// A follow-up's person is its `user`, who may only be its author. It also belongs to the person of its request.
+        Authored = "authored",
     }
 }
 

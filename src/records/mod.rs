@@ -4,8 +4,10 @@
 //! by the ledger: may the model run, was the agent allowed to? Now and then it signs the head of its records into the
 //! ledger, so that nothing can be changed or left out afterwards (SIGN-7).
 
+mod amounts;
 mod anchors;
 mod book;
+mod calls;
 mod deletion;
 mod disk;
 mod draft;
@@ -26,8 +28,10 @@ mod persons;
 mod positions;
 mod presets;
 mod proof;
+mod repeats;
 mod report;
 mod reported;
+mod restored;
 mod row;
 mod row_context;
 mod sealing;
@@ -35,7 +39,9 @@ mod search;
 mod settings;
 mod spelling;
 mod stored;
+mod subjects;
 mod times;
+mod tombstones;
 mod uses;
 mod verifying;
 mod writer;

@@ -1,14 +1,21 @@
 //! Options for reading the rows of a log.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
+use super::calls::CallReader;
 use super::log_line::{lines_of, unquoted};
+use super::log_reader::Judge;
 use super::paths::step;
+use super::repeats::Repeats;
 use super::row::{Row, default_role};
 use super::row_context::ContextReader;
 use super::times::TimeReader;
-use super::{LogForm, LogMember, LogReport, Preset};
+use super::{LogForm, LogMember, LogReport, Preset, RecordsError};
+use crate::authorization::Authorizer;
+use crate::ledger::Ledger;
 use crate::rules::state::State;
 use crate::values::scope::ScopeKey;
 use crate::values::time::Timestamp;
@@ -33,6 +40,10 @@ pub struct LogOptions {
     pub(super) preset: Preset,
     pub(super) times: TimeReader,
     pub(super) is_erasable: bool,
+    pub(super) filters: BTreeMap<String, BTreeSet<String>>,
+    /// The rows come from a file or a pipe, so one without a time may be of any age.
+    pub(super) is_imported: bool,
+    pub(super) repeats: Option<Arc<Mutex<Repeats>>>,
 }
 
 impl fmt::Debug for LogOptions {
@@ -57,6 +68,9 @@ impl LogOptions {
             preset: Preset::Auto,
             times: TimeReader::default(),
             is_erasable: false,
+            filters: BTreeMap::new(),
+            is_imported: false,
+            repeats: None,
         }
     }
 
@@ -85,6 +99,16 @@ impl LogOptions {
     #[must_use]
     pub fn context_field(mut self, key: ScopeKey, path: impl Into<String>) -> Self {
         self.context_fields.push((key, path.into()));
+        self
+    }
+
+    /// Skips rows in which a field does not have this value. Several values for one field are alternatives.
+    #[must_use]
+    pub fn filter(mut self, path: impl Into<String>, value: impl Into<String>) -> Self {
+        self.filters
+            .entry(path.into())
+            .or_default()
+            .insert(value.into());
         self
     }
 
@@ -132,7 +156,8 @@ impl LogOptions {
             .values()
             .chain(&self.inputs)
             .chain(&self.dropped)
-            .chain(&self.kept);
+            .chain(&self.kept)
+            .chain(self.filters.keys());
         default_role(name).is_some()
             || Preset::is_trigger(name)
             || paths.any(|path| step(path, name).is_some())
@@ -141,15 +166,62 @@ impl LogOptions {
     /// Reads JSON Lines without recording or judging them, and reports any problems.
     #[must_use]
     pub fn inspect(&self, lines: &[u8], state: &State, now: Timestamp) -> LogReport {
-        let (mut report, mut contexts) = (LogReport::default(), ContextReader::new(self, state));
+        let mut contexts = ContextReader::new(self, state);
+        self.each_call(lines, Some(state), now, |mut row, report| {
+            contexts.read(&mut row, report);
+            self.count_unwritten(&row, report);
+        })
+    }
+
+    /// As [`inspect`](Self::inspect), and also totals the [verdicts](LogReport::verdicts) that the calls would get.
+    #[must_use]
+    pub fn dry_run(&self, lines: &[u8], authorizer: &Authorizer) -> LogReport {
+        let state = authorizer.state();
+        let (mut contexts, mut judge) = (
+            ContextReader::new(self, state),
+            Judge::new(self, authorizer),
+        );
+        self.each_call(lines, Some(state), authorizer.now(), |mut row, report| {
+            let (keys, values) = contexts.read(&mut row, report);
+            self.count_unwritten(&row, report);
+            if let Some(reason) = judge.judge(&row, keys, &values).reason {
+                let logged =
+                    || unquoted(row.get(LogMember::Model).unwrap_or_default()).into_owned();
+                let name = keys
+                    .subject
+                    .as_ref()
+                    .map_or_else(logged, ToString::to_string);
+                *report.verdicts.entry((row.kind, name, reason)).or_default() += 1;
+            }
+        })
+    }
+
+    fn count_unwritten(&self, row: &Row<'_>, report: &mut LogReport) {
+        let is_encrypted = self.is_erasable && row.get(LogMember::Person).is_some();
+        row.count(report);
+        row.check_privacy(self.is_erasable, is_encrypted, report);
+    }
+
+    fn each_call(
+        &self,
+        lines: &[u8],
+        state: Option<&State>,
+        now: Timestamp,
+        mut see: impl FnMut(Row<'_>, &mut LogReport),
+    ) -> LogReport {
+        let (calls, mut report) = (
+            CallReader {
+                options: self,
+                state,
+                now,
+            },
+            LogReport::default(),
+        );
         for line in lines_of(lines) {
-            let mut row = Row::read(self, &line, now, &mut report);
-            contexts.read(&mut row, &mut report);
-            row.check_privacy(
-                self.is_erasable,
-                self.is_erasable && row.get(LogMember::Person).is_some(),
-                &mut report,
-            );
+            let Ok(()) = calls.read::<Infallible>(&line, &mut report, |row, report| {
+                see(row, report);
+                Ok(())
+            });
         }
         report
     }
@@ -158,18 +230,96 @@ impl LogOptions {
     #[must_use]
     pub fn preview(&self, lines: &[u8], now: Timestamp) -> Vec<(&'static str, Option<String>)> {
         let line = lines_of(lines).next().unwrap_or_default();
-        let row = Row::read(self, &line, now, &mut LogReport::default());
-        let text = |role| row.get(role).map(|value| unquoted(value).into_owned());
-        vec![
-            ("time", row.time.map(|at| at.to_string())),
-            ("model", text(LogMember::Model)),
-            ("version", text(LogMember::Version)),
-            ("tool", text(LogMember::Tool)),
-            ("request", text(LogMember::Request)),
-            ("about", text(LogMember::About)),
-            ("person", text(LogMember::Person)),
-            ("input", text(LogMember::Input)),
-            ("output", Some(row.output(&mut String::new()).to_owned())),
-        ]
+        let first = self.preview_calls(line.as_bytes(), now).into_iter().next();
+        first.unwrap_or_else(|| preview_of(|_| None, None, ""))
     }
+
+    /// As [`preview`](Self::preview), for each call in some JSON Lines.
+    #[must_use]
+    pub fn preview_calls(
+        &self,
+        lines: &[u8],
+        now: Timestamp,
+    ) -> Vec<Vec<(&'static str, Option<String>)>> {
+        let mut previews = Vec::new();
+        self.each_call(lines, None, now, |row, _| {
+            let text = |role| row.get(role).map(|value| unquoted(value).into_owned());
+            previews.push(preview_of(text, row.time, row.output(&mut String::new())));
+        });
+        previews
+    }
+}
+
+/// What `althing-logs` needs for its imports.
+#[doc(hidden)]
+impl LogOptions {
+    #[must_use]
+    pub const fn imported(mut self) -> Self {
+        self.is_imported = true;
+        self
+    }
+
+    /// Describes the filters; empty without any.
+    #[must_use]
+    pub fn selection(&self) -> String {
+        let filters = self.filters.iter();
+        filters
+            .map(|filter| format!("{} ", serde_json::json!(filter)))
+            .collect()
+    }
+
+    #[must_use]
+    pub fn has_preset(&self) -> bool {
+        self.preset != Preset::None
+    }
+
+    /// Returns options for the rest of one file, which skip the calls that are already on the chain.
+    /// `recorded` are the file's last rows before `next`; their records excuse no further call.
+    pub fn without_repeats(
+        &self,
+        ledger: &Ledger,
+        recorded: &[u8],
+        next: &[u8],
+        is_rewritten: bool,
+    ) -> Result<Self, RecordsError> {
+        let Some(mut repeats) = Repeats::new(ledger, is_rewritten)? else {
+            return Ok(self.clone());
+        };
+        let (state, now) = (ledger.state().map_err(RecordsError::Ledger)?, ledger.now());
+        let (mut contexts, mut result) = (ContextReader::new(self, &state), Ok(()));
+        self.each_call(recorded, Some(&state), now, |mut row, report| {
+            let subject = contexts.read(&mut row, report).0.subject.as_ref();
+            if result.is_ok() {
+                result = repeats.take(&row, subject).map(drop);
+            }
+        });
+        // Reading the chain now keeps the write lock free meanwhile.
+        self.each_call(next, Some(&state), now, |row, _| {
+            if result.is_ok() {
+                result = repeats.prepare(&row);
+            }
+        });
+        result.map(|()| Self {
+            repeats: Some(Arc::new(Mutex::new(repeats))),
+            ..self.clone()
+        })
+    }
+}
+
+fn preview_of(
+    text: impl Fn(LogMember) -> Option<String>,
+    time: Option<Timestamp>,
+    output: &str,
+) -> Vec<(&'static str, Option<String>)> {
+    vec![
+        ("time", time.map(|at| at.to_string())),
+        ("model", text(LogMember::Model)),
+        ("version", text(LogMember::Version)),
+        ("tool", text(LogMember::Tool)),
+        ("request", text(LogMember::Request)),
+        ("about", text(LogMember::About)),
+        ("person", text(LogMember::Person)),
+        ("input", text(LogMember::Input)),
+        ("output", Some(output.to_owned())),
+    ]
 }

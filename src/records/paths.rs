@@ -103,6 +103,57 @@ fn select_into<'a>(
     }
 }
 
+/// Returns a copy of some JSON for each value at a path. In each, a `*` of the path matches only
+/// the element that holds this value. Returns `None` once the copies exceed `budget` bytes.
+pub(super) fn split(json: &str, path: &str, budget: &mut usize) -> Option<Vec<String>> {
+    let text = unquoted(json);
+    let fields = children(text.trim()).unwrap_or_default();
+    let (is_exact, mut copies) = (has_exact(&fields, path), Vec::new());
+    for (index, field) in fields.iter().enumerate() {
+        let values = match step(path, &field.name).filter(|_| !is_exact || field.name == path) {
+            Some("") if field.value != "null" => vec![field.value.to_owned()],
+            None | Some("") => continue,
+            Some(rest) => split(field.value, rest, budget)?,
+        };
+        let kept = if path.starts_with('*') {
+            index..index + 1
+        } else {
+            0..fields.len()
+        };
+        for value in &values {
+            let pairs = kept.clone().map(|place| {
+                let LoggedMember {
+                    quoted, value: own, ..
+                } = fields[place];
+                (quoted, if place == index { value.as_str() } else { own })
+            });
+            let mut copy = String::new();
+            if text.trim().starts_with('[') {
+                copy = format!(
+                    "[{}]",
+                    pairs.map(|(_, item)| item).collect::<Vec<_>>().join(",")
+                );
+            } else {
+                write_object(pairs, &mut copy);
+            }
+            if json.starts_with('"') {
+                copy = serde_json::Value::String(copy).to_string();
+            }
+            *budget = budget.checked_sub(copy.len())?;
+            copies.push(copy);
+        }
+    }
+    Some(copies)
+}
+
+/// Replaces the indexes in a path by `*`.
+pub(super) fn for_all_elements(path: &str) -> String {
+    let steps = path
+        .split('.')
+        .map(|name| name.parse::<usize>().map_or(name, |_| "*"));
+    steps.collect::<Vec<_>>().join(".")
+}
+
 /// Selects the parts of a row that stay in its output.
 #[derive(Default)]
 pub(super) struct Filter<'p> {
@@ -204,15 +255,16 @@ pub(super) fn write_object<'a>(
 }
 
 /// Returns the path of a field that passes a test, at most `depth` levels down. Of an array,
-/// only the first element is searched.
+/// only the first `breadth` elements are searched.
 pub(super) fn search(
     json: &str,
     depth: usize,
+    breadth: usize,
     test: &dyn Fn(&str, &str) -> bool,
 ) -> Option<String> {
     let mut fields = children(json)?;
     if json.starts_with('[') {
-        fields.truncate(1);
+        fields.truncate(breadth);
     }
     let found = fields.iter().find(|field| {
         let name: String = field
@@ -225,7 +277,12 @@ pub(super) fn search(
     });
     found.map(|field| field.name.to_string()).or_else(|| {
         fields.iter().find_map(|field| {
-            let rest = search(unquoted(field.value).trim(), depth.checked_sub(1)?, test)?;
+            let rest = search(
+                unquoted(field.value).trim(),
+                depth.checked_sub(1)?,
+                breadth,
+                test,
+            )?;
             Some(format!("{}.{rest}", field.name))
         })
     })

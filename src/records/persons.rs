@@ -4,7 +4,7 @@
 //! of persons, one sync serves all who are new, and no key is ever copied, so that overwriting it destroys it.
 //!
 //! ```text
-//! header   1 KiB: a secret of 32 bytes, then zeros
+//! header   1 KiB: a secret of 32 bytes, the number of the last tombstone that was applied, then zeros
 //! level 0  256 buckets of 16 slots; a slot is HMAC-SHA-256(secret, name) and the person's key
 //! level 1  four times as many, for those whose bucket in level 0 was full; and so on
 //! ```
@@ -19,11 +19,14 @@ use indexmap::IndexMap;
 use zeroize::Zeroizing;
 
 use super::book::{RecordBook, records_dir};
+use super::tombstones::{Tag, Tombstone, Tombstones};
 use super::{RecordsError, spelling};
 use crate::keys::private_files;
 use crate::keys::secret::{self, SecretBytes, SecretError};
+use crate::ledger::clock::system_time;
 use crate::storage::{LockTimeout, files};
 use crate::values::digest::Digest;
+use crate::values::time::Timestamp;
 
 /// Bytes of a slot. It lies within one sector, so that a crash leaves all of it or nothing.
 const SLOT: usize = 64;
@@ -32,6 +35,9 @@ const FREE: [u8; SLOT] = [0; SLOT];
 
 /// The slot of a person who was forgotten. It is not free: a search goes on behind it.
 const FORGOTTEN: [u8; SLOT] = [0xff; SLOT];
+
+/// Where the header holds the number of the last tombstone that was applied.
+const APPLIED: usize = 32;
 
 /// The most names whose pseudonyms are kept in memory, and the longest of them in bytes.
 const MOST_RECENT: usize = 16_384;
@@ -48,14 +54,14 @@ pub fn pseudonym(ledger: &Path, person: &str) -> Result<Option<Digest>, RecordsE
         .copied())
 }
 
-/// Destroys a person's key, durably: nobody can tell any more which records were theirs. Later records get another pseudonym,
-/// whichever program writes them. [`RecordLog::forget`](super::RecordLog::forget) also records the erasure.
+/// Destroys a person's key, durably: nobody can tell any more which records were theirs. Rows from before now are erased on
+/// arrival, and later ones get another pseudonym, whichever program writes them. [`RecordLog::forget`](super::RecordLog::forget) also records the erasure.
 ///
 /// # Errors
 /// [`RecordsError`] where the keys can't be written, or another program keeps its turn for longer than `wait`.
 pub fn forget(ledger: &Path, person: &str, wait: LockTimeout) -> Result<(), RecordsError> {
     let _turn = RecordBook::open(ledger, wait)?;
-    PersonKeys::open(ledger, true)?.destroy(person)?;
+    PersonKeys::open(ledger, true)?.destroy(person, system_time())?;
     Ok(())
 }
 
@@ -67,6 +73,9 @@ pub(super) struct PersonKey {
 }
 
 impl PersonKey {
+    /// The slot of a key that was never stored: what it encrypts is erased at once.
+    pub(super) const NO_SLOT: u64 = 0;
+
     pub(super) fn random(slot: u64) -> Result<Self, SecretError> {
         Ok(Self {
             secret: secret::random()?,
@@ -79,7 +88,7 @@ impl PersonKey {
         (*content != FREE && *content != FORGOTTEN).then_some(Self { secret, slot })
     }
 
-    fn pseudonym(&self) -> Digest {
+    pub(super) fn pseudonym(&self) -> Digest {
         Digest::of(self.secret.as_slice())
     }
 }
@@ -98,11 +107,14 @@ pub(super) struct PersonKeys {
     /// True if a key was used that may not be on the disk yet: a writer that was killed leaves such keys, too.
     needs_sync: bool,
     was_synced: bool,
+    tombstones: Tombstones,
+    /// Keys with a later tombstone came back with a backup. Readers ignore them, and writers destroy them.
+    applied: u64,
 }
 
 /// The slot in which a person's key stands, or would.
 struct KeySlot {
-    tag: hmac::Tag,
+    tag: Tag,
     offset: u64,
     level_end: u64,
     key: Option<PersonKey>,
@@ -141,7 +153,10 @@ impl PersonKeys {
         let mut bucket = Zeroizing::new([0; BUCKET]);
         file.read_exact_at(bucket.as_mut_slice(), 0)
             .map_err(failed(&path))?;
-        Ok(Self {
+        let applied = bucket[APPLIED..].first_chunk().copied();
+        let mut keys = Self {
+            tombstones: Tombstones::load(ledger)?,
+            applied: applied.map_or(0, u64::from_be_bytes),
             names: hmac::Key::new(hmac::HMAC_SHA256, &bucket[..32]),
             path,
             file,
@@ -151,7 +166,35 @@ impl PersonKeys {
             new: Vec::new(),
             needs_sync: false,
             was_synced: false,
-        })
+        };
+        if writes && keys.has_restored_keys() {
+            keys.apply_tombstones()?;
+        }
+        Ok(keys)
+    }
+
+    /// Returns whether the file predates an erasure.
+    pub(super) fn has_restored_keys(&self) -> bool {
+        self.applied < self.tombstones.last_number()
+    }
+
+    /// Returns whether the file has seen erasures whose tombstones are gone.
+    pub(super) fn lacks_tombstones(&self) -> bool {
+        self.applied > self.tombstones.last_number()
+    }
+
+    /// Returns whether the key in a slot was destroyed on purpose.
+    pub(super) fn was_destroyed(&self, slot: u64) -> Result<bool, SecretError> {
+        Ok(slot == PersonKey::NO_SLOT
+            || *self.content_of(slot)? == FORGOTTEN
+            || self.tombstones.iter().any(|stone| stone.slot == slot))
+    }
+
+    /// Returns whether a person was forgotten at or after a time.
+    pub(super) fn is_forgotten_since(&self, person: &str, time: Timestamp) -> bool {
+        !self.tombstones.is_empty()
+            && (self.tombstones.of(&self.tag(&spelling::canonical(person))))
+                .any(|stone| time <= stone.at)
     }
 
     /// The pseudonym of a person, a new one if need be. No record may carry it before [`sync`](Self::sync).
@@ -167,7 +210,7 @@ impl PersonKeys {
         if let Some((_, key)) = self.recent.get(person) {
             return Ok(PersonKey::clone(key));
         }
-        let mut slot = self.find(&spelling::canonical(person))?;
+        let mut slot = self.find(self.tag(&spelling::canonical(person)))?;
         self.needs_sync |= slot.key.is_none() || !self.was_synced;
         let key = slot.key.take().map_or_else(|| self.add(&slot), Ok)?;
         if self.recent.len() < MOST_RECENT && person.len() <= LONGEST_RECENT {
@@ -179,42 +222,95 @@ impl PersonKeys {
 
     /// Returns the key in a slot, unless it was destroyed.
     pub(super) fn key_in(&self, slot: u64) -> Result<Option<PersonKey>, SecretError> {
+        let content = self.content_of(slot)?;
+        Ok(PersonKey::read(&content, slot).filter(|_| !self.is_restored(&content[..32])))
+    }
+
+    fn is_restored(&self, tag: &[u8]) -> bool {
+        (self.tombstones.of(tag)).any(|stone| stone.number > self.applied)
+    }
+
+    fn content_of(&self, slot: u64) -> Result<Zeroizing<[u8; SLOT]>, SecretError> {
         let mut content = Zeroizing::new(FREE);
         if (BUCKET as u64..self.bytes).contains(&slot) && slot.is_multiple_of(SLOT as u64) {
             self.file
                 .read_exact_at(content.as_mut_slice(), slot)
                 .map_err(failed(&self.path))?;
         }
-        Ok(PersonKey::read(&content, slot))
+        Ok(content)
     }
 
     /// Returns the pseudonyms of all spellings of a name, that of the given one first.
     pub(super) fn pseudonyms(&mut self, person: &str) -> Result<Vec<Digest>, SecretError> {
         let mut found = Vec::new();
         for name in spelling::variants(person) {
-            found.extend(self.find(&name)?.key.map(|key| key.pseudonym()));
+            let KeySlot { tag, key, .. } = self.find(self.tag(&name))?;
+            let key = key.filter(|_| !self.is_restored(&tag));
+            found.extend(key.map(|key| key.pseudonym()));
         }
         Ok(found)
     }
 
-    /// Durably overwrites the keys of all spellings of a name, and returns whether there were any.
-    pub(super) fn destroy(&mut self, person: &str) -> Result<bool, SecretError> {
-        let mut was_known = false;
+    /// Leaves tombstones for all spellings of a name and durably overwrites their keys. Returns whether there were any.
+    pub(super) fn destroy(&mut self, person: &str, at: Timestamp) -> Result<bool, RecordsError> {
+        let (number, mut stones) = (self.applied.saturating_add(1), Vec::new());
+        let canonical = spelling::canonical(person);
         for name in spelling::variants(person) {
-            let Some(PersonKey { slot, .. }) = self.find(&name)?.key else {
-                continue;
-            };
-            let written = self.file.write_all_at(&FORGOTTEN, slot);
-            if let Err(error) = written.and_then(|()| self.file.sync_all()) {
+            let KeySlot { tag, key, .. } = self.find(self.tag(&name))?;
+            let slot = key.map_or(PersonKey::NO_SLOT, |key| key.slot);
+            // Rows may still be on their way for a person who has no key yet.
+            if slot != PersonKey::NO_SLOT || name == canonical {
+                stones.push(Tombstone {
+                    tag,
+                    number,
+                    at,
+                    slot,
+                });
+            }
+        }
+        // A full disk must not keep the keys alive.
+        if let Err(error) = self.tombstones.add(&stones) {
+            stones
+                .iter()
+                .try_for_each(|stone| self.overwrite(stone.tag))?;
+            return Err(error);
+        }
+        self.apply_tombstones()?;
+        Ok(stones.iter().any(|stone| stone.slot != PersonKey::NO_SLOT))
+    }
+
+    fn apply_tombstones(&mut self) -> Result<(), SecretError> {
+        let due = self
+            .tombstones
+            .iter()
+            .filter(|stone| stone.number > self.applied);
+        for tag in due.map(|stone| stone.tag).collect::<Vec<_>>() {
+            self.overwrite(tag)?;
+        }
+        // This is durable before a returning person gets a key, which must not be taken for a restored one.
+        self.applied = self.tombstones.last_number();
+        let written = self
+            .file
+            .write_all_at(&self.applied.to_be_bytes(), APPLIED as u64);
+        written
+            .and_then(|()| self.file.sync_all())
+            .map_err(failed(&self.path))
+    }
+
+    fn overwrite(&mut self, tag: Tag) -> Result<(), SecretError> {
+        let Some(PersonKey { slot, .. }) = self.find(tag)?.key else {
+            return Ok(());
+        };
+        let written = self.file.write_all_at(&FORGOTTEN, slot);
+        written
+            .and_then(|()| self.file.sync_all())
+            .map_err(|error| {
                 // The disk may still have the key, so the next attempt has to find it.
                 let _ = self
                     .file
                     .write_all_at(self.bucket.as_slice(), slot - slot % BUCKET as u64);
-                return Err(failed(&self.path)(error));
-            }
-            was_known = true;
-        }
-        Ok(was_known)
+                failed(&self.path)(error)
+            })
     }
 
     /// Makes the keys durable whose pseudonyms were handed out.
@@ -235,12 +331,13 @@ impl PersonKeys {
         Ok(())
     }
 
-    fn find(&mut self, person: &str) -> Result<KeySlot, SecretError> {
-        let tag = hmac::sign(&self.names, person.as_bytes());
-        let number = tag
-            .as_ref()
-            .first_chunk()
-            .map_or(0, |it| u64::from_be_bytes(*it));
+    fn tag(&self, name: &str) -> Tag {
+        let tag = hmac::sign(&self.names, name.as_bytes());
+        tag.as_ref().first_chunk().copied().unwrap_or_default()
+    }
+
+    fn find(&mut self, tag: Tag) -> Result<KeySlot, SecretError> {
+        let number = tag.first_chunk().map_or(0, |it| u64::from_be_bytes(*it));
         for (start, buckets) in levels() {
             let offset = start + number % buckets * BUCKET as u64;
             if start < self.bytes {
@@ -255,7 +352,7 @@ impl PersonKeys {
                 .0
                 .iter()
                 .zip((offset..).step_by(SLOT));
-            let found = slots.find(|(it, _)| it[..32] == *tag.as_ref() || **it == FREE);
+            let found = slots.find(|(it, _)| it[..32] == tag || **it == FREE);
             if let Some((slot, offset)) = found {
                 return Ok(KeySlot {
                     tag,
@@ -276,7 +373,7 @@ impl PersonKeys {
             self.bytes = slot.level_end;
         }
         let key = PersonKey::random(slot.offset)?;
-        let content = Zeroizing::new([slot.tag.as_ref(), key.secret.as_slice()].concat());
+        let content = Zeroizing::new([slot.tag.as_slice(), key.secret.as_slice()].concat());
         self.new.push(slot.offset);
         self.file
             .write_all_at(&content, slot.offset)

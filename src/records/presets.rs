@@ -2,7 +2,7 @@
 
 use super::LogMember::{self, Input, Model, Person, Request, Time, Tool};
 use super::log_line::LoggedMember;
-use super::paths::select;
+use super::paths::{first, select};
 use crate::values::text::named_enum;
 
 named_enum! {
@@ -44,6 +44,56 @@ pub(super) struct Layout {
     pub(super) keep: &'static [&'static str],
 }
 
+/// The field that `althing-logs` puts first in a span that is a call: `prediction`, `action`, or
+/// null if only the caller knows. The other `althing.` fields say what it found in the trace.
+pub(super) const CALL: &str = "althing.call";
+pub(super) const ACTOR: &str = "althing.actor";
+pub(super) const SPAN_FIELDS: [&str; 7] = [
+    CALL,
+    ACTOR,
+    "althing.start",
+    "althing.tool",
+    "althing.request",
+    "althing.person",
+    "althing.input",
+];
+
+/// Other places of the model or agent in a row without a preset. Missing them would judge a call as another one.
+pub(super) const MODEL_PATHS: [&str; 6] = [
+    "model_id",
+    "request.model",
+    "body.model",
+    "response.model",
+    "metadata.model",
+    "params.model",
+];
+pub(super) const AGENT_PATHS: [&str; 2] = ["agent_name", "agent_id"];
+
+/// Where chat APIs list tool calls.
+pub(super) const TOOL_LISTS: [&str; 8] = [
+    "tool_calls.*.function.name",
+    "tool_calls.*.name",
+    "message.tool_calls.*.function.name",
+    "choices.*.message.tool_calls.*.function.name",
+    "response.choices.*.message.tool_calls.*.function.name",
+    "response.body.choices.*.message.tool_calls.*.function.name",
+    "response.content.*.name",
+    "result.message.content.*.name",
+];
+
+impl Layout {
+    /// Returns whether a row stands for a call that ran, unlike an expired request of a batch.
+    pub(super) fn is_call(&self, fields: &[LoggedMember<'_>]) -> bool {
+        let has = |path| first(fields, path).is_some();
+        match self.preset {
+            Preset::OpenAiBatch => has("response.body") && !has("response.body.error"),
+            Preset::AnthropicBatch => has("result.message"),
+            Preset::Langfuse => has("provided_model_name"),
+            _ => true,
+        }
+    }
+}
+
 impl Preset {
     /// Returns whether a field of this name can start a signature, as a quick first test.
     #[inline(always)]
@@ -61,6 +111,9 @@ impl Preset {
     }
 
     pub(super) fn layout(self, fields: &[LoggedMember<'_>]) -> Option<&'static Layout> {
+        if self != Self::None && fields.first().is_some_and(|field| field.name == CALL) {
+            return Some(&SPAN);
+        }
         if self != Self::Auto {
             return LAYOUTS.iter().find(|layout| layout.preset == self);
         }
@@ -71,6 +124,49 @@ impl Preset {
             .find(|layout| layout.signatures.iter().any(matches))
     }
 }
+
+/// A call in a trace of any platform.
+const SPAN: Layout = Layout {
+    preset: Preset::Otel,
+    signatures: &[],
+    fields: &[
+        (Time, "althing.start"),
+        (Model, ACTOR),
+        (Tool, "althing.tool"),
+        (Request, "althing.request"),
+        (Person, "althing.person"),
+        (Input, "althing.input"),
+    ],
+    keep: &[
+        "traceId",
+        "trace_id",
+        "context.trace_id",
+        "attributes.error.type",
+        "attributes.gen_ai.operation.name",
+        "attributes.gen_ai.response.model",
+        "attributes.gen_ai.response.finish_reasons",
+        "attributes.gen_ai.output.messages",
+        "attributes.gen_ai.completion",
+        "attributes.gen_ai.tool.call.result",
+        "attributes.gen_ai.usage.input_tokens",
+        "attributes.gen_ai.usage.output_tokens",
+        // OpenInference
+        "attributes.output.value",
+        "attributes.llm.token_count.prompt",
+        "attributes.llm.token_count.completion",
+        // MLflow
+        "info.trace_id",
+        "info.state",
+        "info.execution_duration_ms",
+        "info.response_preview",
+        "data.spans.0.attributes.mlflow.spanOutputs",
+        // Langfuse
+        "type",
+        "output",
+        "usage_details",
+        "usageDetails",
+    ],
+};
 
 const LAYOUTS: &[Layout] = &[
     Layout {
@@ -178,7 +274,7 @@ const LAYOUTS: &[Layout] = &[
     },
     Layout {
         preset: Preset::AnthropicBatch,
-        signatures: &[&["custom_id", "result.type", "result.message.model"]],
+        signatures: &[&["custom_id", "result.type"]],
         fields: &[(Model, "result.message.model"), (Request, "custom_id")],
         keep: &["result"],
     },

@@ -5,7 +5,9 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::RecordedLog;
+use super::{RecordKind, RecordedLog};
+use crate::chain::line::Head;
+use crate::rules::grants::CheckReason;
 
 /// Field names come from the log, so their number must be bounded.
 const MAX_WARNINGS: usize = 64;
@@ -19,6 +21,12 @@ pub(super) enum Problem {
     UnusedOption,
     Time,
     Conflict,
+    Amount,
+    NoSubject,
+    /// A row is judged under the subject that it names, not under that of the log.
+    OtherSubject,
+    /// Calls were skipped that another command would record.
+    OtherKind,
     /// A row without any known field. It matters only among rows that have times.
     Stray,
     NoPerson,
@@ -36,6 +44,10 @@ impl Problem {
             Self::Stray => "record.stray-row",
             Self::Time => "record.time",
             Self::Conflict => "record.conflict",
+            Self::Amount => "record.amount",
+            Self::NoSubject => "record.subject",
+            Self::OtherSubject => "record.other-subject",
+            Self::OtherKind => "record.other-kind",
             Self::NoPerson => "record.not-erasable",
             Self::Readable => "record.readable",
             Self::Forgotten => "record.forgotten",
@@ -59,6 +71,12 @@ impl LogWarning {
     pub const fn code(&self) -> &'static str {
         self.code
     }
+
+    /// Returns the number of rows that have this problem.
+    #[must_use]
+    pub const fn rows(&self) -> u64 {
+        self.rows
+    }
 }
 
 impl fmt::Display for LogWarning {
@@ -71,6 +89,13 @@ impl fmt::Display for LogWarning {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LogReport {
     pub(super) counts: RecordedLog,
+    /// The rows that were read. Each holds any number of calls.
+    pub(super) rows: u64,
+    pub(super) skipped: u64,
+    pub(super) repeated: u64,
+    pub(super) last_record: Option<Head>,
+    /// Only a dry run fills this.
+    pub(super) verdicts: BTreeMap<(RecordKind, String, CheckReason), u64>,
     problems: BTreeMap<(Problem, String), LogWarning>,
 }
 
@@ -90,11 +115,36 @@ impl LogReport {
         &self.counts
     }
 
+    /// Returns the number of rows that were left out: they are no calls of this kind, or fail a filter.
+    #[must_use]
+    pub const fn skipped(&self) -> u64 {
+        self.skipped
+    }
+
+    /// Returns the number of calls that were left out because the log already had them.
+    #[must_use]
+    pub const fn repeated(&self) -> u64 {
+        self.repeated
+    }
+
+    /// Returns the number and hash of the last record that was written.
+    #[must_use]
+    pub const fn last_record(&self) -> Option<Head> {
+        self.last_record
+    }
+
+    /// Returns the number of calls for each kind, subject and verdict of a [`dry_run`](super::LogOptions::dry_run).
+    /// A call without a subject is listed under its name in the log.
+    pub fn verdicts(&self) -> impl Iterator<Item = (RecordKind, &str, CheckReason, u64)> {
+        (self.verdicts.iter())
+            .map(|((kind, name, reason), count)| (*kind, name.as_str(), *reason, *count))
+    }
+
     /// Returns the problems that were found.
     pub fn warnings(&self) -> impl Iterator<Item = &LogWarning> {
         self.problems.iter().filter_map(|((problem, _), warning)| {
             let applies = match problem {
-                Problem::UnusedOption => warning.rows >= self.counts.recorded,
+                Problem::UnusedOption => warning.rows >= self.counts.recorded + self.repeated,
                 Problem::Stray => self.counts.undated < self.counts.recorded,
                 _ => true,
             };
@@ -110,12 +160,21 @@ impl LogReport {
             .problems
             .iter()
             .find(|((problem, _), warning)| match problem {
-                Problem::Malformed | Problem::TooDeep | Problem::Time | Problem::Conflict => true,
+                Problem::Malformed
+                | Problem::TooDeep
+                | Problem::Time
+                | Problem::Conflict
+                | Problem::Amount
+                | Problem::NoSubject => true,
                 Problem::Stray => self.counts.undated < self.counts.recorded,
                 Problem::MissingField | Problem::UnusedOption | Problem::NoPerson => {
                     is_complete && warning.rows >= self.counts.recorded
                 }
-                Problem::Readable | Problem::Forgotten | Problem::Unavailable => false,
+                Problem::Readable
+                | Problem::Forgotten
+                | Problem::Unavailable
+                | Problem::OtherSubject
+                | Problem::OtherKind => false,
             });
         found.map(|(_, warning)| warning)
     }
@@ -123,14 +182,23 @@ impl LogReport {
     /// Adds the report for the rows that follow.
     pub fn add(&mut self, next: Self) {
         for (key, mut warning) in next.problems {
-            warning.first_row += self.counts.recorded;
+            warning.first_row += self.rows;
             if let Some(known) = self.problems.get_mut(&key) {
                 known.rows += warning.rows;
-            } else if key.0 != Problem::Readable || self.problems.len() < MAX_WARNINGS {
+            } else if !matches!(key.0, Problem::Readable | Problem::OtherSubject)
+                || self.problems.len() < MAX_WARNINGS
+            {
                 self.problems.insert(key, warning);
             }
         }
         self.counts.add(&next.counts);
+        self.rows += next.rows;
+        self.skipped += next.skipped;
+        self.repeated += next.repeated;
+        self.last_record = next.last_record.or(self.last_record);
+        for (key, count) in next.verdicts {
+            *self.verdicts.entry(key).or_default() += count;
+        }
     }
 
     /// Notes a problem with a field of the row that was counted last.
@@ -141,7 +209,7 @@ impl LogReport {
             .or_insert_with(|| LogWarning {
                 code: problem.code(),
                 message: message(),
-                first_row: self.counts.recorded,
+                first_row: self.rows,
                 rows: 0,
             });
         warning.rows += 1;

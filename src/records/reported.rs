@@ -9,7 +9,7 @@ use super::book::{RecordBook, records_dir};
 use super::draft::{RecordDraft, RecordDrafts, SharedMembers};
 use super::judgement::Judgement;
 use super::marks::Marks;
-use super::persons::PersonKeys;
+use super::persons::{PersonKey, PersonKeys};
 use super::sealing::{OpenedRecord, Sealer};
 use super::settings::Settings;
 use super::{RecordKind, RecordMark, RecordsError, StoredRecord};
@@ -110,10 +110,13 @@ impl Batch {
         marks: Marks,
     ) -> Result<(), RecordsError> {
         let person = prediction.person.as_ref().map(Label::as_str);
-        let key = person
-            .filter(|_| self.settings.erasable)
-            .map(|person| self.persons.key(person))
-            .transpose()?;
+        let is_forgotten = prediction.earlier.is_some()
+            && person.is_some_and(|person| self.persons.is_forgotten_since(person, at));
+        let key = match person {
+            _ if is_forgotten => Some(PersonKey::random(PersonKey::NO_SLOT)?),
+            Some(person) if self.settings.erasable => Some(self.persons.key(person)?),
+            _ => None,
+        };
         // The context stays readable: it is exactly what the verdict was asked for.
         let shared = SharedMembers {
             context: marks
@@ -132,6 +135,7 @@ impl Batch {
             about: None,
             input: Some(prediction.input),
             person: person
+                .filter(|_| !is_forgotten)
                 .map(|person| self.persons.pseudonym(person))
                 .transpose()?,
             request: prediction.request.as_ref().map(Label::as_str),

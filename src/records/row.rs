@@ -5,10 +5,11 @@
 use std::borrow::Cow;
 
 use super::LogMember::{self, About, Input, Model, Person, Request, Time, Tool, Version};
+use super::calls::Call;
 use super::log_line::{LoggedMember, fields_of, is_nested_deeper, unquoted};
 use super::marks::Marks;
 use super::paths::{self, Filter, first, fold, select, step, write_object};
-use super::presets::Layout;
+use super::presets::{AGENT_PATHS, Layout, MODEL_PATHS, SPAN_FIELDS};
 use super::report::{Problem, excerpt};
 use super::times::Doubt;
 use super::{LogOptions, LogReport, RecordKind, RecordMark};
@@ -19,6 +20,9 @@ const WRAPPER_TIME: &str = "althing.time";
 
 /// Columns with the time of day that belongs to a date. Without it, a row would be at midnight.
 const CLOCK_NAMES: [&str; 4] = ["time", "time_of_day", "uhrzeit", "zeit"];
+
+/// The fields beside a tool's name that hold its arguments.
+const ARGUMENT_NAMES: [&str; 4] = ["arguments", "args", "input", "parameters"];
 
 const MAX_NESTING: usize = 128;
 
@@ -60,9 +64,39 @@ pub(super) fn default_role(name: &str) -> Option<(LogMember, u8)> {
     })
 }
 
+/// Returns whether a JSON value is an id rather than a prompt. Ids stay readable after an erasure.
+fn is_id(value: &str) -> bool {
+    let Some(text) = value
+        .strip_prefix('"')
+        .and_then(|text| text.strip_suffix('"'))
+    else {
+        return !value.starts_with(['{', '[']);
+    };
+    let is_token = |text: &str| {
+        !text.starts_with('/')
+            && (text.bytes())
+                .all(|byte| byte.is_ascii_alphanumeric() || b"-_.:/\\=+#|~".contains(&byte))
+    };
+    match text.split_once(' ') {
+        // `Order 4711`
+        Some((word, number)) => {
+            text.len() <= 32
+                && is_token(word)
+                && is_token(number)
+                && number.contains(|letter: char| letter.is_ascii_digit())
+        }
+        None => is_token(text) && !text.contains("\\u") && !text.contains("\\n"),
+    }
+}
+
+/// One call.
 pub(super) struct Row<'a> {
     options: &'a LogOptions,
-    text: &'a str,
+    pub(super) text: &'a str,
+    pub(super) kind: RecordKind,
+    pub(super) is_preset: bool,
+    /// The path of a tool call's arguments, if the row is a span or was split.
+    pub(super) arguments: Option<String>,
     pub(super) fields: Vec<LoggedMember<'a>>,
     /// The JSON text for each role.
     values: [Option<Cow<'a, str>>; 8],
@@ -80,15 +114,15 @@ pub(super) struct Row<'a> {
 }
 
 impl<'a> Row<'a> {
-    /// Reads a row and counts it in the report.
+    /// Reads a call from a text and its fields, and notes any problems.
     pub(super) fn read(
         options: &'a LogOptions,
         text: &'a str,
+        fields: Option<Vec<LoggedMember<'a>>>,
+        call: Call<'_>,
         now: Timestamp,
         report: &mut LogReport,
     ) -> Self {
-        report.counts.recorded += 1;
-        let fields = fields_of(text);
         if fields.is_none() && text.starts_with('{') {
             report.note(Problem::Malformed, "", || {
                 "this is not valid JSON, so names in it would stay readable; it may be cut off"
@@ -103,6 +137,9 @@ impl<'a> Row<'a> {
         let mut row = Self {
             options,
             text,
+            kind: call.kind,
+            is_preset: call.layout.is_some(),
+            arguments: None,
             fields: fields.unwrap_or_default(),
             values: Default::default(),
             taken: [usize::MAX; 8],
@@ -115,17 +152,56 @@ impl<'a> Row<'a> {
             marks: Marks::default(),
         };
         row.apply_options(report);
-        match options.preset.layout(&row.fields) {
+        match call.layout {
             Some(layout) => row.apply_preset(layout, report),
             None => row.apply_defaults(),
         }
+        row.apply_call(call);
         row.settle_time(report);
         if row.time.is_none() && row.values.iter().all(Option::is_none) {
             report.note(Problem::Stray, "", || "unlike the other rows, this one has no time or other known field; remove it if it is a comment or a row of units".into());
         }
-        report.counts.without_person += u64::from(row.get(Person).is_none());
-        report.counts.without_request += u64::from(row.get(Request).or(row.get(About)).is_none());
         row
+    }
+
+    /// Counts the call as recorded.
+    pub(super) fn count(&self, report: &mut LogReport) {
+        report.counts.recorded += 1;
+        report.counts.undated += u64::from(self.time.is_none());
+        report.counts.without_person += u64::from(self.get(Person).is_none());
+        report.counts.without_request += u64::from(self.get(Request).or(self.get(About)).is_none());
+    }
+
+    /// Returns whether the person is only the row's `user`, who may have written a follow-up about someone else.
+    pub(super) fn is_person_a_user(&self) -> bool {
+        let field = self.fields.get(self.taken[Person as usize]);
+        field
+            .and_then(|field| default_role(&field.name))
+            .is_some_and(|(_, rank)| rank >= 3)
+    }
+
+    /// Leaves the field with the person in the output.
+    pub(super) fn release_person(&mut self) {
+        (self.values[Person as usize], self.taken[Person as usize]) = (None, usize::MAX);
+    }
+
+    fn apply_call(&mut self, call: Call<'_>) {
+        if call.is_span {
+            // Without a preset, nothing else would remove these.
+            self.filter.remove.extend(SPAN_FIELDS);
+            self.arguments = (call.kind == RecordKind::Action).then(|| "althing.input".to_owned());
+        }
+        let Some((role, path)) = call.listed.filter(|(role, _)| *role != Time) else {
+            return;
+        };
+        self.values[role as usize] = first(&self.fields, path);
+        if let (Tool, Some((element, _))) = (role, path.rsplit_once('.')) {
+            let mut paths = ARGUMENT_NAMES
+                .iter()
+                .map(|name| format!("{element}.{name}"));
+            let found = paths.find(|path| first(&self.fields, path).is_some());
+            self.arguments = Some(found.unwrap_or_else(|| element.to_owned()));
+        }
     }
 
     pub(super) fn get(&self, role: LogMember) -> Option<&str> {
@@ -244,11 +320,22 @@ impl<'a> Row<'a> {
             if named.any(|rest| rest.is_empty() || role != Person) {
                 continue;
             }
-            // A structured `request` is the body, not an id.
-            if role == Input || role == Request && value.starts_with(['{', '[']) {
+            let is_content = match role {
+                Request if rank == 0 => !is_id(value),
+                Request => value.starts_with(['{', '[']),
+                About => self.kind.is_judged() && !is_id(value),
+                _ => role == Input,
+            };
+            if is_content {
                 self.readable = Some(index);
                 continue;
             }
+            // An agent's log may also name the model behind the agent.
+            let rank = if role == Model && self.kind == RecordKind::Action {
+                (rank + 1) % 3
+            } else {
+                rank
+            };
             let is_open =
                 rank < ranks[role as usize] && !self.options.form.members.contains_key(&role);
             // A number under `time` may be a duration.
@@ -258,6 +345,25 @@ impl<'a> Row<'a> {
                 // A lesser field, such as `created_at`, must not silently stand in for it.
                 (ranks[role as usize], self.taken[role as usize]) = (rank, usize::MAX);
             }
+        }
+        match self.kind {
+            RecordKind::Prediction => self.look_further(Model, "odel", &MODEL_PATHS),
+            RecordKind::Action => {
+                self.look_further(Model, "gent", &AGENT_PATHS);
+                self.look_further(Tool, "ool", &["tool_name"]);
+            }
+            _ => {}
+        }
+    }
+
+    /// Fills an open role from a field that stays in the output. `hint` is a quick test for the paths.
+    fn look_further(&mut self, role: LogMember, hint: &str, paths: &[&str]) {
+        if self.get(role).is_none()
+            && self.text.contains(hint)
+            && !self.options.form.members.contains_key(&role)
+        {
+            let mut values = paths.iter().filter_map(|path| first(&self.fields, path));
+            self.values[role as usize] = values.find(|value| value.starts_with('"'));
         }
     }
 
@@ -342,15 +448,20 @@ impl<'a> Row<'a> {
             self.time = self.time.or_else(read);
             self.filter.remove.push(WRAPPER_TIME);
         }
-        report.counts.undated += u64::from(self.time.is_none());
         let form = &self.options.form;
         if self.time.is_none()
             && self.doubt.is_none()
-            && report.counts.undated <= SEARCHED_ROWS
+            && report.counts.undated < SEARCHED_ROWS
             && form.kind.is_judged()
             && !form.members.contains_key(&Time)
         {
             self.doubt = self.overlooked_time().map(|path| {
+                // Naming one entry's time would record all entries as a single call.
+                let all = paths::for_all_elements(&path);
+                if let (Some((list, _)), 2..) = (all.rsplit_once(".*"), select(&self.fields, &all).len()) {
+                    let filter = excerpt(&format!(".{list}.*").replace(".*", "[]"));
+                    return format!("this row holds a list of dated entries; give each call its own row, as with `jq -c {filter} FILE`");
+                }
                 let path = excerpt(&path);
                 format!(
                     "no time was found, but the field {path} looks like one; pass --time {path}"
@@ -366,7 +477,7 @@ impl<'a> Row<'a> {
 
     /// Looks for a time under an unknown name. Ignoring it would judge an old row by today's grants.
     fn overlooked_time(&self) -> Option<String> {
-        paths::search(self.text, 6, &|name, value| {
+        paths::search(self.text, 6, 1, &|name, value| {
             let is_named = ["time", "date", "datum", "created", "start"]
                 .iter()
                 .any(|word| name.contains(word))
@@ -379,26 +490,6 @@ impl<'a> Row<'a> {
                     Err(Doubt::Unreadable | Doubt::Year)
                 )
         })
-    }
-
-    /// Reports a limited value in an unknown place. A row without the value satisfies the limit.
-    pub(super) fn note_overlooked_limit(&mut self, key: &str, report: &mut LogReport) {
-        // Searching is slow, and most rows don't mention the key at all.
-        let word = key.split('_').next().unwrap_or(key).as_bytes();
-        let mut windows = self.text.as_bytes().windows(word.len().max(1));
-        if !windows.any(|window| window.eq_ignore_ascii_case(word)) {
-            return;
-        }
-        let is_value = |name: &str, value: &str| {
-            step(key, name) == Some("") && !matches!(value, "null" | "\"\"")
-        };
-        if let Some(path) = paths::search(self.text, 6, &is_value) {
-            self.marks = self.marks.with(RecordMark::MissingField, true);
-            report.note(Problem::MissingField, key, || {
-                let path = excerpt(&path);
-                format!("a grant limits {key}, but the field {path} is not compared with it; pass --context-field {key}={path}")
-            });
-        }
     }
 
     /// Warns of content that will stay readable although the caller may not expect it.
@@ -436,7 +527,7 @@ impl<'a> Row<'a> {
             _ if !self.filter.keep.is_empty() => None,
             Some(index) => Some(self.fields[index].name.clone()),
             None if report.counts.recorded <= SEARCHED_ROWS => {
-                paths::search(self.output(&mut String::new()), 3, &is_input).map(Cow::Owned)
+                paths::search(self.output(&mut String::new()), 3, 1, &is_input).map(Cow::Owned)
             }
             None => None,
         };

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use indexmap::IndexMap;
 
+use super::amounts::{self, Overlooked};
 use super::judgement::grant_kinds;
 use super::log_line::unquoted;
 use super::paths::select;
 use super::report::{Problem, excerpt};
 use super::row::Row;
-use super::{LogMember, LogOptions, LogReport, RecordMark};
-use crate::names::logged_model;
-use crate::rules::kind::GrantKind;
+use super::subjects::{known_subject, similar_subject};
+use super::{LogMember, LogOptions, LogReport, RecordKind, RecordMark};
 use crate::rules::state::State;
 use crate::values::id::Subject;
 use crate::values::scope::{Context, ScopeKey};
@@ -37,6 +37,8 @@ pub(super) type RowValues = Vec<(ScopeKey, String)>;
 /// A subject and the context keys that matter for it.
 pub(super) struct SubjectKeys {
     pub(super) subject: Option<Subject>,
+    /// Another subject that the name in the log may mean.
+    similar: Option<Subject>,
     /// The keys in the scopes of its grants.
     granted: BTreeSet<ScopeKey>,
     sources: BTreeMap<ScopeKey, Source>,
@@ -47,6 +49,8 @@ pub(super) struct SubjectKeys {
 struct Source {
     role: Option<LogMember>,
     paths: Vec<String>,
+    /// Its name among a tool call's arguments.
+    argument: Option<String>,
     is_named: bool,
     is_limit: bool,
 }
@@ -54,8 +58,8 @@ struct Source {
 pub(super) struct ContextReader<'a> {
     options: &'a LogOptions,
     state: &'a State,
-    /// By the model's name in the log; a single entry if the whole log has one subject.
-    subjects: IndexMap<String, SubjectKeys>,
+    /// By the name in the log: of models, and of agents.
+    subjects: [IndexMap<String, SubjectKeys>; 2],
 }
 
 impl<'a> ContextReader<'a> {
@@ -63,7 +67,7 @@ impl<'a> ContextReader<'a> {
         Self {
             options,
             state,
-            subjects: IndexMap::new(),
+            subjects: Default::default(),
         }
     }
 
@@ -74,20 +78,28 @@ impl<'a> ContextReader<'a> {
         report: &mut LogReport,
     ) -> (&SubjectKeys, RowValues) {
         let form = &self.options.form;
-        let model = row
-            .get(LogMember::Model)
-            .filter(|_| form.subject.is_none())
-            .unwrap_or_default();
-        let index = self.subjects.get_index_of(model).unwrap_or_else(|| {
-            let keys = SubjectKeys::new(self.options, self.state, &unquoted(model));
-            self.subjects.insert_full(model.to_owned(), keys).0
-        });
-        let (keys, mut values) = (&self.subjects[index], Vec::new());
+        let model = row.get(LogMember::Model).unwrap_or_default();
+        let subjects = &mut self.subjects[usize::from(row.kind == RecordKind::Action)];
+        // Comparing with the last name is faster than hashing, and most logs have only one.
+        let last = subjects
+            .last()
+            .filter(|(name, _)| *name == model)
+            .map(|_| subjects.len() - 1);
+        let index = last
+            .or_else(|| subjects.get_index_of(model))
+            .unwrap_or_else(|| {
+                let keys = SubjectKeys::new(self.options, self.state, row.kind, &unquoted(model));
+                subjects.insert_full(model.to_owned(), keys).0
+            });
+        let (keys, mut values) = (&subjects[index], Vec::new());
+        keys.check_subject(self.options, row, report);
         for (key, source) in &keys.sources {
-            let Some(value) = source.read(row, report) else {
-                if source.is_limit && !source.is_named && form.context.get(key).is_none() {
-                    row.note_overlooked_limit(key.as_str(), report);
-                }
+            let may_be_elsewhere =
+                source.is_limit && !source.is_named && form.context.get(key).is_none();
+            let value = source.read(row, report);
+            let Some(value) = value
+                .or_else(|| may_be_elsewhere.then(|| source.read_elsewhere(key, row, report))?)
+            else {
                 continue;
             };
             match form.context.get(key) {
@@ -114,18 +126,62 @@ impl Source {
         } else if let Some(value) = self.role.and_then(|role| row.get(role)) {
             Cow::Borrowed(value)
         } else {
-            let values = self.paths.iter().flat_map(|path| select(&row.fields, path));
+            let argument = row.arguments.as_ref().zip(self.argument.as_ref());
+            let argument = argument.map(|(arguments, name)| format!("{arguments}.{name}"));
+            let values =
+                (argument.iter().chain(&self.paths)).flat_map(|path| select(&row.fields, path));
             let value = self.decisive(values);
             // The context is readable, so it must not give away whom the pseudonym stands for.
             value.filter(|value| self.is_limit || row.get(LogMember::Person) != Some(value))?
         };
-        if self.is_limit && value.starts_with('"') && may_be_thousands(&unquoted(&value)) {
-            report.note(Problem::Malformed, "thousands", || {
-                format!("the number {value} may have a thousands separator, so it fails every limit; export it without one, and not with exactly three decimals")
-            });
-            return Some(INVALID.to_owned());
+        if self.is_limit {
+            let amount = amounts::read(&value)
+                .map(Cow::into_owned)
+                .ok_or_else(|| excerpt(&unquoted(&value)));
+            return Some(amount.unwrap_or_else(|logged| {
+                row.marks = row.marks.with(RecordMark::DoubtfulAmount, true);
+                report.note(Problem::Amount, "", || {
+                    format!("the amount {logged} cannot be read with certainty; export a plain number in the grant's unit, without a currency or a thousands separator")
+                });
+                INVALID.to_owned()
+            }));
         }
         Some(unquoted(&value).into_owned()).filter(|value| !value.is_empty())
+    }
+
+    /// Reports a limited value in an unknown place. Live output is recorded anyway, so a likely value then counts.
+    fn read_elsewhere(
+        &self,
+        key: &ScopeKey,
+        row: &mut Row<'_>,
+        report: &mut LogReport,
+    ) -> Option<String> {
+        let Overlooked {
+            path,
+            is_in_text,
+            is_likely,
+        } = amounts::overlooked(row, key.as_str())?;
+        let (problem, mark) = if is_likely {
+            (Problem::Amount, RecordMark::DoubtfulAmount)
+        } else {
+            (Problem::MissingField, RecordMark::MissingField)
+        };
+        row.marks = row.marks.with(mark, true);
+        report.note(problem, key.as_str(), || {
+            let path = excerpt(&path);
+            if is_in_text {
+                format!("a grant limits {key}, but the field {path} mentions it in text that is not JSON; export that field as JSON")
+            } else {
+                format!("a grant limits {key}, but the field {path} is not compared with it; pass --context-field {key}={path}")
+            }
+        });
+        is_likely.then(|| {
+            let value = self.decisive(select(&row.fields, &path).into_iter());
+            value
+                .as_deref()
+                .and_then(amounts::read)
+                .map_or_else(|| INVALID.to_owned(), Cow::into_owned)
+        })
     }
 
     /// The first value, or for a limit the largest, because a limit applies to each of them.
@@ -135,7 +191,7 @@ impl Source {
             return values.next();
         }
         let size = |value: &str| {
-            let size = unquoted(value).parse::<f64>().ok();
+            let size = amounts::read(value).and_then(|size| size.parse::<f64>().ok());
             size.filter(|size| *size >= 0.0).unwrap_or(f64::INFINITY)
         };
         values
@@ -152,29 +208,18 @@ impl Source {
     }
 }
 
-/// Returns whether a text is like `5.000` or `5,000`, which locales read differently.
-fn may_be_thousands(text: &str) -> bool {
-    text.split_once(['.', ',']).is_some_and(|(whole, rest)| {
-        matches!(whole.as_bytes(), [b'1'..=b'9', ..])
-            && whole.len() <= 3
-            && rest.len() == 3
-            && whole
-                .bytes()
-                .chain(rest.bytes())
-                .all(|byte| byte.is_ascii_digit())
-    })
-}
-
 impl SubjectKeys {
-    fn new(options: &LogOptions, state: &State, model: &str) -> Self {
-        let (form, grants) = (&options.form, &state.grants);
-        let kinds = grant_kinds(form.kind);
-        // A log may name subjects as the group does.
-        let named = form.subject.as_ref().or_else(|| form.subjects.get(model));
-        let subject = named
-            .cloned()
-            .or_else(|| model.parse().ok())
-            .or_else(|| logged_model(state, model).filter(|_| kinds.contains(&GrantKind::Model)));
+    fn new(options: &LogOptions, state: &State, kind: RecordKind, name: &str) -> Self {
+        let (form, grants, kinds) = (&options.form, &state.grants, grant_kinds(kind));
+        // The log's subject stands only for names that mean nothing to the group.
+        let is_asked = kind.is_judged() || form.subject.is_none();
+        let known = known_subject(form, state, kind, name).filter(|_| is_asked);
+        let given = form.subject.as_ref().filter(|_| known.is_none());
+        let similar = given
+            .filter(|_| is_asked)
+            .and_then(|given| similar_subject(state, kind, name, given))
+            .cloned();
+        let subject = given.cloned().or(known).or_else(|| name.parse().ok());
         let ids = kinds
             .iter()
             .filter_map(|kind| Some(grants.of(*kind, subject.as_ref()?)))
@@ -184,7 +229,7 @@ impl SubjectKeys {
             .flat_map(|grant| grant.terms.scope.dimensions());
         let granted: BTreeSet<&ScopeKey> = dimensions.map(|(key, _)| key).collect();
         let mut sources: BTreeMap<ScopeKey, Source> = BTreeMap::new();
-        for &key in granted.iter().filter(|_| form.kind.is_judged()) {
+        for &key in granted.iter().filter(|_| kind.is_judged()) {
             let name = key.as_str().strip_prefix("max_").unwrap_or(key.as_str());
             // A value under `max_amount` hides one under `amount`, so it is the one to replace.
             let target = name
@@ -200,6 +245,7 @@ impl SubjectKeys {
                 source.paths.push(name.to_owned());
             }
             if key.is_limit() || !is_given {
+                source.argument = Some(name.to_owned());
                 source
                     .paths
                     .extend(CONTAINERS.map(|container| format!("{container}.{name}")));
@@ -223,7 +269,37 @@ impl SubjectKeys {
         Self {
             granted: granted.into_iter().cloned().collect(),
             subject,
+            similar,
             sources,
+        }
+    }
+
+    fn check_subject(&self, options: &LogOptions, row: &mut Row<'_>, report: &mut LogReport) {
+        let (form, name) = (&options.form, row.get(LogMember::Model));
+        let logged = || excerpt(&unquoted(name.unwrap_or_default()));
+        match (&form.subject, &self.subject, &self.similar) {
+            (_, _, Some(similar)) => {
+                report.note(Problem::Conflict, "subject", || {
+                    format!("the logged name {} may mean {similar} rather than the --subject; map the names with --subjects", logged())
+                });
+                row.marks = row.marks.with(RecordMark::Conflict, true);
+            }
+            (Some(given), Some(own), _) if given != own => {
+                report.note(Problem::OtherSubject, own.as_str(), || {
+                    format!(
+                        "rows that name {} are judged as {own}, not as {given}",
+                        logged()
+                    )
+                })
+            }
+            (None, None, _)
+                if name.is_none() && form.subjects.is_empty() && row.kind.is_judged() =>
+            {
+                report.note(Problem::NoSubject, "", || {
+                    "this call names no model or agent; pass --subject, or name its field with --model".into()
+                });
+            }
+            _ => {}
         }
     }
 

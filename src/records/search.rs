@@ -136,9 +136,9 @@ impl WantedMembers {
     fn are_in(&self, record: &StoredRecord<'_>) -> bool {
         let is = |wanted: &Option<String>, found| wanted.is_none() || wanted.as_deref() == found;
         let is_granted = record.reason == Some(CheckReason::Granted);
-        // A follow-up that names another person is never shown to this one.
+        // A follow-up that names another person is never shown to this one, unless that may be its author.
         let follows_person = record.kind == RecordKind::FollowUp
-            && record.person.is_none()
+            && (record.person.is_none() || record.has(RecordMark::Authored))
             && record
                 .about
                 .is_some_and(|it| self.requests.contains(it.as_bytes()));
@@ -186,7 +186,7 @@ fn own_requests(persons: &[&str], files: &LedgerReader) -> Result<BTreeSet<Vec<u
     scan::<RecordsError>(files, has_own, |record| {
         let is_other = record
             .person
-            .is_some_and(|person| !persons.contains(&person));
+            .is_some_and(|person| !persons.contains(&person) && !record.has(RecordMark::Authored));
         shared.extend(record.request.filter(|_| is_other).map(Vec::from));
         Ok(())
     })?;
@@ -205,8 +205,11 @@ pub(super) fn reader(ledger: &Path) -> Result<LedgerReader, RecordsError> {
 }
 
 /// A test of whether one of the needles occurs in a line, wherever that is.
-pub(super) fn has_any(needles: &[&str]) -> impl Fn(&[u8]) -> bool {
-    let finders: Vec<_> = needles.iter().map(Finder::new).collect();
+pub(super) fn has_any(needles: &[&str]) -> impl Fn(&[u8]) -> bool + use<> {
+    let finders: Vec<_> = needles
+        .iter()
+        .map(|needle| Finder::new(needle).into_owned())
+        .collect();
     move |line| finders.iter().any(|it| it.find(line).is_some())
 }
 

@@ -33,6 +33,7 @@ pub struct StoredRecord<'a> {
     pub(super) person: Option<&'a str>,
     pub(super) request: Option<&'a str>,
     pub(super) subject: Option<&'a str>,
+    pub(super) tool: Option<&'a str>,
 }
 
 impl<'a> StoredRecord<'a> {
@@ -80,8 +81,8 @@ impl<'a> StoredRecord<'a> {
             person: data.string("person"),
             request: data.string("request"),
             subject: data.string("subject"),
+            tool: data.string("tool"),
         };
-        data.string("tool");
         data.string("version");
         data.end().map(|()| record)
     }

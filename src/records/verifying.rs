@@ -15,6 +15,8 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
+use aws_lc_rs::digest::{SHA256, digest};
+
 use super::book::records_dir;
 use super::deletion::start_of_rest;
 use super::judgement::{RecentAnswers, grant_kinds};
@@ -157,7 +159,9 @@ impl CheckedChunk {
             let end = memchr::memchr(b'\n', rest).unwrap_or(rest.len());
             let (raw, others) = rest.split_at(end);
             rest = others.get(1..).unwrap_or_default();
-            let Ok(record) = &StoredRecord::read(raw) else {
+            let Some(record) =
+                &StoredRecord::unhashed(raw).filter(|record| has_own_hash(&record.line))
+            else {
                 found.bad = Some(raw.to_owned());
                 return found;
             };
@@ -176,6 +180,11 @@ impl CheckedChunk {
         }
         found
     }
+}
+
+/// As [`Line::hash_matches`], but in assembly, which is much faster on processors without SHA instructions.
+fn has_own_hash(line: &Line<'_>) -> bool {
+    digest(&SHA256, line.covered()).as_ref() == line.entry_hash.as_bytes()
 }
 
 /// Judges a record by the whole ledger, with the period for which the answer holds. What can't be read was not allowed.

@@ -21,7 +21,7 @@ use super::{
     LogForm, LogOptions, LogReport, PositionLock, Positions, RecordEvent, RecordedLog,
     RecordsError, positions,
 };
-use crate::chain::line::EncodedBatch;
+use crate::chain::line::{EncodedBatch, Head};
 use crate::chain::verify::DatedHead;
 use crate::ledger::Ledger;
 use crate::storage::LockTimeout;
@@ -316,7 +316,7 @@ impl WriterTurn<'_> {
             .as_ref()
             .map_or_else(|_| ledger.now(), |authorizer| authorizer.now());
         let mut positions = BTreeMap::new();
-        let (mut next, mut answers) = (Some(first), Vec::new());
+        let (mut next, mut answers) = (Some(first), Vec::<(Answer, Outcome)>::new());
         self.reader.drafts.truncate(0);
         while let Some(it) = next.take() {
             let report = match (&it.content, &authorizer) {
@@ -344,6 +344,20 @@ impl WriterTurn<'_> {
         }
         let synced = self.reader.persons.sync().map_err(RecordsError::from);
         let lines = synced.and_then(|()| self.reader.drafts.chain(&mut self.tip, now));
+        if let Ok(Some(lines)) = &lines {
+            let mut entries = lines.entries().iter();
+            for report in answers
+                .iter_mut()
+                .filter_map(|(_, report)| report.as_mut().ok())
+            {
+                let count = usize::try_from(report.counts.recorded).unwrap_or(usize::MAX);
+                let last = count.checked_sub(1).and_then(|before| entries.nth(before));
+                report.last_record = last.map(|entry| Head {
+                    seq: entry.seq,
+                    hash: entry.hash,
+                });
+            }
+        }
         RecordBatch {
             lines,
             positions,

@@ -21,6 +21,7 @@ const PARTS: &[(&str, &[&str])] = &[
             "chain",
             "keys",
             "ledger",
+            "names",
             "receipts",
             "rules",
             "storage",

@@ -13,8 +13,8 @@ use std::time::Duration;
 use althing::chain::line::Line;
 use althing::ledger::LedgerOptions;
 use althing::records::{
-    LogForm, RecordDeletion, RecordKind, RecordQuery, RecordsError, StoredRecord, forget,
-    pseudonym, verify,
+    LogForm, LogMember, RecordDeletion, RecordKind, RecordQuery, RecordsError, StoredRecord,
+    forget, pseudonym, verify,
 };
 use althing::storage::LockTimeout;
 use althing::testing::{TestGroup, actions, strategies};
@@ -247,10 +247,11 @@ fn an_output_is_kept_as_long_as_the_longest_record_has_room_for_it() {
         ("\"".repeat(300_000), false),
     ] {
         let line = json!({"about": name, "model": name, "model_version": name, "request": name, "tool": name, "output": output});
-        let report = machine
-            .records
-            .append(longest_form(), line.to_string())
-            .unwrap();
+        let mut form = longest_form();
+        form.members.insert(LogMember::About, "about".to_owned());
+        form.members
+            .insert(LogMember::Request, "request".to_owned());
+        let report = machine.records.append(form, line.to_string()).unwrap();
         let hash = (!is_kept).then(|| Digest::of(json!(output).to_string().as_bytes()));
         assert_eq!(machine.column("cut").pop(), Some(json!(hash)));
         assert_eq!(report.cut, u64::from(!is_kept));
@@ -308,7 +309,7 @@ proptest! {
     #[test]
     fn any_text_comes_back_as_it_was(texts in prop::collection::vec("(?s).{0,40}", 1..40)) {
         let machine = Machine::new();
-        let lines = texts.iter().map(|it| json!({"model": it, "tool": it, "request": it, "output": {it: it}}));
+        let lines = texts.iter().map(|it| json!({"model": it, "tool": it, "request_id": it, "output": {it: it}}));
         machine.record(lines.map(|it| format!("{it}\n")).collect::<String>()).unwrap();
         for name in ["model", "tool", "request"] {
             prop_assert_eq!(&machine.column(name), &texts);

@@ -8,7 +8,7 @@ use althing::Timestamp;
 use althing::records::{LogOptions, LogReport};
 use althing::rules::State;
 
-use crate::check::refuse;
+use crate::check::{refuse, require_subject};
 use crate::decoder::{Decoder, Notes};
 use crate::detect::{Flow, Origin};
 use crate::{CHUNK_BYTES, Format, ImportReport, LogError, Result};
@@ -94,6 +94,14 @@ impl Rows {
     /// [`LogError`] for a doubtful time, a conflict, or a named field that no row has.
     pub fn check(&self, options: &LogOptions, state: &State, now: Timestamp) -> Result {
         refuse(&options.inspect(&self.lines, state, now), true)
+    }
+
+    /// Checks that the options or the rows name a subject. Live output needs one too.
+    ///
+    /// # Errors
+    /// [`LogError`] if no call has a subject.
+    pub fn check_subject(&self, options: &LogOptions, state: &State, now: Timestamp) -> Result {
+        require_subject(options, &self.lines, state, now)
     }
 
     /// Takes the rows out.

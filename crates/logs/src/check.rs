@@ -4,11 +4,11 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::thread;
 
+use althing::Timestamp;
 use althing::records::{LogOptions, LogReport, RecordsError};
 use althing::rules::State;
-use althing::{Ledger, Timestamp};
 
-use crate::{LogError, Result};
+use crate::{Importer, LogError, Result};
 
 /// The rows that one thread checks at a time.
 const BLOCK_BYTES: usize = 2 << 20;
@@ -23,10 +23,32 @@ pub(crate) fn refuse(report: &LogReport, is_complete: bool) -> Result {
     })
 }
 
-pub(crate) struct Checker {
-    options: Arc<LogOptions>,
-    state: Arc<State>,
+/// Refuses even live output if it has no subject and none of these rows names one.
+pub(crate) fn require_subject(
+    options: &LogOptions,
+    lines: &[u8],
+    state: &State,
     now: Timestamp,
+) -> Result {
+    let form = options.form();
+    if form.subject.is_some() || !form.subjects.is_empty() {
+        return Ok(());
+    }
+    let report = options.inspect(lines, state, now);
+    let mut warnings = report.warnings();
+    match warnings.find(|warning| {
+        warning.code() == "record.subject" && warning.rows() == report.counts().recorded
+    }) {
+        Some(problem) => Err(LogError::new(problem.code(), problem)),
+        None => Ok(()),
+    }
+}
+
+type Inspect = Arc<dyn Fn(&[u8]) -> LogReport + Send + Sync>;
+
+pub(crate) struct Checker {
+    inspect: Inspect,
+    is_lenient: bool,
     threads: usize,
     block: Vec<u8>,
     running: std::collections::VecDeque<thread::JoinHandle<LogReport>>,
@@ -34,22 +56,40 @@ pub(crate) struct Checker {
 }
 
 impl Checker {
-    pub(crate) fn new(ledger: &Ledger, options: &Arc<LogOptions>) -> Result<Self> {
-        Ok(Self {
-            options: Arc::clone(options),
-            state: ledger.state().map_err(RecordsError::Ledger)?,
-            now: ledger.now(),
+    pub(crate) fn new(importer: &Importer) -> Result<Self> {
+        let (options, now) = (Arc::clone(&importer.options), importer.ledger.now());
+        let state = importer.ledger.state().map_err(RecordsError::Ledger)?;
+        Ok(Self::with(
+            Arc::new(move |lines| options.inspect(lines, &state, now)),
+            false,
+        ))
+    }
+
+    /// Also totals the verdicts.
+    pub(crate) fn judging(importer: &Importer) -> Result<Self> {
+        let (options, authorizer) = (Arc::clone(&importer.options), importer.ledger.authorizer());
+        let authorizer = authorizer.map_err(|error| RecordsError::Ledger(error.into()))?;
+        Ok(Self::with(
+            Arc::new(move |lines| options.dry_run(lines, &authorizer)),
+            !importer.is_strict(),
+        ))
+    }
+
+    fn with(inspect: Inspect, is_lenient: bool) -> Self {
+        Self {
+            inspect,
+            is_lenient,
             threads: thread::available_parallelism()
                 .map_or(1, NonZeroUsize::get)
                 .min(MAX_THREADS),
             block: Vec::new(),
             running: Default::default(),
             report: LogReport::default(),
-        })
+        }
     }
 
     pub(crate) fn push(&mut self, row: &[u8]) -> Result {
-        if memchr::memchr(0, row).is_some() {
+        if !self.is_lenient && memchr::memchr(0, row).is_some() {
             let message = "the log contains NUL bytes, from a crash or from mixed encodings; remove them with `tr -d '\\000'`";
             return Err(LogError::new("record.binary", message));
         }
@@ -58,11 +98,9 @@ impl Checker {
         if self.block.len() >= BLOCK_BYTES {
             self.collect(self.threads - 1)?;
             let block = std::mem::replace(&mut self.block, Vec::with_capacity(2 * BLOCK_BYTES));
-            let (options, state, now) =
-                (Arc::clone(&self.options), Arc::clone(&self.state), self.now);
-            self.running.push_back(
-                thread::Builder::new().spawn(move || options.inspect(&block, &state, now))?,
-            );
+            let inspect = Arc::clone(&self.inspect);
+            self.running
+                .push_back(thread::Builder::new().spawn(move || inspect(&block))?);
         }
         Ok(())
     }
@@ -79,14 +117,21 @@ impl Checker {
                     .map_err(|_| LogError::unreadable("checking the rows failed"))?,
             );
         }
-        refuse(&self.report, false)
+        self.refuse(false)
+    }
+
+    fn refuse(&self, is_complete: bool) -> Result {
+        if self.is_lenient {
+            Ok(())
+        } else {
+            refuse(&self.report, is_complete)
+        }
     }
 
     pub(crate) fn finish(mut self) -> Result<LogReport> {
         self.collect(0)?;
-        self.report
-            .add(self.options.inspect(&self.block, &self.state, self.now));
-        refuse(&self.report, true)?;
+        self.report.add((self.inspect)(&self.block));
+        self.refuse(true)?;
         Ok(self.report)
     }
 }

@@ -4,14 +4,18 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use althing::records::LogOptions;
+use serde::de::IgnoredAny;
+use serde_json::Value;
 
 use crate::csv::{CsvReader, JsonRows};
 use crate::detect::{Flow, Origin, SAMPLE_BYTES, Sample, Shape};
 use crate::documents::Documents;
 use crate::lines::Lines;
-use crate::spans::{is_generative, spans_of};
+use crate::spans::export::{Export, is_export};
+use crate::spans::traces::Traces;
+use crate::spans::{Span, may_hold_spans, spans_of};
 use crate::text::{Text, repair, without_bom};
-use crate::{Format, LogError, Result};
+use crate::{Format, LogError, MAX_ROW_BYTES, Result};
 
 /// Receives each row, without a line break, and the detected format. Empty lines are empty rows.
 pub(crate) type Sink<'a> = &'a mut dyn FnMut(Format, &[u8]) -> Result;
@@ -20,8 +24,11 @@ pub(crate) type Sink<'a> = &'a mut dyn FnMut(Format, &[u8]) -> Result;
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Notes {
     pub(crate) windows_1252: u64,
-    /// Title rows, and spans that are not about generative AI.
-    pub(crate) ignored: u64,
+    pub(crate) titles: u64,
+    /// Spans that are no calls.
+    pub(crate) spans: u64,
+    /// Lines that were too long, or exports that were cut off. Only a lenient reader goes on after one.
+    pub(crate) unreadable: u64,
     /// Rows do not correspond to lines.
     pub(crate) is_reshaped: bool,
 }
@@ -30,6 +37,8 @@ pub(crate) struct Output<'a> {
     pub(crate) options: &'a LogOptions,
     pub(crate) format: Format,
     pub(crate) notes: &'a mut Notes,
+    pub(crate) is_lenient: bool,
+    traces: &'a mut Traces,
     sink: Sink<'a>,
 }
 
@@ -44,18 +53,41 @@ impl Output<'_> {
         (self.sink)(self.format, row)
     }
 
-    /// Emits a row, or the spans that it holds.
+    /// Emits a row, or the calls in the spans that it holds.
     pub(crate) fn row(&mut self, row: &str) -> Result {
-        let Some(spans) = spans_of(row) else {
-            return self.raw(row.as_bytes());
-        };
-        self.notes.is_reshaped = true;
-        for span in spans {
-            if is_generative(&span) {
-                self.raw(span.to_string().as_bytes())?;
-            } else {
-                self.notes.ignored += 1;
+        if may_hold_spans(row) {
+            if is_export(row.as_bytes()) && serde_json::from_str::<IgnoredAny>(row).is_ok() {
+                return Export::default().finish(row.as_bytes(), self);
             }
+            if let Some(spans) = spans_of(row, self.options.has_preset()) {
+                return spans.into_iter().try_for_each(|span| self.add(span));
+            }
+        }
+        if !self.traces.is_waiting() {
+            return self.raw(row.as_bytes());
+        }
+        self.traces.push_row(row.to_owned());
+        self.release(Flow::More)
+    }
+
+    pub(crate) fn span(&mut self, span: serde_json::Map<String, Value>) -> Result {
+        self.add(Span::read(span.into()))
+    }
+
+    fn add(&mut self, span: Span) -> Result {
+        // Without a preset, filters may say which spans are calls.
+        let is_recorded =
+            span.is_call() || !self.options.has_preset() && !self.options.selection().is_empty();
+        self.notes.is_reshaped = true;
+        self.notes.spans += u64::from(!is_recorded);
+        self.traces.push_span(span, is_recorded);
+        self.release(Flow::More)
+    }
+
+    /// Emits the rows that no longer wait for the ancestors of a call.
+    fn release(&mut self, flow: Flow) -> Result {
+        while let Some(row) = self.traces.pop(flow == Flow::Idle, flow == Flow::End) {
+            self.raw(row.as_bytes())?;
         }
         Ok(())
     }
@@ -79,6 +111,8 @@ struct RowSplitter {
     origin: Origin,
     stage: Stage,
     notes: Notes,
+    traces: Traces,
+    is_lenient: bool,
 }
 
 impl Decoder {
@@ -89,11 +123,23 @@ impl Decoder {
             origin,
             stage: Stage::Detecting(Vec::new()),
             notes: Notes::default(),
+            traces: Traces::default(),
+            is_lenient: false,
         };
         Self {
             text: Text::default(),
             rows,
         }
+    }
+
+    /// Skips a line that cannot be read instead of failing.
+    pub(crate) const fn set_lenient(&mut self, is_lenient: bool) {
+        self.rows.is_lenient = is_lenient;
+    }
+
+    /// Emits calls without waiting for their ancestors.
+    pub(crate) const fn hurry(&mut self) {
+        self.rows.traces.is_hurried = true;
     }
 
     /// Nothing may be pushed after [`Flow::End`].
@@ -137,14 +183,16 @@ impl RowSplitter {
             options: &self.options,
             format: self.format,
             notes: &mut self.notes,
+            is_lenient: self.is_lenient,
+            traces: &mut self.traces,
             sink: &mut *sink,
         };
-        match &mut self.stage {
+        let split = match &mut self.stage {
             Stage::Lines(lines) => lines.push(text, is_last, &mut output),
             Stage::Documents(documents) => documents.push(text, is_last, &mut output),
             Stage::Table(reader, json) => reader.push(text, is_last, &mut |line, cells| {
                 let row = output.repair(json.write(line, cells)?);
-                output.raw(row.as_bytes())
+                output.row(&row)
             }),
             Stage::Detecting(held) => {
                 let mut held = std::mem::take(held);
@@ -153,14 +201,19 @@ impl RowSplitter {
                     held.len() < SAMPLE_BYTES && held.len() + text.len() >= SAMPLE_BYTES;
                 let is_worthwhile = flow != Flow::More || is_filled || text.contains(&b'\n');
                 held.extend_from_slice(text);
+                if self.is_lenient && held.len() > MAX_ROW_BYTES {
+                    (self.format, self.stage) = (Format::JsonLines, Stage::Lines(Lines::default()));
+                    return self.push(&held, flow, sink);
+                }
                 LogError::check_row_length(held.len())?;
                 if is_worthwhile && self.detect(without_bom(&held), flow)? {
                     return self.push(without_bom(&held), flow, sink);
                 }
                 self.stage = Stage::Detecting(held);
-                Ok(())
+                return Ok(());
             }
-        }
+        };
+        split.and_then(|()| output.release(flow))
     }
 
     fn detect(&mut self, bytes: &[u8], flow: Flow) -> Result<bool> {
@@ -179,7 +232,7 @@ impl RowSplitter {
             Some(Shape::Lines) => (Format::JsonLines, Stage::Lines(Lines::default())),
             Some(Shape::Documents) => (Format::Json, Stage::Documents(Documents::default())),
             Some(Shape::Table(dialect)) => {
-                self.notes.ignored += dialect.titles as u64;
+                self.notes.titles += dialect.titles as u64;
                 (
                     Format::Csv,
                     Stage::Table(

@@ -9,6 +9,7 @@ use serde::de::IgnoredAny;
 use crate::csv::Dialect;
 use crate::documents::{Frame, Object};
 use crate::lines::Piece;
+use crate::spans::export::is_export;
 use crate::text::{refuse_binary, repair};
 use crate::{LogError, Result};
 
@@ -141,7 +142,7 @@ impl Sample<'_> {
             _ if opens_list => Some(self.list(&repair(line), is_alone)),
             _ if !text.starts_with(b"{") => self.table(false)?,
             _ if is_whole => self.object(&repair(line), is_alone)?,
-            _ => None,
+            _ => (self.is_full() && is_export(text)).then_some(Shape::Lines),
         })
     }
 

@@ -5,6 +5,7 @@ use serde::Deserialize;
 use serde_json::value::{RawValue, to_raw_value};
 
 use crate::decoder::Output;
+use crate::spans::export::{Export, STREAMED_BYTES, is_export};
 use crate::{LogError, Result};
 
 const MAX_NESTING: usize = 128;
@@ -23,6 +24,8 @@ pub(crate) fn parse<'a, T: Deserialize<'a>>(json: &'a RawValue) -> Option<T> {
 pub(crate) struct Documents {
     /// The current value, without insignificant white space.
     value: Vec<u8>,
+    /// Takes the current value in pieces, if it is a large export of spans.
+    export: Option<Export>,
     depth: usize,
     is_in_array: bool,
     is_in_string: bool,
@@ -44,8 +47,14 @@ impl Documents {
                 self.is_escaped = !self.is_escaped && byte == b'\\';
             }
         }
-        if is_last && (self.is_in_array || !self.value.is_empty()) {
+        if is_last && (self.is_in_array || self.depth > 0) {
             return Err(self.malformed("the input is cut off"));
+        }
+        if self.value.len() > STREAMED_BYTES && (self.export.is_some() || is_export(&self.value)) {
+            self.export
+                .get_or_insert_default()
+                .push(&self.value, output)?;
+            self.value.clear();
         }
         LogError::check_row_length(self.value.len())
     }
@@ -93,6 +102,9 @@ impl Documents {
     }
 
     fn emit(&mut self, output: &mut Output<'_>) -> Result {
+        if let Some(export) = self.export.take() {
+            return export.finish(&std::mem::take(&mut self.value), output);
+        }
         let text = output.repair(&self.value);
         let frame = (!self.is_in_array)
             .then(|| Frame::read(&text, &|name| output.options.recognizes(name)));

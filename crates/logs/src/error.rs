@@ -42,7 +42,7 @@ impl LogError {
     pub(crate) fn check_row_length(bytes: usize) -> crate::Result {
         if bytes > crate::MAX_ROW_BYTES {
             return Err(Self::unreadable(
-                "a line or value is longer than 64 MiB; write the log as JSON Lines with shorter rows",
+                "a line or value is longer than 64 MiB; write the log as JSON Lines with shorter rows, or pass --lenient to skip long lines",
             ));
         }
         Ok(())

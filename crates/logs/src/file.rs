@@ -33,7 +33,9 @@ pub(crate) struct FileReader<'a> {
 
 impl<'a> FileReader<'a> {
     pub(crate) fn new(log: LogFile<'a>, importer: &'a Importer) -> Self {
-        let decoder = Decoder::new(&importer.options, importer.format, Origin::of(log.path));
+        let mut decoder = Decoder::new(&importer.options, importer.format, Origin::of(log.path));
+        // A followed file would otherwise stop at the same line after every restart.
+        decoder.set_lenient(importer.is_lenient || log.length == u64::MAX);
         Self {
             log,
             importer,
@@ -42,6 +44,13 @@ impl<'a> FileReader<'a> {
             chunk: vec![0; CHUNK_BYTES],
             overlap: Vec::new(),
         }
+    }
+
+    /// Reads rows only to compare their [own parts](crate::spans::traces::own_part).
+    pub(crate) fn comparing(log: LogFile<'a>, importer: &'a Importer) -> Self {
+        let mut reader = Self::new(log, importer);
+        reader.decoder.hurry();
+        reader
     }
 
     /// Reads one chunk. Returns `false` at the current end of the file.

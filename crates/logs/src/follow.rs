@@ -14,7 +14,6 @@ use althing::records::PositionLock;
 use althing::storage::files::parent_of;
 use serde::{Deserialize, Serialize};
 
-use crate::decoder::Notes;
 use crate::file::{FileReader, LogFile};
 use crate::queue::Queue;
 use crate::source::{Role, Source, Sources};
@@ -195,8 +194,6 @@ struct Follower<'a> {
     sources: Sources<'a>,
     lock: PositionLock,
     memory: Memory,
-    /// The position that the previous run was following, until it has been looked for.
-    expected: Option<String>,
     report: ImportReport,
 }
 
@@ -228,7 +225,6 @@ impl Importer {
             path,
             sources,
             lock,
-            expected: memory.current.clone(),
             memory,
             report: ImportReport::default(),
         };
@@ -268,7 +264,7 @@ impl Follower<'_> {
             self.sources
                 .resolve(current.log(path, false), Role::Followed)
         });
-        let (Some(current), Some(source)) = (current, source.transpose()?.flatten()) else {
+        let (Some(current), Some(mut source)) = (current, source.transpose()?.flatten()) else {
             let is_same =
                 |now: Listing| now.has_same_files(&listing) && now.length() == listing.length();
             while !importer.is_stopped() && is_same(Listing::read(path, since)?) {
@@ -276,13 +272,11 @@ impl Follower<'_> {
             }
             return Ok(());
         };
-        if self
-            .expected
-            .take()
-            .is_some_and(|name| !self.sources.claimed.contains(&name))
-        {
+        if (self.memory.current.as_ref()).is_some_and(|name| !self.sources.claimed.contains(name)) {
+            source.set_rewritten()?;
             (importer.warn)(
-                "the file that was followed before is gone; if it was moved, import it by name to record its last rows",
+                "the file that was followed before is gone or was rewritten; rows with neither a time nor a \
+                 request id are recorded again. If it was moved, import it by name to record its last rows",
             );
         }
         self.memory = Memory {
@@ -328,9 +322,14 @@ impl Follower<'_> {
             FileReader::new(log, self.importer),
             Queue::new(self.importer, Some(source)),
         );
+        let mut unreadable = 0;
         let mut read_all = || loop {
             while reader.advance(&mut |_, row| queue.push(row))? {}
             queue.flush()?;
+            if unreadable < reader.decoder.notes().unreadable {
+                unreadable = reader.decoder.notes().unreadable;
+                self.importer.warn_of_unreadable(unreadable);
+            }
             (self.importer.progress)(&format!(
                 "following: {} rows recorded",
                 self.report.counts.recorded + queue.durable
@@ -341,7 +340,7 @@ impl Follower<'_> {
         };
         let read = read_all();
         let written = queue.finish();
-        self.report.add(&queue.report, Notes::default(), 0);
+        self.report.add(&queue.report, reader.decoder.notes(), 0);
         written.and(read)
     }
 }

@@ -15,6 +15,7 @@ use crate::decoder::Notes;
 use crate::file::{FileReader, LogFile};
 use crate::queue::Queue;
 use crate::source::{Role, Sources, changed};
+use crate::spans::traces::own_part;
 use crate::{Format, LogError, Result};
 
 const MAX_WARNINGS: usize = 64;
@@ -28,8 +29,16 @@ pub struct ImportReport {
     pub counts: RecordedLog,
     /// Rows that an earlier import had recorded.
     pub already_recorded: u64,
-    /// Title rows above a header, and spans that are not about generative AI.
+    /// Title rows above a header, and rows and spans that are no calls or were filtered out.
     pub ignored: u64,
+    /// The number of the last record that was written.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_record: Option<u64>,
+    /// Its hash.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_hash: Option<Digest>,
+    #[serde(skip)]
+    has_skipped: bool,
     /// Problems in the recorded rows.
     pub warnings: Vec<LogWarning>,
 }
@@ -38,11 +47,46 @@ impl ImportReport {
     pub(crate) fn add(&mut self, recorded: &LogReport, notes: Notes, already_recorded: u64) {
         self.counts.add(recorded.counts());
         self.counts.latin1 += notes.windows_1252.min(recorded.counts().recorded);
-        self.ignored += notes.ignored;
-        self.already_recorded += already_recorded;
+        let skipped = notes.spans + notes.unreadable + recorded.skipped();
+        self.has_skipped |= skipped > 0;
+        self.ignored += notes.titles + skipped;
+        self.already_recorded += already_recorded + recorded.repeated();
+        if let Some(last) = recorded.last_record() {
+            (self.last_record, self.last_hash) = (Some(last.seq), Some(last.hash));
+        }
         self.warnings.extend(recorded.warnings().cloned());
         self.warnings.truncate(MAX_WARNINGS);
     }
+
+    /// Checks that the input was empty or held at least one call.
+    ///
+    /// # Errors
+    /// [`LogError`] if everything was skipped.
+    pub fn require_calls(&self) -> Result {
+        if !self.has_skipped || self.counts.recorded + self.already_recorded > 0 {
+            return Ok(());
+        }
+        let other = self
+            .warnings
+            .iter()
+            .find(|warning| warning.code() == "record.other-kind");
+        let advice = other.map_or_else(
+            || "check any --where and --tool, or select the calls with --preset none --where FIELD=VALUE".to_owned(),
+            ToString::to_string,
+        );
+        let message = format!(
+            "none of the {} rows or spans is a call to record; {advice}",
+            self.ignored
+        );
+        Err(LogError::new("record.no-calls", message))
+    }
+}
+
+/// What the check of a file found.
+struct Checked {
+    length: u64,
+    /// Every call has a time and a request id.
+    is_identified: bool,
 }
 
 type Listener = Box<dyn Fn(&str) + Send + Sync>;
@@ -80,7 +124,7 @@ impl Importer {
         Ok(Self {
             ledger: ledger.clone(),
             records: Records::open(ledger)?,
-            options: options.into(),
+            options: Arc::new(Arc::unwrap_or_clone(options.into()).imported()),
             format: Format::Auto,
             is_lenient: false,
             is_repeated: false,
@@ -142,6 +186,21 @@ impl Importer {
             .map_err(|error| error.in_file(path))
     }
 
+    /// As [`check`](Self::check), and totals the [verdicts](LogReport::verdicts) of all the file's
+    /// calls, including any that are already recorded.
+    ///
+    /// # Errors
+    /// [`LogError`] if the file would be refused.
+    pub fn dry_run(&self, path: &Path) -> Result<LogReport> {
+        let run = || {
+            let (checked, notes, _) = self.read_through(path, Some(Checker::judging(self)?))?;
+            let mut report = ImportReport::default();
+            report.add(&checked, notes, 0);
+            report.require_calls().map(|()| checked)
+        };
+        run().map_err(|error| error.in_file(path))
+    }
+
     /// Checks all files, then records the rows that no earlier import has recorded.
     /// Pipes, and `-` for standard input, are read as streams: JSON Lines and plain text are
     /// recorded as they arrive, and other formats once they have ended and passed the check.
@@ -152,27 +211,34 @@ impl Importer {
         let checked = paths
             .iter()
             .map(|path| self.check_file(path).map_err(|error| error.in_file(path)));
-        let lengths = checked.collect::<Result<Vec<_>>>()?;
-        let positions = lengths
+        let checked = checked.collect::<Result<Vec<_>>>()?;
+        let positions = checked
             .iter()
             .any(Option::is_some)
             .then(|| self.records.positions())
             .transpose()?;
         let mut report = ImportReport::default();
-        for (path, length) in paths.iter().zip(lengths) {
+        for (path, checked) in paths.iter().zip(checked) {
             if path == Path::new("-") {
                 self.stream(std::io::stdin(), &mut report)?;
                 continue;
             }
             let recorded = File::open(path).map_err(LogError::from).and_then(|file| {
-                match (length, &positions) {
-                    (Some(length), Some(positions)) => self.record_file(
+                match (checked, &positions) {
+                    (
+                        Some(Checked {
+                            length,
+                            is_identified,
+                        }),
+                        Some(positions),
+                    ) => self.record_file(
                         LogFile {
                             file: &file,
                             path,
                             length,
                             is_final: true,
                         },
+                        is_identified,
                         positions,
                         &mut report,
                     ),
@@ -181,11 +247,15 @@ impl Importer {
             });
             recorded.map_err(|error| error.in_file(path))?;
         }
-        Ok(report)
+        report.require_calls().map(|()| report)
     }
 
-    /// Returns the number of bytes that were checked; `None` for a stream.
-    fn check_file(&self, path: &Path) -> Result<Option<u64>> {
+    pub(crate) fn is_strict(&self) -> bool {
+        !self.is_lenient && self.format != Format::Lines
+    }
+
+    /// Returns `None` for a stream.
+    fn check_file(&self, path: &Path) -> Result<Option<Checked>> {
         if path.is_dir() {
             return Err(LogError::unreadable(
                 "this is a directory; name the files in it",
@@ -194,6 +264,22 @@ impl Importer {
         if path == Path::new("-") || !path.metadata()?.is_file() {
             return Ok(None);
         }
+        let checker = self.is_strict().then(|| Checker::new(self)).transpose()?;
+        let (report, _, length) = self.read_through(path, checker)?;
+        let counts = report.counts();
+        let is_identified = counts.recorded > 0 && counts.undated + counts.without_request == 0;
+        Ok(Some(Checked {
+            length,
+            is_identified,
+        }))
+    }
+
+    /// Decodes a whole file. Also returns the number of bytes that it had.
+    fn read_through(
+        &self,
+        path: &Path,
+        mut checker: Option<Checker>,
+    ) -> Result<(LogReport, Notes, u64)> {
         let file = &File::open(path)?;
         let log = LogFile {
             file,
@@ -201,44 +287,45 @@ impl Importer {
             length: file.metadata()?.len(),
             is_final: true,
         };
-        let (mut reader, mut checker) = (
-            FileReader::new(log, self),
-            Checker::new(&self.ledger, &self.options)?,
-        );
-        let is_checked = !self.is_lenient && self.format != Format::Lines;
-        while reader.advance(&mut |_, row| {
-            if is_checked {
-                checker.push(row)
-            } else {
-                Ok(())
-            }
-        })? {
+        let mut reader = FileReader::new(log, self);
+        while reader
+            .advance(&mut |_, row| checker.as_mut().map_or(Ok(()), |checker| checker.push(row)))?
+        {
             self.show_progress("checking", &reader);
         }
-        self.warn_of(&checker.finish()?);
-        Ok(Some(log.length))
+        let report = checker
+            .map(Checker::finish)
+            .transpose()?
+            .unwrap_or_default();
+        self.warn_of(&report);
+        Ok((report, reader.decoder.notes(), log.length))
     }
 
     fn record_file(
         &self,
         log: LogFile<'_>,
+        is_identified: bool,
         positions: &Positions,
         report: &mut ImportReport,
     ) -> Result {
         let mut sources = Sources::new(self, positions, log.path)?;
+        sources.is_identified = is_identified;
         let (lock, earlier) = sources.of_path::<[Digest; 2]>("import")?;
         let Some(source) = sources.resolve(log, Role::Import)? else {
+            let mut reader = FileReader::new(log, self);
+            while reader.advance(&mut |_, _| Ok(()))? {}
+            report.add(&LogReport::default(), reader.decoder.notes(), 0);
             (self.warn)(&format!("{} has no rows to record", log.path.display()));
             return Ok(());
         };
         let (skipped, first) = (source.recorded_before(), source.first_row());
         // An export that grows at the top, or that covers a sliding period, repeats old rows.
-        if let Some(edges) =
-            earlier.filter(|_| skipped == 0 && source.is_distinctive && !self.is_repeated)
-        {
+        if let Some(edges) = earlier.filter(|_| {
+            skipped == 0 && source.is_distinctive && !is_identified && !self.is_repeated
+        }) {
             let mut reader = FileReader::new(log, self);
             while reader.advance(&mut |_, row| {
-                if edges.contains(&Digest::of(row)) {
+                if edges.contains(&Digest::of(own_part(row))) {
                     Err(changed())
                 } else {
                     Ok(())
@@ -252,7 +339,7 @@ impl Importer {
         );
         let mut read_all = || {
             while reader.advance(&mut |_, row| {
-                row.clone_into(&mut last);
+                own_part(row).clone_into(&mut last);
                 queue.push(row)
             })? {
                 self.show_progress("recording", &reader);
@@ -261,6 +348,8 @@ impl Importer {
         };
         let read = read_all();
         queue.finish().and(read)?;
+        queue.save_position()?;
+        self.warn_of_unreadable(reader.decoder.notes().unreadable);
         report.add(&queue.report, reader.decoder.notes(), skipped);
         Ok(lock.set(serde_json::json!([first, Digest::of(&last)]).to_string())?)
     }
@@ -276,6 +365,14 @@ impl Importer {
 
     pub(crate) fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn warn_of_unreadable(&self, lines: u64) {
+        if lines > 0 {
+            (self.warn)(&format!(
+                "lines that are longer than 64 MiB or hold a broken export of spans are skipped: {lines} so far"
+            ));
+        }
     }
 
     pub(crate) fn warn_of(&self, report: &LogReport) {

@@ -7,14 +7,22 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use crate::decoder::Output;
+use crate::spans::export::{Export, STREAMED_BYTES, is_export};
 use crate::text::without_bom;
-use crate::{Format, LogError, Result};
+use crate::{Format, LogError, MAX_ROW_BYTES, Result};
 
 #[derive(Default)]
 pub(crate) struct Lines {
     unfinished: Vec<u8>,
+    long: Option<LongLine>,
     /// The time and the pieces so far of a split line, for standard output and standard error.
     pieces: [(String, Vec<u8>); 2],
+}
+
+/// A line that is not kept in memory.
+enum LongLine {
+    Export(Export),
+    Skipped,
 }
 
 /// A piece of a container's output.
@@ -70,29 +78,62 @@ impl<'a> Piece<'a> {
 
 impl Lines {
     pub(crate) fn is_within_line(&self) -> bool {
-        !self.unfinished.is_empty() || self.pieces.iter().any(|(_, bytes)| !bytes.is_empty())
+        !self.unfinished.is_empty()
+            || self.long.is_some()
+            || self.pieces.iter().any(|(_, bytes)| !bytes.is_empty())
     }
 
     pub(crate) fn push(&mut self, input: &[u8], is_last: bool, output: &mut Output<'_>) -> Result {
         let mut start = 0;
         for end in memchr::memchr_iter(b'\n', input) {
             let line = &input[std::mem::replace(&mut start, end + 1)..end];
-            if self.unfinished.is_empty() {
+            if self.unfinished.is_empty() && self.long.is_none() && line.len() <= STREAMED_BYTES {
                 self.line(line, output)?;
             } else {
-                let mut whole = std::mem::take(&mut self.unfinished);
-                whole.extend_from_slice(line);
-                self.line(&whole, output)?;
+                self.extend(line, output)?;
+                self.end_line(output)?;
             }
         }
-        self.unfinished.extend_from_slice(&input[start..]);
-        LogError::check_row_length(self.unfinished.len())?;
+        self.extend(&input[start..], output)?;
         if is_last {
-            let line = std::mem::take(&mut self.unfinished);
-            self.line(&line, output)?;
+            self.end_line(output)?;
             (0..2).try_for_each(|stream| self.unwrap(stream, output))?;
         }
         Ok(())
+    }
+
+    fn extend(&mut self, bytes: &[u8], output: &mut Output<'_>) -> Result {
+        self.unfinished.extend_from_slice(bytes);
+        let is_long = self.long.is_none() && self.unfinished.len() > STREAMED_BYTES;
+        if is_long && output.format != Format::Lines && is_export(&self.unfinished) {
+            self.long = Some(LongLine::Export(Export::default()));
+        }
+        let read = match &mut self.long {
+            Some(LongLine::Export(export)) => export.push(&self.unfinished, output),
+            Some(LongLine::Skipped) => Ok(()),
+            None => LogError::check_row_length(self.unfinished.len()),
+        };
+        if let Err(error) = read {
+            skip(error, output)?;
+            (self.long, self.unfinished) = (Some(LongLine::Skipped), Vec::new());
+        }
+        if self.long.is_some() {
+            self.unfinished.clear();
+        }
+        Ok(())
+    }
+
+    fn end_line(&mut self, output: &mut Output<'_>) -> Result {
+        match self.long.take() {
+            Some(LongLine::Export(export)) => export
+                .finish(&[], output)
+                .or_else(|error| skip(error, output)),
+            Some(LongLine::Skipped) => Ok(()),
+            None => {
+                let line = std::mem::take(&mut self.unfinished);
+                self.line(&line, output)
+            }
+        }
     }
 
     fn line(&mut self, line: &[u8], output: &mut Output<'_>) -> Result {
@@ -109,8 +150,16 @@ impl Lines {
         if bytes.is_empty() {
             piece.time.clone_into(time);
         }
-        bytes.extend_from_slice(&piece.bytes);
-        LogError::check_row_length(bytes.len())?;
+        if bytes.len() <= MAX_ROW_BYTES {
+            bytes.extend_from_slice(&piece.bytes);
+        }
+        if let Err(error) = LogError::check_row_length(bytes.len()) {
+            if piece.ends_line || !output.is_lenient {
+                *bytes = Vec::new();
+                skip(error, output)?;
+            }
+            return Ok(());
+        }
         if piece.ends_line {
             self.unwrap(piece.stream, output)
         } else {
@@ -136,4 +185,13 @@ impl Lines {
         }
         Ok(())
     }
+}
+
+/// Goes on after a line that cannot be read, if the reader is lenient. A failed write always stops it.
+fn skip(error: LogError, output: &mut Output<'_>) -> Result {
+    if !output.is_lenient || !["record.log", "record.json"].contains(&error.code()) {
+        return Err(error);
+    }
+    output.notes.unreadable += 1;
+    Ok(())
 }

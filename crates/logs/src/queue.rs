@@ -5,14 +5,18 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
-use althing::records::{LogReport, RecordsError};
+use althing::records::{LogOptions, LogReport, RecordsError};
 
+use crate::check::require_subject;
 use crate::source::Source;
 use crate::{CHUNK_BYTES, Importer, LogError, Result};
 
 /// The records of this many rows always fit into one write.
 const MAX_ROWS: u64 = 1_024;
 const WAITING_BYTES: usize = 4 << 20;
+
+/// This many of a file's recorded rows are matched with their records before any new row is.
+const RECALLED_ROWS: u64 = 1_024;
 
 struct Submitted {
     rows: u64,
@@ -23,6 +27,9 @@ struct Submitted {
 pub(crate) struct Queue<'a> {
     importer: &'a Importer,
     source: Option<Source>,
+    /// The options for this input, from the first submission on.
+    options: Option<Arc<LogOptions>>,
+    recorded: Vec<u8>,
     lines: Vec<u8>,
     rows: u64,
     waiting: VecDeque<Submitted>,
@@ -38,6 +45,8 @@ impl<'a> Queue<'a> {
         Self {
             importer,
             source,
+            options: None,
+            recorded: Vec::new(),
             lines: Vec::new(),
             rows: 0,
             waiting: VecDeque::new(),
@@ -52,6 +61,12 @@ impl<'a> Queue<'a> {
         if let Some(source) = &mut self.source
             && !source.admit(row)?
         {
+            if source.recorded_ahead() < RECALLED_ROWS {
+                if self.recorded.len() > WAITING_BYTES {
+                    self.recorded.clear();
+                }
+                self.recorded.extend(row.iter().chain(b"\n"));
+            }
             return Ok(());
         }
         self.lines.extend_from_slice(row);
@@ -67,26 +82,19 @@ impl<'a> Queue<'a> {
     /// Submits the rows so far, and reports any write that has failed.
     pub(crate) fn flush(&mut self) -> Result {
         if self.lines.iter().any(|byte| *byte != b'\n') || self.rows >= MAX_ROWS {
-            let Importer {
-                records, options, ..
-            } = self.importer;
+            let (records, options) = (&self.importer.records, self.options()?);
             let ((sender, answer), close) = (channel(), records.closer());
             let position = self
                 .source
                 .as_ref()
                 .map(|source| (&source.lock, source.value()));
-            records.append_with_then(
-                Arc::clone(options),
-                self.lines.as_slice(),
-                position,
-                move |outcome| {
-                    // Later rows must not be recorded after a gap.
-                    if outcome.is_err() {
-                        close();
-                    }
-                    let _ = sender.send(outcome);
-                },
-            );
+            records.append_with_then(options, self.lines.as_slice(), position, move |outcome| {
+                // Later rows must not be recorded after a gap.
+                if outcome.is_err() {
+                    close();
+                }
+                let _ = sender.send(outcome);
+            });
             let bytes = self.lines.len().max(1 << 10);
             self.waiting.push_back(Submitted {
                 rows: std::mem::take(&mut self.rows),
@@ -97,6 +105,47 @@ impl<'a> Queue<'a> {
             self.lines.clear();
         }
         self.collect(WAITING_BYTES)
+    }
+
+    fn options(&mut self) -> Result<Arc<LogOptions>> {
+        if let Some(options) = &self.options {
+            return Ok(Arc::clone(options));
+        }
+        let Importer {
+            ledger,
+            options,
+            is_repeated,
+            ..
+        } = self.importer;
+        // A followed file that is under way must not stop at a row without a subject.
+        if (self.source.as_ref()).is_none_or(|source| source.recorded_before() == 0) {
+            let state = ledger.state().map_err(RecordsError::Ledger)?;
+            require_subject(options, &self.lines, &state, ledger.now())?;
+        }
+        let options = match &self.source {
+            Some(source) if !is_repeated => {
+                let recorded = std::mem::take(&mut self.recorded);
+                Arc::new(options.without_repeats(
+                    ledger,
+                    &recorded,
+                    &self.lines,
+                    source.is_rewritten(),
+                )?)
+            }
+            _ => Arc::clone(options),
+        };
+        Ok(Arc::clone(self.options.insert(options)))
+    }
+
+    /// Saves the position if the last rows may have had no record. The writer does that only along with one.
+    pub(crate) fn save_position(&self) -> Result {
+        let (recorded, repeated) = (self.report.counts().recorded, self.report.repeated());
+        match &self.source {
+            Some(source) if repeated > 0 || recorded > 0 && self.report.skipped() > 0 => {
+                Ok(source.lock.set(source.value())?)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Waits until all rows are durable.

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::file::{FileReader, LogFile};
+use crate::spans::traces::own_part;
 use crate::{Importer, LogError, Result};
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -17,6 +18,9 @@ struct Position {
     /// The file that was imported or followed.
     path: String,
     is_rotated: bool,
+    /// The file took the place of a followed one that is gone, so it may be an edited version.
+    #[serde(default)]
+    is_rewritten: bool,
     rows: u64,
     hash: Option<Digest>,
     /// The hashes after 1, 2, 4, ... rows, to recognize a shorter version.
@@ -34,7 +38,7 @@ struct Progress {
 impl Progress {
     fn add(&mut self, row: &[u8]) {
         self.rows += 1;
-        self.hasher.update(row);
+        self.hasher.update(own_part(row));
         self.hasher.update(b"\n");
         if self.rows.is_power_of_two() {
             self.ladder.push(self.hash());
@@ -79,7 +83,7 @@ impl Source {
     pub(crate) fn admit(&mut self, row: &[u8]) -> Result<bool> {
         self.progress.add(row);
         let rows = self.progress.rows;
-        if rows == 1 && Digest::of(row) != self.first_row
+        if rows == 1 && Digest::of(own_part(row)) != self.first_row
             || rows == self.start.rows && Some(self.progress.hash()) != self.start.hash
         {
             return Err(LogError::truncated());
@@ -89,6 +93,20 @@ impl Source {
 
     pub(crate) const fn recorded_before(&self) -> u64 {
         self.start.rows
+    }
+
+    /// Returns the number of recorded rows that are still to be admitted.
+    pub(crate) const fn recorded_ahead(&self) -> u64 {
+        self.start.rows.saturating_sub(self.progress.rows)
+    }
+
+    pub(crate) const fn is_rewritten(&self) -> bool {
+        self.start.is_rewritten
+    }
+
+    pub(crate) fn set_rewritten(&mut self) -> Result {
+        self.start.is_rewritten = true;
+        Ok(self.lock.set(serde_json::json!(self.start).to_string())?)
     }
 
     pub(crate) const fn first_row(&self) -> Digest {
@@ -108,6 +126,8 @@ pub(crate) struct Sources<'a> {
     path: String,
     /// Positions that other files of the same rotation set have matched.
     pub(crate) claimed: Vec<String>,
+    /// Every call has a time and a request id, so a changed file repeats no record.
+    pub(crate) is_identified: bool,
 }
 
 impl<'a> Sources<'a> {
@@ -126,15 +146,17 @@ impl<'a> Sources<'a> {
             positions,
             path,
             claimed: Vec::new(),
+            is_identified: false,
         })
     }
 
     fn scoped(&self, name: &str) -> String {
         let form = self.importer.options.form();
         format!(
-            "{} {} {name}",
+            "{} {} {}{name}",
             form.kind,
-            form.subject.as_ref().map_or("", |subject| subject.as_str())
+            form.subject.as_ref().map_or("", |subject| subject.as_str()),
+            self.importer.options.selection()
         )
     }
 
@@ -162,7 +184,7 @@ impl<'a> Sources<'a> {
 
     /// Finds or creates a file's position. Returns `None` if the file has no rows yet.
     pub(crate) fn resolve(&mut self, log: LogFile<'_>, role: Role) -> Result<Option<Source>> {
-        let (mut reader, mut first) = (FileReader::new(log, self.importer), None);
+        let (mut reader, mut first) = (FileReader::comparing(log, self.importer), None);
         while first.is_none()
             && reader.advance(&mut |_, row| {
                 first.get_or_insert_with(|| row.to_vec());
@@ -179,7 +201,7 @@ impl<'a> Sources<'a> {
         let is_distinctive = fields
             .iter()
             .any(|(name, value)| matches!(*name, "time" | "request") && value.is_some());
-        let (first_row, mut candidates, mut count) = (Digest::of(&first), Vec::new(), 0);
+        let (first_row, mut candidates, mut count) = (Digest::of(own_part(&first)), Vec::new(), 0);
         let name_of = |number: usize| self.scoped(&format!("{first_row} {number}"));
         while let Some(position) = self.get::<Position>(&name_of(count))? {
             let is_related = is_distinctive || position.path == self.path;
@@ -229,7 +251,7 @@ impl<'a> Sources<'a> {
             .map(|(_, position)| position.rows)
             .collect();
         let (mut reader, mut read, mut hashes) = (
-            FileReader::new(log, self.importer),
+            FileReader::comparing(log, self.importer),
             Progress::default(),
             vec![None],
         );
@@ -248,7 +270,7 @@ impl<'a> Sources<'a> {
         {
             return Ok(Some((name.clone(), position.clone(), position.clone())));
         }
-        if role == Role::Import {
+        if role == Role::Import && !self.is_identified {
             return Err(changed());
         }
         // A copy made just before a truncation may lack the last rows that were recorded.

@@ -1,43 +1,320 @@
-//! OpenTelemetry exports, in which one value holds many spans.
+//! What a span stands for, in the conventions of OpenTelemetry, OpenInference, MLflow and Langfuse.
 
-use serde_json::{Map, Value, json};
+pub(crate) mod export;
+pub(crate) mod traces;
 
-/// Returns the spans in a row, with their attributes as objects; `None` for any other row.
-pub(crate) fn spans_of(row: &str) -> Option<Vec<Value>> {
-    // The Python SDK's console exporter prints single spans.
-    let is_console = row.starts_with("{\"name\"") && row.contains("\"parent_id\"");
-    if !is_console && !row.contains("\"resourceSpans\"") {
-        return None;
-    }
-    let export: Value = serde_json::from_str(row).ok()?;
-    if export["context"]["span_id"].is_string() && export["attributes"].is_object() {
-        return Some(vec![export]);
-    }
-    let scopes = export["resourceSpans"]
-        .as_array()?
-        .iter()
-        .flat_map(|resource| list(&resource["scopeSpans"]));
-    let spans = scopes
-        .flat_map(|scope| list(&scope["spans"]))
-        .filter_map(Value::as_object)
-        .map(|span| {
-            let mut span = span.clone();
-            let attributes = object(span.get("attributes").unwrap_or(&Value::Null));
-            span.insert("attributes".to_owned(), attributes);
-            // Protocol buffers omit a zero, and the preset recognizes spans by this field.
-            span.entry("startTimeUnixNano").or_insert(Value::Null);
-            Value::Object(span)
-        });
-    Some(spans.collect())
+use std::sync::LazyLock;
+
+use memchr::memmem::Finder;
+use serde_json::{Value, json};
+
+const IDS: &[&str] = &["spanId", "span_id", "spanID", "context.span_id", "id"];
+const TRACES: &[&str] = &["traceId", "trace_id", "traceID", "context.trace_id"];
+const PARENTS: &[&str] = &[
+    "parentSpanId",
+    "parent_span_id",
+    "parent_id",
+    "parentId",
+    "parentObservationId",
+    "parent_observation_id",
+];
+const STARTS: &[&str] = &[
+    "startTimeUnixNano",
+    "start_time_unix_nano",
+    "start_time",
+    "startTime",
+];
+const OPERATIONS: &[&str] = &[
+    "attributes.openinference.span.kind",
+    "attributes.gen_ai.operation.name",
+    "attributes.mlflow.spanType",
+    "attributes.traceloop.span.kind",
+    "attributes.langfuse.observation.type",
+    "span_kind",
+    "type",
+];
+/// The requested name comes first, because a response often adds a date to it.
+const MODELS: &[&str] = &[
+    "attributes.gen_ai.request.model",
+    "attributes.llm.invocation_parameters.model",
+    "attributes.mlflow.spanInputs.model",
+    "attributes.gen_ai.response.model",
+    "attributes.llm.model_name",
+    "attributes.embedding.model_name",
+    "attributes.reranker.model_name",
+    "attributes.mlflow.llm.model",
+    "attributes.langfuse.observation.model.name",
+    "provided_model_name",
+    "providedModelName",
+    "model",
+];
+const AGENTS: &[&str] = &[
+    "attributes.gen_ai.agent.name",
+    "attributes.agent.name",
+    "attributes.gen_ai.agent.id",
+];
+const TOOLS: &[&str] = &[
+    "attributes.gen_ai.tool.name",
+    "attributes.tool.name",
+    "attributes.ai.toolCall.name",
+];
+const NAMES: &[&str] = &["attributes.traceloop.entity.name", "name", "operationName"];
+const REQUESTS: &[&str] = &[
+    "attributes.gen_ai.response.id",
+    "attributes.gen_ai.tool.call.id",
+];
+const PERSONS: &[&str] = &[
+    "attributes.user.id",
+    "attributes.enduser.id",
+    "attributes.user.email",
+    "attributes.langfuse.user.id",
+    "userId",
+    "user_id",
+];
+const INPUTS: &[&str] = &[
+    "attributes.gen_ai.input.messages",
+    "attributes.gen_ai.prompt",
+    "attributes.gen_ai.tool.call.arguments",
+    "attributes.input.value",
+    "attributes.mlflow.spanInputs",
+    "attributes.ai.toolCall.args",
+    "attributes.traceloop.entity.input",
+    "attributes.langfuse.observation.input",
+    "input",
+];
+
+/// OTLP's flag for a parent in another process, which this log will not have.
+const REMOTE_PARENT: u64 = 0x200;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Operation {
+    Model,
+    Tool,
+    Agent,
+    /// The span states an operation that is no call, or has no sign of one.
+    Other,
 }
 
-/// Returns whether a span is a call to a model or a tool, rather than HTTP or a database.
-pub(crate) fn is_generative(span: &Value) -> bool {
-    let mut names = span["attributes"]
-        .as_object()
-        .into_iter()
-        .flat_map(Map::keys);
-    names.any(|name| name.starts_with("gen_ai."))
+/// A span, with what a record needs of it.
+pub(crate) struct Span {
+    pub(crate) operation: Operation,
+    /// Ids include that of the trace.
+    pub(crate) id: Option<String>,
+    pub(crate) parent: Option<String>,
+    pub(crate) model: Option<String>,
+    pub(crate) agent: Option<String>,
+    pub(crate) tool: Option<String>,
+    pub(crate) person: Option<Value>,
+    pub(crate) start: Option<Value>,
+    pub(crate) request: Option<Value>,
+    pub(crate) input: Option<Value>,
+    /// The row in which options look for their fields.
+    pub(crate) row: Value,
+}
+
+impl Span {
+    pub(crate) fn read(mut row: Value) -> Self {
+        if let Some(attributes) = attributes_of(&row) {
+            row["attributes"] = attributes;
+        }
+        let (operation, trace) = (operation_of(&row), text(&row, TRACES).unwrap_or_default());
+        let name = || {
+            let name = text(&row, NAMES)?;
+            let bare = ["invoke_agent ", "execute_tool "]
+                .iter()
+                .find_map(|start| name.strip_prefix(start));
+            Some(bare.unwrap_or(&name).to_owned())
+        };
+        let named = |paths, own| text(&row, paths).or_else(|| (operation == own).then(name)?);
+        let is_remote = row["flags"]
+            .as_u64()
+            .is_some_and(|flags| flags & REMOTE_PARENT != 0);
+        let parent = text(&row, PARENTS).or_else(|| text(&row["references"][0], IDS));
+        Self {
+            operation,
+            id: text(&row, IDS).map(|id| format!("{trace} {id}")),
+            parent: parent
+                .filter(|_| !is_remote)
+                .map(|id| format!("{trace} {id}")),
+            model: text(&row, MODELS),
+            agent: named(AGENTS, Operation::Agent),
+            tool: named(TOOLS, Operation::Tool).filter(|_| operation != Operation::Model),
+            person: first(&row, PERSONS),
+            start: first(&row, STARTS).or_else(|| first(&row, &["timestamp"])),
+            request: first(&row, REQUESTS).or_else(|| first(&row, IDS)),
+            input: first(&row, INPUTS),
+            row,
+        }
+    }
+
+    pub(crate) const fn is_call(&self) -> bool {
+        matches!(self.operation, Operation::Model | Operation::Tool)
+    }
+}
+
+fn operation_of(span: &Value) -> Operation {
+    let stated = text(span, OPERATIONS)
+        .unwrap_or_default()
+        .to_ascii_lowercase();
+    match stated.as_str() {
+        "chat" | "text_completion" | "generate_content" | "embeddings" | "embedding" | "llm"
+        | "chat_model" | "generation" | "reranker" => Operation::Model,
+        "execute_tool" | "tool" => Operation::Tool,
+        "invoke_agent" | "agent" => Operation::Agent,
+        // These often repeat the model of the calls below them.
+        "create_agent" | "invoke_workflow" | "workflow" | "chain" | "task" | "retrieval"
+        | "retriever" | "parser" | "memory" | "guardrail" | "evaluator" | "prompt" | "span"
+        | "event" => Operation::Other,
+        _ if first(span, TOOLS).is_some() => Operation::Tool,
+        _ if first(span, MODELS).is_some() => Operation::Model,
+        _ if first(
+            span,
+            &[
+                "attributes.gen_ai.input.messages",
+                "attributes.gen_ai.prompt",
+            ],
+        )
+        .is_some() =>
+        {
+            Operation::Model
+        }
+        _ => Operation::Other,
+    }
+}
+
+/// A quick test that every row with a span passes, and few others.
+pub(crate) fn may_hold_spans(row: &str) -> bool {
+    static SIGNS: LazyLock<[Finder<'static>; 4]> = LazyLock::new(|| {
+        ["pans\"", "\"attributes", "bservation", "localEndpoint"].map(Finder::new)
+    });
+    SIGNS.iter().any(|sign| sign.find(row.as_bytes()).is_some())
+}
+
+/// Returns the spans of a row that is one span or one trace; `None` for any other row.
+pub(crate) fn spans_of(row: &str, has_preset: bool) -> Option<Vec<Span>> {
+    let mut row: Value = serde_json::from_str(row).ok().filter(Value::is_object)?;
+    let has = |name: &str| row.get(name).is_some();
+    // The console exporter of the Python SDK.
+    if has("parent_id") && row["context"]["span_id"].is_string() {
+        return Some(vec![Span::read(row)]);
+    }
+    if !has_preset {
+        return None;
+    }
+    if has("info") && row["data"]["spans"].is_array() {
+        return mlflow_spans(&row);
+    }
+    let has_attributes = (row.as_object()?.keys()).any(|name| name.starts_with("attributes"));
+    let is_span =
+        has_attributes && first(&row, &IDS[..4]).is_some() && STARTS.iter().any(|name| has(name));
+    if is_span || is_observation(&row) || has("localEndpoint") && has("traceId") {
+        return Some(vec![Span::read(row)]);
+    }
+    let person = first(&row, PERSONS);
+    let Value::Array(observations) = row.get_mut("observations")?.take() else {
+        return None;
+    };
+    observations.iter().any(is_observation).then(|| {
+        let spans = observations
+            .into_iter()
+            .filter(Value::is_object)
+            .map(Span::read);
+        spans
+            .map(|span| Span {
+                person: span.person.clone().or_else(|| person.clone()),
+                ..span
+            })
+            .collect()
+    })
+}
+
+/// Returns whether a value is a Langfuse observation.
+fn is_observation(row: &Value) -> bool {
+    let kinds = "GENERATION EMBEDDING TOOL AGENT SPAN EVENT CHAIN RETRIEVER EVALUATOR GUARDRAIL";
+    kinds.split(' ').any(|kind| row["type"] == kind)
+        && [TRACES, STARTS]
+            .iter()
+            .all(|paths| first(row, paths).is_some())
+}
+
+/// Returns `None` for a trace without any call inside: it is then one prediction as a whole.
+fn mlflow_spans(trace: &Value) -> Option<Vec<Span>> {
+    let info = &trace["info"];
+    let listed = list(&trace["data"]["spans"])
+        .iter()
+        .filter(|span| span.is_object());
+    let mut spans: Vec<_> = listed.cloned().map(Span::read).collect();
+    let is_typed =
+        |span: &Span| text(&span.row, OPERATIONS).is_some_and(|stated| stated != "UNKNOWN");
+    let typed = spans
+        .iter()
+        .filter(|span| span.operation == Operation::Model && is_typed(span));
+    let typed: std::collections::BTreeSet<_> = typed.map(|span| span.model.clone()).collect();
+    let start = first(info, &["request_time", "timestamp_ms"]);
+    let request = first(info, &["client_request_id", "trace_id", "request_id"]);
+    let person = first(info, &["trace_metadata.mlflow.trace.user"]);
+    for span in &mut spans {
+        // A plain function that passes its `model` on to a traced client is not a second call.
+        if span.operation == Operation::Model && !is_typed(span) && typed.contains(&span.model) {
+            span.operation = Operation::Other;
+        }
+        if span.parent.is_none() || span.start.is_none() {
+            span.start = start.clone().or(span.start.take());
+        }
+        if span.operation == Operation::Model && span.model.is_none() {
+            span.model = text(info, &["trace_metadata.mlflow.modelId"]);
+        }
+        span.request.clone_from(&request);
+        span.person = person.clone().or(span.person.take());
+        if span.is_call() {
+            span.row = json!({"info": info, "data": {"spans": [span.row]}});
+        }
+    }
+    spans.iter().any(Span::is_call).then_some(spans)
+}
+
+/// Returns the first value at one of the paths. Names may contain dots, and strings may hold JSON.
+fn first(value: &Value, paths: &[&str]) -> Option<Value> {
+    paths.iter().find_map(|path| lookup(value, path))
+}
+
+fn lookup(value: &Value, path: &str) -> Option<Value> {
+    if let Value::String(json) = value {
+        return lookup(
+            &serde_json::from_str(json).ok().filter(Value::is_object)?,
+            path,
+        );
+    }
+    let own = value
+        .get(path)
+        .filter(|found| !found.is_null() && *found != "");
+    own.cloned().or_else(|| {
+        let mut dots = path.match_indices('.');
+        dots.find_map(|(at, _)| lookup(value.get(&path[..at])?, &path[at + 1..]))
+    })
+}
+
+/// As [`first`], for names. MLflow stores them as JSON inside a string.
+fn text(value: &Value, paths: &[&str]) -> Option<String> {
+    paths.iter().find_map(|path| match lookup(value, path)? {
+        Value::String(name) if name.starts_with('"') => {
+            Some(serde_json::from_str(&name).unwrap_or(name))
+        }
+        Value::String(name) => Some(name),
+        Value::Number(number) => Some(number.to_string()),
+        _ => None,
+    })
+}
+
+/// Returns attributes as an object, if they are OTLP's or Jaeger's list of pairs or Zipkin's tags.
+fn attributes_of(span: &Value) -> Option<Value> {
+    match (&span["attributes"], &span["tags"]) {
+        (pairs @ Value::Array(_), _) | (Value::Null, pairs @ Value::Array(_)) => {
+            Some(object(pairs))
+        }
+        (Value::Null, tags @ Value::Object(_)) => Some(tags.clone()),
+        _ => None,
+    }
 }
 
 fn list(value: &Value) -> &[Value] {
@@ -53,14 +330,21 @@ fn object(pairs: &Value) -> Value {
 
 /// Converts an `AnyValue`.
 fn plain(value: &Value) -> Value {
+    let Some(value) = value.as_object() else {
+        return value.clone();
+    };
     match value
-        .as_object()
-        .and_then(|value| value.iter().next())
+        .iter()
+        .next()
         .map(|(kind, inner)| (kind.as_str(), inner))
     {
-        Some(("arrayValue", inner)) => list(&inner["values"]).iter().map(plain).collect(),
-        Some(("kvlistValue", inner)) => object(&inner["values"]),
-        Some(("intValue", Value::String(digits))) => json!(digits.parse::<i64>().ok()),
+        Some(("arrayValue" | "array_value", inner)) => {
+            list(&inner["values"]).iter().map(plain).collect()
+        }
+        Some(("kvlistValue" | "kvlist_value", inner)) => object(&inner["values"]),
+        Some(("intValue" | "int_value", Value::String(digits))) => {
+            json!(digits.parse::<i64>().ok())
+        }
         Some((_, inner)) => inner.clone(),
         None => Value::Null,
     }

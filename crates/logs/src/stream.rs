@@ -31,6 +31,7 @@ impl Importer {
             Decoder::new(&self.options, self.format, Origin::Stream),
             Queue::new(self, None),
         );
+        decoder.set_lenient(self.is_lenient);
         let read = self.read_stream(input.as_fd(), &mut decoder, &mut queue);
         if let Err(mut error) = queue.finish().and(read) {
             error.message += &match queue.durable {
@@ -46,6 +47,7 @@ impl Importer {
             };
             return Err(error);
         }
+        self.warn_of_unreadable(decoder.notes().unreadable);
         report.add(&queue.report, decoder.notes(), 0);
         Ok(())
     }
@@ -56,7 +58,7 @@ impl Importer {
         decoder: &mut Decoder,
         queue: &mut Queue<'_>,
     ) -> Result {
-        let mut checker = Checker::new(&self.ledger, &self.options)?;
+        let mut checker = Checker::new(self)?;
         let mut spool = BufWriter::new(tempfile::spooled_tempfile(SPOOL_BYTES));
         let (mut chunk, mut flow, mut rows) = (vec![0; CHUNK_BYTES], Flow::More, 0_u64);
         let (mut first_input, mut stopped_at, mut is_spooling, mut has_warned) =

@@ -34,7 +34,7 @@ pub(crate) struct Endpoint {
 }
 
 /// Parameters by their names, which mean the same everywhere: an example, and what each is for.
-const PARAMETERS: [(&str, &str, &str); 40] = [
+const PARAMETERS: [(&str, &str, &str); 42] = [
     (
         "about",
         "about",
@@ -76,6 +76,16 @@ const PARAMETERS: [(&str, &str, &str); 40] = [
         "keep",
         "risk",
         "A field to keep in the output; all others are left out",
+    ),
+    (
+        "where",
+        "event=prediction",
+        "Record only rows in which a field has this value, as FIELD=VALUE",
+    ),
+    (
+        "subjects",
+        "credit-lgbm=credit",
+        "The subject of a name in the log, as NAME=SUBJECT",
     ),
     (
         "context_field",

@@ -43,13 +43,13 @@ fn questions() -> Vec<Endpoint> {
             .shows::<CheckView>(check),
         post("recordUse", records::ROUTE, records::record, Record)
             .says("Records a log of what a model or agent did: JSON Lines, JSON, CSV or text, optionally gzipped")
-            .takes("what subject context* about input* model model_version person request time tool drop* keep* \
-                    context_field* format preset timezone time_format erasable lenient")
+            .takes("what subject subjects* context* about input* model model_version person request time tool drop* keep* \
+                    context_field* where* format preset timezone time_format erasable lenient")
             .gives(
                 "althing.recorded/1",
                 "recorded:integer denied:integer reasons:object late:integer undated:integer \
                  without_person:integer without_request:integer cut:integer latin1:integer \
-                 already_recorded:integer ignored:integer warnings:array",
+                 already_recorded:integer ignored:integer last_record:integer? last_hash:string? warnings:array",
             ),
         get("explainAuthorization", "/v1/why", group::why, Read)
             .says("A check, with the grants, freezes and votes that explain its answer")

@@ -180,13 +180,17 @@ pub(crate) async fn record(
     let inline = is_small
         .then(|| Rows::decode(&bytes, format, &options))
         .transpose()?;
-    let (mut rows, permit) = match inline.filter(Rows::is_live) {
+    let has_subject = options.form().subject.is_some() || !options.form().kind.is_judged();
+    let (mut rows, permit) = match inline.filter(|rows| rows.is_live() && has_subject) {
         Some(rows) => (rows, None),
         None => {
             let (options, view) = (Arc::clone(&options), asker.service.view().await?);
             let permit = Arc::clone(&desk.expanding).acquire_owned().await.ok();
             let decode = move || {
                 let rows = Rows::decode(&bytes, format, &options)?;
+                if !has_subject {
+                    rows.check_subject(&options, &view.state, view.time())?;
+                }
                 if !rows.is_live() && !is_lenient {
                     rows.check(&options, &view.state, view.time())?;
                 }
@@ -201,9 +205,11 @@ pub(crate) async fn record(
         .filter(|(_, received)| lines.len() > received + INLINE_BYTES)
         .map(|(permit, _)| permit);
     let recorded = desk.record(options, lines, room, permit).await;
-    Ok(Json(rows.report(
-        &recorded.map_err(|error| HttpError::from(&*error))?,
-    )))
+    let report = rows.report(&recorded.map_err(|error| HttpError::from(&*error))?);
+    if !is_lenient {
+        report.require_calls()?;
+    }
+    Ok(Json(report))
 }
 
 fn options(
@@ -229,6 +235,12 @@ fn options(
             key.parse().map_err(|error| bad("context_field", error))?,
             path,
         );
+    }
+    for pair in paths("where", parameters)? {
+        let (path, value) = pair
+            .split_once('=')
+            .ok_or_else(|| bad("where", "expected FIELD=VALUE"))?;
+        options = options.filter(path, value);
     }
     if let Some(format) = parameters.take::<String>("time_format")? {
         options = options.time_format(format);
@@ -290,10 +302,15 @@ fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
     } else {
         GrantKind::Model
     };
-    let subject: Option<SubjectName> = match kind {
-        RecordKind::FollowUp => parameters.take("subject")?,
-        _ => Some(parameters.require("subject")?),
-    };
+    let subject: Option<SubjectName> = parameters.take("subject")?;
+    let mut subjects = BTreeMap::new();
+    for pair in parameters.all("subjects") {
+        let (logged, name) = pair
+            .split_once('=')
+            .ok_or_else(|| bad("subjects", "expected NAME=SUBJECT"))?;
+        let name: SubjectName = name.parse().map_err(|error| bad("subjects", error))?;
+        subjects.insert(logged.to_owned(), name.subject(grant));
+    }
     let mut members = BTreeMap::new();
     for (member, name) in [
         (LogMember::About, "about"),
@@ -310,6 +327,7 @@ fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
     Ok(LogForm {
         context,
         members,
+        subjects,
         ..LogForm::new(kind, subject.map(|name| name.subject(grant)))
     })
 }
@@ -329,6 +347,7 @@ impl From<LogError> for HttpError {
     fn from(error: LogError) -> Self {
         match error.code() {
             "record.too-large" => Self::new(StatusCode::PAYLOAD_TOO_LARGE, "body.too-long", error),
+            "record.subject" => bad("subject", error),
             _ => Self::bad_request("body.malformed", error).hint(
                 "pass options as query parameters, such as time_format=day-first or lenient=true",
             ),

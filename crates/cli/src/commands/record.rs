@@ -1,15 +1,15 @@
 //! `althing record`: put a log of what models and agents did on a chain of its own, judged by the ledger.
 
+mod dry_run;
 mod options;
 mod progress;
 
 use std::fs::File;
-use std::io::{self, BufReader};
-use std::path::{Path, PathBuf};
+use std::io::BufReader;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::{Args, Subcommand};
-use indexmap::IndexMap;
 use serde::Serialize;
 use signal_hook::consts::{SIGINT, SIGTERM};
 
@@ -17,11 +17,11 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{escaped, fields, plural};
+use crate::style::{fields, plural};
 use althing::Ledger;
 use althing::records::{LogOptions, OlderLog, OlderLogError, RecordKind, RecordsError};
 use althing::storage::AppendError;
-use althing_logs::{ImportReport, Importer, LogError, Rows};
+use althing_logs::{ImportReport, Importer, LogError};
 use options::RowArgs;
 
 /// Records what models and agents did, from files or standard input.
@@ -29,7 +29,8 @@ use options::RowArgs;
 pub enum RecordCommand {
     /// Record a model's predictions.
     #[command(after_long_help = help!(
-        "  althing record prediction predictions.csv --subject triage --timezone Europe/Berlin
+        "  althing record prediction gateway.jsonl --dry-run
+  althing record prediction predictions.csv --subject triage --timezone Europe/Berlin
   althing record prediction --follow app.jsonl --subjects models.json --input prompt --erasable
 
 Records are permanent, so try a new log with --dry-run first. These fields are found by default,
@@ -85,7 +86,7 @@ pub struct RecordedLogArgs {
     /// Record all rows, even those that were imported before.
     #[arg(long)]
     again: bool,
-    /// Show how the first five rows are read, and check the files, without recording anything.
+    /// Show how the first five calls are read, check the files and total their verdicts, without recording anything.
     #[arg(long)]
     dry_run: bool,
 }
@@ -95,10 +96,10 @@ impl CommandReport for ImportReport {
 
     fn text(&self) -> String {
         let counts = &self.counts;
-        let mut lines = vec![("recorded", plural(counts.recorded as usize, "line"))];
+        let mut lines = vec![("recorded", plural(counts.recorded as usize, "record"))];
         for (name, count) in [
             ("already recorded", self.already_recorded),
-            ("ignored titles or spans", self.ignored),
+            ("skipped", self.ignored),
             ("late", counts.late),
             ("without a time", counts.undated),
             ("without a request", counts.without_request),
@@ -137,7 +138,7 @@ pub fn run(
     if log.dry_run {
         files
             .iter()
-            .try_for_each(|path| preview(path, log, &options, session, output))?;
+            .try_for_each(|path| dry_run::run(path, log, &options, session, output))?;
         return Ok(ExitReason::Ok);
     }
     let ledger = session.ledger_for_records()?;
@@ -197,59 +198,11 @@ impl From<LogError> for CliError {
                 "more may be recorded; check the end of `althing records find` before you continue",
             ),
             Some(cause) => cause.into(),
+            None if code == "record.subject" => return Self::usage(code, message),
             None => return Self::new(ExitReason::Failure, code, message),
         };
         error.message = message;
         error
-    }
-}
-
-/// Shows how the first rows would be read and, if there is a ledger, checks the log.
-fn preview(
-    path: &Path,
-    log: &RecordedLogArgs,
-    options: &Arc<LogOptions>,
-    session: &CliSession,
-    output: &CliOutput,
-) -> Result<(), CliError> {
-    let mut rows = if path == Path::new("-") {
-        Rows::first(5, io::stdin(), None, log.rows.format, options)?
-    } else {
-        let file = File::open(path).map_err(|error| CliError::file(path, &error))?;
-        Rows::first(5, file, Some(path), log.rows.format, options)?
-    };
-    let lines = rows.take_lines();
-    for line in lines.split_inclusive(|byte| *byte == b'\n') {
-        output.show(&LinePreview(
-            options.preview(line, session.now()).into_iter().collect(),
-        ))?;
-    }
-    match session.view() {
-        Ok(_) if path.is_file() && !log.lenient && log.follow.is_none() => log
-            .importer(options, &session.ledger_for_records()?, output)?
-            .check(path)?,
-        Ok(view) => {
-            let report = options.inspect(&lines, &view.state, session.now());
-            report
-                .warnings()
-                .for_each(|warning| session.warn(&warning.to_string()));
-        }
-        Err(error) => session.warn(&format!("the rows were not checked: {}", error.message)),
-    }
-    Ok(())
-}
-
-#[derive(Serialize)]
-#[serde(transparent)]
-struct LinePreview(IndexMap<&'static str, Option<String>>);
-
-impl CommandReport for LinePreview {
-    const SCHEMA: &'static str = "althing.line-preview/1";
-
-    fn text(&self) -> String {
-        let shown = |value: &Option<String>| escaped(value.as_deref().unwrap_or("(not found)"));
-        let lines = self.0.iter().map(|(name, value)| (*name, shown(value)));
-        fields(&lines.collect::<Vec<_>>()) + "\n"
     }
 }
 

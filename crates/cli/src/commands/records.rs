@@ -4,6 +4,7 @@ mod find;
 mod forget;
 mod logs;
 
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
@@ -16,7 +17,9 @@ use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use crate::style::{fields, good, plural};
-use althing::records::{RecordCounts, RecordDeletion, RecordLog, VerifiedRecords, VerifyLogError};
+use althing::records::{
+    RecordCounts, RecordDeletion, RecordLog, RecordsError, VerifiedRecords, VerifyLogError,
+};
 use althing::rules::Command;
 use althing::values::digest::Digest;
 use althing::values::id::NodeId;
@@ -110,6 +113,8 @@ struct VerifyReport {
     /// The number of records whose head was signed into the ledger.
     anchored: u64,
     anchored_at: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    key_warnings: Vec<String>,
 }
 
 impl CommandReport for VerifyReport {
@@ -151,8 +156,13 @@ pub fn run(
         RecordsCommand::Find(asked) => find::find(asked, session, output)?,
         RecordsCommand::Export(asked) => find::export(asked, session, output)?,
         RecordsCommand::Verify { owner, logs } => {
-            for (name, verified) in verify_all(&logs.dirs(session)?, owner, session)? {
-                output.show(&VerifyReport::of(name, &verified))?;
+            let dirs = logs.dirs(session)?;
+            for (dir, (name, verified)) in dirs.iter().zip(verify_all(&dirs, owner, session)?) {
+                let key_warnings = check_keys(dir, session);
+                output.show(&VerifyReport {
+                    key_warnings,
+                    ..VerifyReport::of(name, &verified)
+                })?;
             }
         }
         RecordsCommand::Prune(prune) => delete(prune, session, output)?,
@@ -181,8 +191,23 @@ impl VerifyReport {
             deleted: verified.deleted,
             anchored: anchor.map_or(0, |it| it.size),
             anchored_at: anchor.map(|it| it.anchored_at),
+            key_warnings: Vec::new(),
         }
     }
+}
+
+/// Reports a restored backup of the person keys, even under `--quiet`.
+fn check_keys(dir: &Path, session: &CliSession) -> Vec<String> {
+    let findings = match RecordLog::at(dir).check_keys(session.wait()) {
+        Ok(findings) => findings,
+        // An auditor's copy has no keys, or none that the auditor may read.
+        Err(RecordsError::NoPersons(_) | RecordsError::Person(_)) => Vec::new(),
+        Err(error) => vec![error.to_string()],
+    };
+    for finding in &findings {
+        let _ = writeln!(io::stderr(), "warning: {}: {finding}", dir.display());
+    }
+    findings
 }
 
 /// Verifies logs against the anchors of their member, and returns them with their names.

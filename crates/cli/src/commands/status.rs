@@ -227,13 +227,30 @@ impl CommandReport for StatusReport {
     }
 }
 
+/// The most items that are printed under one heading.
+const SHOWN_ITEMS: usize = 20;
+
 /// Everything that waits for somebody.
 fn waiting(sections: &[StatusSection], now: Timestamp) -> String {
     let sections: Vec<String> = sections
         .iter()
         .map(|it| {
-            let items = it.items.iter().map(|item| self::item(item, now));
-            format!("{}\n{}", bold(it.title), items.collect::<String>())
+            let items = it
+                .items
+                .iter()
+                .take(SHOWN_ITEMS)
+                .map(|item| self::item(item, now));
+            let more = (it.items.len() > SHOWN_ITEMS).then(|| {
+                format!(
+                    "  and {} more; --json lists all\n",
+                    it.items.len() - SHOWN_ITEMS
+                )
+            });
+            format!(
+                "{}\n{}",
+                bold(it.title),
+                items.chain(more).collect::<String>()
+            )
         })
         .collect();
     if sections.is_empty() {

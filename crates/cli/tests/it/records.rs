@@ -1,7 +1,9 @@
 //! Records of what models and agents did, from logs as people write them.
 
+mod calls;
 mod erasure;
 mod formats;
+mod lasting;
 mod once;
 mod saved;
 

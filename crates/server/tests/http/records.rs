@@ -124,6 +124,32 @@ fn bodies_go_through_the_same_pipeline_as_files() {
 }
 
 #[test]
+fn one_body_may_hold_calls_of_several_models() {
+    let mut group = Group::new();
+    group.pass(actions::authorize("triage"));
+    let server = Server::start(&group, "signs");
+    let post = |query: &str, log: &str| {
+        let path = format!("/v1/records/prediction?{query}");
+        server.ask("POST", &path, &[("content-type", "application/json")], log)
+    };
+    let log = "{\"model\":\"triage\"}\n{\"model\":\"tri\"}";
+    for (query, expected) in [
+        ("", [2, 1, 0]),
+        ("subjects=tri%3Dtriage", [2, 0, 0]),
+        ("where=model%3Dtriage", [1, 0, 1]),
+    ] {
+        let report = post(query, log).is(200).json();
+        assert_eq!(
+            ["recorded", "denied", "ignored"].map(|name| &report[name]),
+            expected
+        );
+        assert_eq!(report["last_hash"].as_str().map(str::len), Some(64));
+    }
+    post("where=model%3Dnone", log).is(400);
+    post("", "{\"risk\":1}").is(400);
+}
+
+#[test]
 fn a_reformatted_statement_is_accepted_and_changes_the_state_hash() {
     let group = Group::new();
     let server = Server::start(&group, "signs");

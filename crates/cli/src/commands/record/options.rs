@@ -16,7 +16,7 @@ use althing_logs::{Format, Zone};
 /// How to read the rows of a log.
 #[derive(Debug, Args)]
 pub struct RowArgs {
-    /// The model or agent of every row, as the group names it.
+    /// The model or agent of rows that name none that the group knows. [default: the one in each row]
     #[arg(long)]
     subject: Option<SubjectName>,
     /// A JSON object that maps names in the log to subjects.
@@ -28,6 +28,9 @@ pub struct RowArgs {
     /// Take a context key from a field with another name. Repeatable.
     #[arg(long, value_name = "KEY=FIELD", value_parser = parse_context_field)]
     context_field: Vec<(ScopeKey, String)>,
+    /// Record only rows in which a field has this value. Repeatable; values of one field are alternatives.
+    #[arg(long = "where", value_name = "FIELD=VALUE", value_parser = parse_filter)]
+    filters: Vec<(String, String)>,
     /// The model's files or their digest, if the grant names them.
     #[arg(long, value_name = "PATH|SHA-256")]
     artifact: Option<String>,
@@ -88,6 +91,13 @@ fn parse_context_field(
     Ok((key.parse()?, path.to_owned()))
 }
 
+fn parse_filter(text: &str) -> Result<(String, String), &'static str> {
+    let (path, value) = text
+        .split_once('=')
+        .ok_or("expected FIELD=VALUE, such as event=prediction")?;
+    Ok((path.to_owned(), value.to_owned()))
+}
+
 impl RowArgs {
     /// Builds the library's options.
     pub fn options(&self, kind: RecordKind) -> Result<LogOptions, CliError> {
@@ -101,6 +111,9 @@ impl RowArgs {
         for (key, path) in &self.context_field {
             options = options.context_field(key.clone(), path);
         }
+        for (path, value) in &self.filters {
+            options = options.filter(path, value);
+        }
         if let Some(format) = &self.time_format {
             options = options.time_format(format);
         }
@@ -111,10 +124,6 @@ impl RowArgs {
     }
 
     fn form(&self, kind: RecordKind) -> Result<LogForm, CliError> {
-        if self.subject.is_none() && self.subjects.is_none() && kind.is_judged() {
-            let message = "name the model or agent with --subject, or several with --subjects FILE";
-            return Err(CliError::usage("record.subject", message));
-        }
         let subjects: BTreeMap<String, SubjectName> = match &self.subjects {
             Some(file) => serde_json::from_str(&read_text(file)?).map_err(|error| {
                 let message = format!(

@@ -55,7 +55,7 @@ impl CommandReport for ForgetReport {
         }
         text + "What remains: times, model, version, tool, verdict, context that grants name, request ids,\n\
             sizes, and a pseudonym that the records share. Your source logs, key backups, exports and\n\
-            receipts are not affected.\n"
+            receipts are not affected. Rows from before now are erased if they arrive again.\n"
     }
 }
 
@@ -71,18 +71,14 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
             Ok(())
         })?;
     }
-    if !is_known {
-        let message = "no record is about this person, or they were already forgotten";
-        return Err(CliError::new(
-            ExitReason::Failure,
-            "records.no-person",
-            message,
-        ));
-    }
-    session.confirm_loss(&format!(
-        "Permanently unlink {} from this person?",
-        plural(report.unlinked, "record")
-    ))?;
+    session.confirm_loss(&if is_known {
+        format!(
+            "Permanently unlink {} from this person?",
+            plural(report.unlinked, "record")
+        )
+    } else {
+        "No record is about this person. Erase their earlier rows if any arrive?".to_owned()
+    })?;
     for dir in &dirs {
         let forgotten = RecordLog::at(dir).forget(person, session.wait(), session.now());
         forgotten.map_err(|error| {
@@ -91,6 +87,13 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
                 dir.display()
             ))
         })?;
+    }
+    if !is_known {
+        let message = "no record is about this person, or they were already forgotten";
+        let error = CliError::new(ExitReason::Failure, "records.no-person", message);
+        return Err(error.hint(
+            "check the spelling; earlier rows with this name will be erased if they arrive",
+        ));
     }
     let mentions = RecordQuery {
         text: Some(person.trim().to_owned()),

@@ -12,7 +12,7 @@ const TWO: &str = r#"{"timestamp":"2026-03-04T10:16:30Z","model":"triage","reque
 const EXCEL: &str = "Triage, March;;;;\r\n;;;;\r\nTimestamp;MODEL;Request ID;userId;risk\r\n\
     04.03.2026 10:15:30;triage;r1; Mira Holt ;0,93\r\n;;;;\r\n04.03.2026 10:16:30;triage;r2;\"Jörg Weiß\";0,93";
 
-fn sample(name: &str) -> Vec<u8> {
+pub fn sample(name: &str) -> Vec<u8> {
     fs::read(format!("{SAMPLES}/{name}")).unwrap()
 }
 

@@ -50,6 +50,60 @@ fn importing_again_adds_only_new_rows() {
     }
 }
 
+fn dated(numbers: impl IntoIterator<Item = usize>) -> String {
+    let row = |number| {
+        format!(
+            "{{\"at\":\"2020-05-{:02}\",\"request\":{number},\"output\":{number}}}\n",
+            number + 1
+        )
+    };
+    numbers.into_iter().map(row).collect()
+}
+
+#[test]
+fn overlapping_files_record_a_call_once() {
+    let place = Place::founded();
+    for (name, log, options, expected) in [
+        ("a", dated(5..9), "", 4),
+        ("b", dated(7..11), "", 2),
+        ("b", dated(9..13), "", 2),
+        ("c", dated((0..14).rev()), "", 6),
+        // One file may hold the same time and id twice, also once it has grown.
+        ("d", dated([20, 20]), "", 2),
+        ("d", dated([20, 20, 20]), "", 1),
+        ("e", dated([19, 20, 20, 20]), "", 1),
+        ("e", dated([19, 20, 20, 20]), "--again", 4),
+        ("f", dated([21, 22]), "--where request=21", 1),
+        ("f", dated([21, 22]), "--where request=22", 1),
+    ] {
+        let report = place.json(&format!("{RECORD} {} {options}", place.file(name, &log)));
+        assert_eq!(report["recorded"], expected, "{name} {log}");
+    }
+}
+
+#[test]
+fn following_goes_on_after_an_edit_or_an_oversized_line_without_repeating_rows() {
+    let timed = |numbers: std::ops::Range<usize>| dated(numbers).replace("request", "user");
+    let writers: [fn(std::ops::Range<usize>) -> String; 3] = [dated, rows, timed];
+    for write in writers {
+        let place = Place::founded();
+        place.file("app.log", write(0..4));
+        let mut follower = Follower::start(&place);
+        follower.expect(&place, 4);
+        for (log, count) in [(write(0..1) + &write(2..5), 5), (write(2..6), 6)] {
+            place.file("edited", log);
+            fs::rename(place.path("edited"), place.path("app.log")).unwrap();
+            follower.expect(&place, count);
+        }
+    }
+    let place = Place::founded();
+    place.file(
+        "app.log",
+        rows(0..1) + &"x".repeat(65 << 20) + "\n" + &rows(1..2),
+    );
+    Follower::start(&place).expect(&place, 2);
+}
+
 #[test]
 fn a_position_does_not_count_without_its_records() {
     let place = Place::founded();

@@ -1,0 +1,320 @@
+//! Each call is one record, under its own subject.
+
+use serde_json::json;
+
+use super::formats::sample;
+use super::*;
+
+/// `small` and `booker` are granted, and `large` is revoked.
+fn place() -> Place {
+    let place = Place::founded();
+    place.pass("authorize-model small");
+    place.pass("authorize-model large");
+    place.pass("revoke-model large");
+    place.pass(
+        "authorize-agent booker --scope tool=refill --scope tool=refund --scope max_amount=5000",
+    );
+    place
+}
+
+/// Returns each record as `subject tool reason`, and removes the records.
+fn take_verdicts(place: &Place) -> Vec<String> {
+    let verdicts = found(place, "").into_iter().map(|record| {
+        let words = [
+            &record["subject"],
+            &record["tool"],
+            &record["judgement"]["reason"],
+        ];
+        let words = words.into_iter().filter_map(Value::as_str);
+        words.collect::<Vec<_>>().join(" ").replace("urn:", "")
+    });
+    let verdicts = verdicts.collect();
+    let _ = fs::remove_dir_all(place.path("althing-ledger/records"));
+    verdicts
+}
+
+const RUN: [&str; 4] = [
+    "model:small granted",
+    "agent:booker refill granted",
+    "model:large revoked",
+    "agent:booker refund out-of-scope",
+];
+
+#[test]
+fn every_call_in_a_trace_from_a_real_library_is_judged() {
+    let place = place();
+    for library in ["otel", "openinference", "mlflow"] {
+        let trace = sample(&format!("agent-{library}.jsonl"));
+        let log = place.file("trace", &trace);
+        let report = place.json(&format!("record prediction {log} --erasable"));
+        assert!(report["ignored"].as_u64() >= Some(2), "{library}: {report}");
+        assert_eq!(place.json(&format!("record action {log}"))["recorded"], 0);
+        let own = found(&place, "--person 'Mira Holt'");
+        assert_eq!(own.len(), 4, "{library}");
+        assert!(own.iter().all(|record| record["input"].is_string()));
+        for secret in ["chest pain", "Mira", "althing."] {
+            assert!(!json!(own).to_string().contains(secret), "{own:?}");
+        }
+        assert_eq!(take_verdicts(&place), RUN, "{library}");
+
+        let told = place
+            .run_with("record action --subject booker", &trace)
+            .exits(0);
+        assert!(told.stderr.contains("model calls were skipped"), "{told:?}");
+        assert_eq!(take_verdicts(&place), [RUN[1], RUN[3]], "{library}");
+    }
+}
+
+fn otlp_span(id: usize, model: &str) -> Value {
+    let attribute = json!({"key": "gen_ai.request.model", "value": {"stringValue": model}});
+    json!({"spanId": id.to_string(), "startTimeUnixNano": "1772619330000000000", "attributes": [attribute]})
+}
+
+#[test]
+fn exports_of_other_platforms_are_split_into_their_calls() {
+    let (place, time) = (place(), "2026-03-04T10:15:30Z");
+    let jaeger = |id: &str, key: &str, value: &str| json!({"traceID": "t", "spanID": id, "startTime": 1_772_619_330_000_000_u64, "tags": [{"key": key, "type": "string", "value": value}]});
+    let langfuse = |id: &str, kind: &str, model: &str| json!({"id": id, "traceId": "t", "type": kind, "startTime": time, "model": model, "parentObservationId": null});
+    let observations = [
+        langfuse("1", "GENERATION", "small"),
+        langfuse("2", "SPAN", ""),
+        langfuse("3", "GENERATION", "large"),
+    ];
+    let model = "gen_ai.request.model";
+    for log in [
+        json!({"batches": [{"scopeSpans": [{"spans": [otlp_span(1, "small"), otlp_span(2, "large")]}]}]}),
+        json!({"data": [{"traceID": "t", "spans": [jaeger("1", model, "small"), jaeger("2", "http.method", "GET"), jaeger("3", model, "large")]}]}),
+        json!({"id": "t", "timestamp": time, "observations": observations}),
+        json!({"data": observations, "meta": {"page": 1}}),
+    ] {
+        for text in [log.to_string(), format!("{log:#}")] {
+            place.ok(&format!(
+                "record prediction --subject small {}",
+                place.file("log", &text)
+            ));
+            assert_eq!(take_verdicts(&place), [RUN[0], RUN[2]], "{text}");
+        }
+    }
+    let unknown = place.file(
+        "log",
+        json!({"runs": [{"started": time}, {"started": time}]}).to_string(),
+    );
+    let refused = place
+        .run(&format!("record prediction --subject small {unknown}"))
+        .exits(1);
+    assert!(refused.stderr.contains("jq -c \".runs[]\""), "{refused:?}");
+}
+
+#[test]
+fn an_export_is_read_in_pieces_and_refused_if_it_is_cut_off() {
+    let place = place();
+    let mut spans = vec![json!({"spanId": "0", "name": "x".repeat(3 << 20)})];
+    spans.extend([otlp_span(1, "small"), otlp_span(2, "large")]);
+    let log = json!({"resourceSpans": [{"scopeSpans": [{"spans": spans}]}]});
+    for text in [log.to_string(), format!("{log:#}")] {
+        place.file("log", &text[..text.len() - 4]);
+        assert!(
+            place
+                .run("record prediction log")
+                .exits(1)
+                .stderr
+                .contains("cut off")
+        );
+        place.file("log", &text);
+        place.ok("record prediction log");
+        assert_eq!(take_verdicts(&place), [RUN[0], RUN[2]]);
+    }
+}
+
+#[test]
+fn rows_are_split_filtered_and_judged_under_the_subject_that_they_name() {
+    let place = place();
+    place.pass("authorize-model did:example:legacy");
+    let call = |name: &str, amount: u32| json!({"function": {"name": name, "arguments": json!({"amount": amount}).to_string()}});
+    let (models, tools) = (&[RUN[0], RUN[2]][..], &[RUN[1], RUN[3]][..]);
+    let (predict, act) = ("prediction --subject small", "action --subject booker");
+    let expired = json!({"custom_id": "1", "response": null, "error": {"code": "batch_expired"}});
+    let cases: [(&str, Vec<Value>, Result<&[&str], &str>); 15] = [
+        (
+            predict,
+            vec![json!({"model": "other"}), json!({"model": "large"})],
+            Ok(models),
+        ),
+        (
+            predict,
+            vec![json!({"x": 1}), json!({"request": {"model": "large"}})],
+            Ok(models),
+        ),
+        (
+            "prediction",
+            vec![json!({"model": "small"}), json!({"model": "openai/large"})],
+            Ok(models),
+        ),
+        (
+            "prediction --model steps[*].model",
+            vec![json!({"steps": [{"model": "small"}, {"model": "large"}]})],
+            Ok(models),
+        ),
+        (
+            predict,
+            vec![json!({"model": "Legacy"})],
+            Err("may mean did:example:legacy"),
+        ),
+        ("prediction", vec![json!({"risk": 1})], Err("--subject")),
+        (
+            act,
+            vec![
+                json!({"tool_calls": [call("refill", 1), call("refund", 9000)]}),
+                json!({"tool_calls": []}),
+            ],
+            Ok(tools),
+        ),
+        (
+            "action --subject booker --tool calls[*].name",
+            vec![
+                json!({"calls": [{"name": "refill", "amount": 1}, {"name": "refund", "args": {"amount": 9000}}]}),
+            ],
+            Ok(tools),
+        ),
+        (
+            act,
+            vec![json!({"tool": ["refill", "delete"]})],
+            Ok(&[RUN[1], "agent:booker delete out-of-scope"]),
+        ),
+        (
+            "action",
+            vec![json!({"model": "small", "agent": "booker", "tool": "refill"})],
+            Ok(&[RUN[1]]),
+        ),
+        (
+            "prediction --where event=a --where event=b",
+            ["a", "c", "b"]
+                .iter()
+                .zip(["small", "small", "large"])
+                .map(|(event, model)| json!({"event": event, "model": model}))
+                .collect(),
+            Ok(models),
+        ),
+        (
+            "prediction --where event=a",
+            vec![json!({"model": "small"})],
+            Err("is a call"),
+        ),
+        (
+            predict,
+            vec![
+                expired.clone(),
+                json!({"custom_id": "2", "response": {"status_code": 200, "body": {"model": "small"}}}),
+            ],
+            Ok(&[RUN[0]]),
+        ),
+        (
+            predict,
+            vec![
+                expired,
+                json!({"custom_id": "2", "result": {"type": "expired"}}),
+            ],
+            Err("is a call"),
+        ),
+        (
+            predict,
+            vec![json!({"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "GET /"}]}]}]})],
+            Err("is a call"),
+        ),
+    ];
+    for (options, rows, expected) in cases {
+        let log: String = rows.iter().map(|row| format!("{row}\n")).collect();
+        let ran = place.run(&format!("record {options} {}", place.file("log", &log)));
+        assert_eq!(ran.code == 0, expected.is_ok(), "{log} {ran:?}");
+        assert!(
+            ran.stderr.contains(expected.err().unwrap_or_default()),
+            "{ran:?}"
+        );
+        assert_eq!(take_verdicts(&place), expected.unwrap_or_default(), "{log}");
+    }
+}
+
+#[test]
+fn an_amount_is_read_with_certainty_or_refused_and_never_granted_above_the_limit() {
+    let place = place();
+    for (column, cell, expected) in [
+        ("amount", "\"1,250.75\"", Some("granted")),
+        ("amount", "\"9.250,75\"", Some("out-of-scope")),
+        ("amount", "\"1,000,000\"", Some("out-of-scope")),
+        ("amount", "\"9,000\"", None),
+        ("amount", "$9000.50", None),
+        ("amount", "9 000", None),
+        ("arguments", "{'amount': 9000}", None),
+        ("Amount (EUR)", "9000", None),
+        ("amount_eur", "9000", None),
+    ] {
+        let log = format!("request,tool,{column}\n1,refill,\n2,refill,{cell}\n");
+        let record = format!(
+            "record action --subject booker {}",
+            place.file("log.csv", log)
+        );
+        assert_eq!(
+            place.run(&record).code,
+            i32::from(expected.is_none()),
+            "{column} {cell}"
+        );
+        if expected.is_none() {
+            assert_eq!(found(&place, "").len(), 0);
+            place.ok(&format!("{record} --lenient"));
+            assert_eq!(
+                found(&place, "")[1]["marks"],
+                json!(["undated", "doubtful-amount"])
+            );
+        }
+        assert!(
+            take_verdicts(&place)[1].ends_with(expected.unwrap_or("out-of-scope")),
+            "{column} {cell}"
+        );
+    }
+}
+
+#[test]
+fn a_dry_run_totals_the_verdicts_of_the_whole_file() {
+    let place = place();
+    place.file(
+        "log",
+        "{\"model\":\"small\"}\n".repeat(300) + "{\"model\":\"large\"}\n",
+    );
+    let shown = place.json_lines("record prediction log --dry-run");
+    let total = |subject, reason, calls| json!({"kind": "prediction", "subject": subject, "reason": reason, "calls": calls});
+    assert_eq!(
+        shown[4]["verdicts"],
+        json!([
+            total("urn:model:large", "revoked", 1),
+            total("urn:model:small", "granted", 300)
+        ])
+    );
+    assert!(
+        place
+            .ok("record prediction log --dry-run")
+            .stdout
+            .contains("300  granted")
+    );
+    assert_eq!(found(&place, "").len(), 0);
+}
+
+#[test]
+fn status_stays_short_with_many_unauthorized_models() {
+    let place = Place::founded();
+    let log: String = (0..1_000)
+        .map(|number| format!("{{\"model\":\"m{number}\"}}\n"))
+        .collect();
+    place.run_with("record prediction", log.as_bytes()).exits(0);
+    let text = place.ok("status").stdout;
+    assert!(
+        text.lines().count() < 60 && text.contains("980 more"),
+        "{text}"
+    );
+    assert_eq!(
+        place.json("status")["unauthorized"]
+            .as_array()
+            .unwrap()
+            .len(),
+        1_000
+    );
+}

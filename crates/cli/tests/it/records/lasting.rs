@@ -1,0 +1,203 @@
+//! A forgotten person stays forgotten, by whichever way their rows or keys come back.
+
+use std::path::Path;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
+
+use althing::ledger::LedgerOptions;
+use althing::records::{LogForm, LogOptions, RecordKind, RecordLog, RecordQuery, RecordsError};
+use althing::storage::LockTimeout;
+use althing::testing::TestGroup;
+use althing::values::time::Seconds;
+use althing::{Ledger, Records};
+use althing_logs::Importer;
+use serde_json::json;
+
+use super::formats::RECORD;
+use super::*;
+
+const KEYS: &str = "althing-ledger/records/persons/keys";
+const WAIT: LockTimeout = LockTimeout::For(Duration::from_secs(60));
+
+/// Follows a file until it has been read to its end.
+fn follow_once(ledger: &Ledger, options: &LogOptions, path: &Path) {
+    let importer = Importer::new(ledger, options.clone()).unwrap();
+    let stop = importer.stop_flag();
+    let importer = importer.on_progress(move |_| stop.store(true, Ordering::Relaxed));
+    importer.follow(path).unwrap();
+}
+
+fn outputs(log: &RecordLog, person: Option<&str>) -> Vec<String> {
+    let mut outputs = Vec::new();
+    let searched = log.search::<RecordsError>(&RecordQuery::default(), person, |record| {
+        outputs.push(record.output().into_owned());
+        Ok(())
+    });
+    searched.map(|()| outputs).unwrap()
+}
+
+/// Runs one random history. Returns how often a row or a key of a forgotten person came back.
+fn run_history(seed: u64) -> usize {
+    let mut state = seed;
+    let mut random = |bound: usize| {
+        state = state
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
+        (state >> 33) as usize % bound
+    };
+    let (group, dir) = (TestGroup::default(), tempfile::tempdir().unwrap());
+    let (clock, path) = (Arc::new(Mutex::new(group.now)), |name: &str| {
+        dir.path().join(name)
+    });
+    let time = Arc::clone(&clock);
+    let settings = LedgerOptions {
+        clock: Arc::new(move || *time.lock().unwrap()),
+        wait: WAIT,
+        ..LedgerOptions::default()
+    };
+    let ledger = Ledger::with_writer(group.writer_in(dir.path()), settings).unwrap();
+    let options = LogOptions::new(LogForm::new(
+        RecordKind::Prediction,
+        "did:example:triage".parse().ok(),
+    ))
+    .erasable(true);
+    let send = |row: &str| {
+        drop(
+            Records::open(&ledger)
+                .unwrap()
+                .append_with(options.clone(), row)
+                .unwrap(),
+        )
+    };
+    send("{}");
+    let (log, keys) = (RecordLog::at(dir.path()), path("records/persons/keys"));
+    let mut backups = vec![fs::read(&keys).unwrap()];
+    // Each row has its person, its text, and whether that person was forgotten since.
+    let (mut rows, mut returns) = (Vec::<(&str, String, bool)>::new(), 0);
+    for step in 0..14 {
+        let now = clock.lock().unwrap().saturating_add(Seconds::DAY);
+        *clock.lock().unwrap() = now;
+        let person = ["ana", "bo"][random(2)];
+        let mut row =
+            json!({"user": person, "output": format!("<{step}>"), "request": step, "at": now});
+        for field in ["request", "at"].into_iter().filter(|_| random(4) == 0) {
+            row.as_object_mut().unwrap().remove(field);
+        }
+        rows.push((person, format!("{row}\n"), false));
+        let some: Vec<_> = rows
+            .iter()
+            .filter(|_| random(2) == 0)
+            .chain(rows.last())
+            .collect();
+        let text: String = some.iter().map(|(_, text, _)| text.as_str()).collect();
+        let has_forgotten = some.iter().any(|(.., is_forgotten)| *is_forgotten);
+        match random(7) {
+            0 => {
+                let file = path(&format!("export-{step}"));
+                fs::write(&file, text).unwrap();
+                Importer::new(&ledger, options.clone())
+                    .unwrap()
+                    .again(true)
+                    .import(&[file])
+                    .unwrap();
+            }
+            1 => {
+                fs::write(path("app.log"), text).unwrap();
+                follow_once(&ledger, &options, &path("app.log"));
+            }
+            // A spool delivers rows late, each with its time.
+            2 => text
+                .lines()
+                .filter(|row| row.contains("\"at\""))
+                .for_each(send),
+            3 => backups.push(fs::read(&keys).unwrap()),
+            4 => fs::write(&keys, &backups[random(backups.len())]).unwrap(),
+            _ => {
+                log.forget(person, WAIT, now).unwrap();
+                rows.iter_mut().for_each(|row| row.2 |= row.0 == person);
+            }
+        }
+        returns += usize::from(has_forgotten);
+        let (readable, linked) = (outputs(&log, None).concat(), outputs(&log, Some(person)));
+        for (number, _) in rows.iter().enumerate().filter(|(_, row)| row.2) {
+            assert!(
+                !readable.contains(&format!("<{number}>")),
+                "seed {seed}, step {step}"
+            );
+        }
+        assert!(
+            linked.iter().all(|output| !output.is_empty()),
+            "seed {seed}, step {step}"
+        );
+    }
+    // A person who returns is recorded as anyone else.
+    send(&json!({"user": "ana", "output": "back", "at": ledger.now().next()}).to_string());
+    assert_eq!(outputs(&log, Some("ana")).last().unwrap(), "\"back\"");
+    returns
+}
+
+#[test]
+fn no_order_of_import_follow_spool_restore_and_forget_leaves_earlier_content_readable() {
+    assert!((0..24).map(run_history).sum::<usize>() > 50);
+}
+
+#[test]
+fn verifying_applies_an_erasure_again_and_names_keys_that_a_backup_lacks() {
+    let place = Place::founded();
+    let add = |person: &str| {
+        let row = json!({"user": person, "output": format!("of {person}")}).to_string();
+        place
+            .run_with(&format!("{RECORD} --erasable"), row.as_bytes())
+            .exits(0);
+    };
+    add("ana");
+    let backup = fs::read(place.path(KEYS)).unwrap();
+    let key = backup[1_024..]
+        .chunks(64)
+        .find(|slot| *slot != [0; 64])
+        .unwrap();
+    add("bo");
+    place.ok("records forget ana");
+    assert_eq!(place.ok("records verify -q").stderr, "");
+    place.file(KEYS, &backup);
+    assert_eq!(found(&place, "--text 'of ana'").len(), 0);
+    let told = place.ok("records verify -q").stderr;
+    assert!(
+        told.contains("applied again") && told.contains("1 of the persons"),
+        "{told}"
+    );
+    assert!(
+        fs::read(place.path(KEYS))
+            .unwrap()
+            .chunks(64)
+            .all(|slot| slot != key)
+    );
+    fs::remove_file(place.path("althing-ledger/records/forgotten")).unwrap();
+    assert!(place.ok("records verify").stderr.contains("can come back"));
+}
+
+#[test]
+fn a_prompt_under_request_and_a_follow_up_by_a_clinician_are_erased_with_the_person() {
+    let place = Place::founded();
+    let rows = br#"{"patient":"Ines","request":"I have chest pain"}
+{"patient":"Ines","request":"Order 17"}"#;
+    let follow_up = br#"{"about":"Order 17","user":"dr-okoro","reason":"epilepsy"}"#;
+    for option in ["", "--erasable"] {
+        let _ = fs::remove_dir_all(place.path("althing-ledger/records"));
+        place.run_with(&format!("{RECORD} {option}"), rows).exits(0);
+        place.run_with("record follow-up", follow_up).exits(0);
+        let own = found(&place, "--person Ines");
+        assert_eq!(
+            json!([own.len(), own[0]["request"], own[1]["request"]]),
+            json!([3, null, "Order 17"])
+        );
+    }
+    assert_eq!(found(&place, "--text dr-okoro").len(), 1);
+    place.ok("records forget Ines");
+    place.run_with("record follow-up", follow_up).exits(0);
+    let left = json!(found(&place, "")).to_string();
+    assert!(
+        !left.contains("chest") && !left.contains("epilepsy"),
+        "{left}"
+    );
+}

@@ -1,0 +1,156 @@
+//! Gives each call the agent and the person of its ancestors.
+//!
+//! A span is exported when it ends, so its ancestors usually come after it. Calls wait for them
+//! in one queue, which keeps the order of the rows independent of how long they wait.
+
+use std::collections::{HashMap, VecDeque};
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use crate::spans::{Operation, Span};
+
+/// A call goes on without its ancestors after this time in a live log, or once this much is waiting.
+const MAX_WAIT: Duration = Duration::from_secs(120);
+const MAX_WAITING_BYTES: usize = 48 << 20;
+
+/// At least this many of the latest spans are remembered.
+const GENERATION: usize = 100_000;
+
+/// Ends the search if parents form a cycle.
+const MAX_ANCESTORS: usize = 256;
+
+/// The first field of a call that does not depend on other spans.
+const OWN_FIELDS: &str = "\"althing.start\":";
+
+/// Returns the part of a row that is the same whether or not its ancestors were found.
+pub(crate) fn own_part(row: &[u8]) -> &[u8] {
+    let start = (row.starts_with(b"{\"althing.call\":"))
+        .then(|| memchr::memmem::find(row, OWN_FIELDS.as_bytes()));
+    &row[start.flatten().unwrap_or(0)..]
+}
+
+#[derive(Clone)]
+struct Lineage {
+    parent: Option<String>,
+    agent: Option<String>,
+    person: Option<Value>,
+}
+
+struct Call {
+    operation: Operation,
+    model: Option<String>,
+    lineage: Lineage,
+    since: Instant,
+}
+
+#[derive(Default)]
+pub(crate) struct Traces {
+    /// The current and the previous generation of spans, by id.
+    spans: [HashMap<String, Lineage>; 2],
+    /// Rows, each either complete or the own fields of a call.
+    waiting: VecDeque<(String, Option<Call>)>,
+    waiting_bytes: usize,
+    /// No call waits, because only its own fields are needed.
+    pub(crate) is_hurried: bool,
+}
+
+impl Traces {
+    pub(crate) fn is_waiting(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
+    pub(crate) fn push_row(&mut self, row: String) {
+        self.waiting_bytes += row.len();
+        self.waiting.push_back((row, None));
+    }
+
+    /// Remembers a span for its descendants, and queues it if it `is_recorded`.
+    pub(crate) fn push_span(&mut self, span: Span, is_recorded: bool) {
+        let lineage = Lineage {
+            parent: span.parent,
+            agent: span.agent,
+            person: span.person,
+        };
+        if self.spans[0].len() >= GENERATION {
+            self.spans[1] = std::mem::take(&mut self.spans[0]);
+        }
+        self.spans[0].extend(span.id.map(|id| (id, lineage.clone())));
+        if !is_recorded {
+            return;
+        }
+        let mut fields = format!("{OWN_FIELDS}{}", json!(span.start));
+        for (name, value) in [
+            ("tool", span.tool.map(Value::from)),
+            ("request", span.request),
+            ("input", span.input),
+        ] {
+            fields.extend(value.map(|value| format!(",\"althing.{name}\":{value}")));
+        }
+        match span.row.to_string().strip_prefix("{\"") {
+            Some(rest) => fields.extend([",\"", rest]),
+            None => fields.push('}'),
+        }
+        let call = Call {
+            operation: span.operation,
+            model: span.model,
+            lineage,
+            since: Instant::now(),
+        };
+        self.waiting_bytes += fields.len();
+        self.waiting.push_back((fields, Some(call)));
+    }
+
+    /// Returns the next row that need not wait any longer.
+    pub(crate) fn pop(&mut self, is_live: bool, is_last: bool) -> Option<String> {
+        let (mut row, mut call) = self.waiting.pop_front()?;
+        if let Some(waiting) = &mut call {
+            let is_due = is_last
+                || self.is_hurried
+                || self.waiting_bytes > MAX_WAITING_BYTES
+                || is_live && waiting.since.elapsed() > MAX_WAIT;
+            if !self.inherit(waiting) && !is_due {
+                self.waiting.push_front((row, call));
+                return None;
+            }
+        }
+        self.waiting_bytes -= row.len();
+        if let Some(Call {
+            operation,
+            model,
+            lineage,
+            ..
+        }) = call
+        {
+            let (kind, actor) = match operation {
+                Operation::Model => (Some("prediction"), model),
+                Operation::Tool => (Some("action"), lineage.agent),
+                Operation::Agent | Operation::Other => (None, model.or(lineage.agent)),
+            };
+            let [kind, actor, person] = [json!(kind), json!(actor), json!(lineage.person)];
+            row = format!(
+                "{{\"althing.call\":{kind},\"althing.actor\":{actor},\"althing.person\":{person},{row}"
+            );
+        }
+        Some(row)
+    }
+
+    /// Takes what a call lacks from its nearest ancestors. Returns `false` if one has not arrived.
+    fn inherit(&self, call: &mut Call) -> bool {
+        let own = &mut call.lineage;
+        for _ in 0..MAX_ANCESTORS {
+            let is_complete =
+                own.person.is_some() && (own.agent.is_some() || call.operation == Operation::Model);
+            let Some(parent) = own.parent.as_ref().filter(|_| !is_complete) else {
+                break;
+            };
+            let Some(ancestor) = self.spans.iter().find_map(|spans| spans.get(parent)) else {
+                return false;
+            };
+            own.agent = own.agent.take().or_else(|| ancestor.agent.clone());
+            own.person = own.person.take().or_else(|| ancestor.person.clone());
+            own.parent.clone_from(&ancestor.parent);
+        }
+        true
+    }
+}

@@ -1,0 +1,119 @@
+//! Reads the values that a grant limits. A value is read with certainty or not at all.
+
+use std::borrow::Cow;
+
+use super::log_line::unquoted;
+use super::paths::{self, children, first, fold};
+use super::row::Row;
+
+/// The elements of a list that are searched for an amount.
+const MAX_ELEMENTS: usize = 256;
+
+/// Returns a JSON value as a plain decimal number, unless it is none or locales read it differently.
+pub(super) fn read(value: &str) -> Option<Cow<'_, str>> {
+    let is_number = |text: &str| {
+        text.bytes().all(|byte| b"0123456789+-.eE".contains(&byte)) && text.parse::<f64>().is_ok()
+    };
+    if !value.starts_with('"') {
+        return is_number(value).then_some(value.into());
+    }
+    let text = unquoted(value);
+    let text = text.trim();
+    if is_number(text) && groups(text, '.').is_none() {
+        return Some(text.to_owned().into());
+    }
+    [(',', '.'), ('.', ',')]
+        .into_iter()
+        .find_map(|(separator, point)| {
+            let (whole, fraction) = text.split_once(point).unwrap_or((text, "0"));
+            // With one separator and no decimal mark, `5,000` may be five.
+            let is_certain = groups(whole, separator)? > 1 || whole != text;
+            let plain = format!("{}.{fraction}", whole.replace(separator, ""));
+            (is_certain && is_digits(fraction)).then_some(plain.into())
+        })
+}
+
+/// Returns the number of separators, if a text is an integer in groups of three digits.
+fn groups(text: &str, separator: char) -> Option<usize> {
+    let (start, rest) = text.split_once(separator)?;
+    let is_grouped = is_digits(start)
+        && start.len() <= 3
+        && !start.starts_with('0')
+        && (rest.split(separator)).all(|group| group.len() == 3 && is_digits(group));
+    is_grouped.then(|| rest.split(separator).count())
+}
+
+fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// A field that may hold a limited value, in a place where it is not read.
+pub(super) struct Overlooked {
+    pub(super) path: String,
+    /// It is in text that is not JSON, such as a Python dictionary, so no path leads to it.
+    pub(super) is_in_text: bool,
+    /// It has the key's name, perhaps with a unit, and is not part of the call's result.
+    pub(super) is_likely: bool,
+}
+
+/// Looks for the value of a key, because a row without one satisfies the limit.
+pub(super) fn overlooked(row: &Row<'_>, key: &str) -> Option<Overlooked> {
+    // A trace's other fields describe the call's result and its surroundings.
+    let text: Cow<'_, str> = match &row.arguments {
+        Some(path) if row.is_preset => format!(
+            "{{{}:{}}}",
+            serde_json::json!(path),
+            first(&row.fields, path)?
+        )
+        .into(),
+        _ => row.text.into(),
+    };
+    // Searching is slow, and most rows don't mention the key at all.
+    let word = key.split('_').next().unwrap_or(key);
+    if !mentions(&text, word) {
+        return None;
+    }
+    let key: String = key.bytes().filter_map(fold).map(char::from).collect();
+    let is_fuzzy = !row.is_preset || row.arguments.is_some();
+    let has_digit = |value: &str| value.bytes().any(|byte| byte.is_ascii_digit());
+    let is_named = |name: &str, value: &str| match name.strip_prefix(&key) {
+        Some("") => !matches!(value, "null" | "\"\""),
+        // `amount_eur` or `Amount (EUR)`
+        Some(unit) => {
+            is_fuzzy
+                && has_digit(value)
+                && (unit.len() == 3 || !unit.starts_with(char::is_alphabetic))
+        }
+        None => false,
+    };
+    let is_in_text = |name: &str, value: &str| {
+        let text = unquoted(value);
+        let is_arguments = text.trim_start_matches('[').starts_with('{')
+            || ["arguments", "args", "params", "parameters"].contains(&name);
+        is_fuzzy
+            && is_arguments
+            && mentions(&text, word)
+            && has_digit(&text)
+            && children(text.trim()).is_none()
+    };
+    let is_similar = |name: &str, value: &str| {
+        is_fuzzy && (name.starts_with(&key) || name.ends_with(&key)) && read(value).is_some()
+    };
+    let tests: [&dyn Fn(&str, &str) -> bool; 3] = [&is_named, &is_in_text, &is_similar];
+    tests.into_iter().enumerate().find_map(|(rank, test)| {
+        let path = paths::for_all_elements(&paths::search(&text, 6, MAX_ELEMENTS, test)?);
+        let is_result = ["output", "result", "response"]
+            .iter()
+            .any(|name| paths::step(&path, name).is_some());
+        Some(Overlooked {
+            is_in_text: rank == 1,
+            is_likely: rank < 2 && !is_result,
+            path,
+        })
+    })
+}
+
+fn mentions(text: &str, word: &str) -> bool {
+    let mut windows = text.as_bytes().windows(word.len().max(1));
+    windows.any(|window| window.eq_ignore_ascii_case(word.as_bytes()))
+}

@@ -1,0 +1,201 @@
+//! Finds the calls in a row: none, one or several. Each becomes a record.
+
+use std::borrow::Cow;
+
+use super::LogMember::{self, Model, Time, Tool};
+use super::log_line::{LoggedMember, fields_of, unquoted};
+use super::paths::{first, select, split};
+use super::presets::{ACTOR, CALL, Layout, TOOL_LISTS};
+use super::report::{Problem, excerpt};
+use super::row::Row;
+use super::subjects::known_subject;
+use super::{LogOptions, LogReport, Preset, RecordKind, RecordMark};
+use crate::rules::state::State;
+use crate::values::time::Timestamp;
+
+/// The most bytes that the calls of one row may have together, since each repeats the rest of the row.
+const MAX_SPLIT_BYTES: usize = 16 << 20;
+
+/// How to read one call.
+#[derive(Clone, Copy)]
+pub(super) struct Call<'a> {
+    pub(super) kind: RecordKind,
+    pub(super) layout: Option<&'static Layout>,
+    pub(super) is_span: bool,
+    /// The role and the path by which the row was split.
+    pub(super) listed: Option<(LogMember, &'a str)>,
+}
+
+pub(super) struct CallReader<'a> {
+    pub(super) options: &'a LogOptions,
+    /// `None` for a preview, which shows every call.
+    pub(super) state: Option<&'a State>,
+    pub(super) now: Timestamp,
+}
+
+impl CallReader<'_> {
+    /// Shows each call in a line, or counts the line as skipped.
+    pub(super) fn read<E>(
+        &self,
+        line: &str,
+        report: &mut LogReport,
+        mut see: impl FnMut(Row<'_>, &mut LogReport) -> Result<(), E>,
+    ) -> Result<(), E> {
+        report.rows += 1;
+        let (options, parsed) = (self.options, fields_of(line));
+        let fields = parsed.as_deref().unwrap_or_default();
+        let Some(call) = self.call_in(fields, report) else {
+            report.skipped += 1;
+            return Ok(());
+        };
+        let Some((role, path)) = self.list_in(line, fields, call) else {
+            if !self.passes_filters(fields) {
+                report.skipped += 1;
+                return Ok(());
+            }
+            let row = Row::read(options, line, parsed, call, self.now, report);
+            return see(row, report);
+        };
+        let Some(copies) = split(line, &path, &mut { MAX_SPLIT_BYTES }) else {
+            let mut row = Row::read(options, line, parsed, call, self.now, report);
+            row.marks = row.marks.with(RecordMark::Conflict, true);
+            report.note(Problem::Malformed, "calls", || {
+                format!(
+                    "{} holds too many calls to judge; log one in each row",
+                    excerpt(&path)
+                )
+            });
+            return see(row, report);
+        };
+        let (listed, mut is_skipped) = (Some((role, &*path)), true);
+        for copy in &copies {
+            let fields = fields_of(copy);
+            if self.passes_filters(fields.as_deref().unwrap_or_default()) {
+                is_skipped = false;
+                let row = Row::read(
+                    options,
+                    copy,
+                    fields,
+                    Call { listed, ..call },
+                    self.now,
+                    report,
+                );
+                see(row, report)?;
+            }
+        }
+        report.skipped += u64::from(is_skipped);
+        Ok(())
+    }
+
+    /// Returns `None` if the row is not a call that this log records.
+    fn call_in(
+        &self,
+        fields: &[LoggedMember<'_>],
+        report: &mut LogReport,
+    ) -> Option<Call<'static>> {
+        let (form, layout) = (&self.options.form, self.options.preset.layout(fields));
+        let stated = fields.first().filter(|field| field.name == CALL);
+        let kind = stated.and_then(|field| unquoted(field.value).parse().ok());
+        let kind = kind.filter(|kind: &RecordKind| kind.is_judged() && form.kind.is_judged());
+        let call = Call {
+            kind: kind.unwrap_or(form.kind),
+            layout,
+            is_span: stated.is_some(),
+            listed: None,
+        };
+        if call.kind == form.kind {
+            return (layout.is_none_or(|layout| layout.is_call(fields))).then_some(call);
+        }
+        // The log's own subject is of the other kind, and guessing one would record false violations.
+        let is_known = |name: Cow<'_, str>| {
+            (self.state).is_none_or(|state| {
+                known_subject(form, state, call.kind, &unquoted(&name)).is_some()
+            })
+        };
+        if form.subject.is_none() && first(fields, ACTOR).is_some_and(is_known) {
+            return Some(call);
+        }
+        report.note(Problem::OtherKind, "", || {
+            let (calls, actor) = match call.kind {
+                RecordKind::Action => ("tool calls", "agent"),
+                _ => ("model calls", "model"),
+            };
+            format!(
+                "{calls} were skipped; to judge them, run `althing record {}` on this log, \
+                 with --subject or --subjects if the group has another name for the {actor}",
+                call.kind
+            )
+        });
+        None
+    }
+
+    /// A field must have one of the values that its filters name.
+    fn passes_filters(&self, fields: &[LoggedMember<'_>]) -> bool {
+        self.options.filters.iter().all(|(path, wanted)| {
+            (select(fields, path).iter()).any(|value| wanted.contains(&*unquoted(value)))
+        })
+    }
+
+    /// Returns the path of a list of calls, if the row may have one.
+    fn list_in(
+        &self,
+        line: &str,
+        fields: &[LoggedMember<'_>],
+        call: Call<'_>,
+    ) -> Option<(LogMember, String)> {
+        let members = &self.options.form.members;
+        if !call.kind.is_judged() || fields.is_empty() {
+            return None;
+        }
+        let as_list = |role, path: &str| {
+            let is_array = || first(fields, path).is_some_and(|value| value.starts_with('['));
+            if !path.contains('*') {
+                return is_array().then(|| (role, format!("{path}.*")));
+            }
+            // A row without a tool is no action, but a row without a model or a time is still a call.
+            let is_tool = role == Tool && call.kind == RecordKind::Action;
+            (is_tool || first(fields, path).is_some()).then(|| (role, path.to_owned()))
+        };
+        let named = members.iter().filter(|(role, path)| {
+            matches!(role, Tool | Model) || **role == Time && path.contains('*')
+        });
+        // Reversed, tools come before times and models.
+        if let Some(list) = named.rev().find_map(|(role, path)| as_list(*role, path)) {
+            return Some(list);
+        }
+        if call.is_span {
+            return None;
+        }
+        if call.kind == RecordKind::Action && !members.contains_key(&Tool) {
+            if first(fields, "tool").is_some() {
+                return as_list(Tool, "tool");
+            }
+            // A chat log has rows without any tool call.
+            let is_chat = line.contains("\"tool_calls\"") && first(fields, "tool_name").is_none()
+                || call.layout.is_some_and(|layout| {
+                    matches!(
+                        layout.preset,
+                        Preset::LiteLlm | Preset::OpenAiBatch | Preset::AnthropicBatch
+                    )
+                });
+            let found = is_chat.then(|| {
+                TOOL_LISTS
+                    .into_iter()
+                    .find(|path| first(fields, path).is_some())
+            })?;
+            let is_empty = call.layout.is_some()
+                || select(fields, "tool_calls")
+                    .iter()
+                    .any(|list| list == "[]" || list == "null");
+            return found
+                .or(is_empty.then_some(TOOL_LISTS[0]))
+                .map(|path| (Tool, path.to_owned()));
+        }
+        // A whole trace gets here only without `althing-logs`, which also knows the spans' types.
+        let models = "data.spans.*.attributes.mlflow.spanInputs.model";
+        let is_trace = call
+            .layout
+            .is_some_and(|layout| layout.preset == Preset::Mlflow);
+        (is_trace && select(fields, models).len() > 1).then(|| (Model, models.to_owned()))
+    }
+}

@@ -1,0 +1,74 @@
+//! Finds what a restored backup of the person keys has brought back or lost.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::book::RecordBook;
+use super::persons::PersonKeys;
+use super::sealing::slot_of;
+use super::search::{has_any, reader};
+use super::settings::Settings;
+use super::{RecordMark, RecordsError, StoredRecord};
+use crate::chain::lines::LineReader;
+use crate::storage::LockTimeout;
+use crate::values::digest::Digest;
+
+pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, RecordsError> {
+    // A key is written before its records, so the keys are opened after the records' end is fixed.
+    let slots = used_slots(ledger)?;
+    let (keys, mut findings) = (PersonKeys::open(ledger, false)?, Vec::new());
+    if keys.has_restored_keys() {
+        let applied =
+            RecordBook::open(ledger, wait).and_then(|_lock| PersonKeys::open(ledger, true));
+        findings.push(match applied {
+            Ok(_) => "the person keys predated an erasure, which has now been applied again; delete that backup".to_owned(),
+            Err(error) => format!("the person keys predate an erasure, and it cannot be applied again: {error}"),
+        });
+    }
+    if keys.lacks_tombstones() {
+        findings.push(
+            "`records/forgotten` is missing or older than the person keys, so forgotten persons can come back; \
+             restore its latest backup, or forget them again"
+                .to_owned(),
+        );
+    }
+    let mut lost = BTreeSet::new();
+    for (slot, person) in slots {
+        // After a restore, another person may have been given the same slot.
+        let is_present = (keys.key_in(slot)?)
+            .is_some_and(|key| person.is_none_or(|person| person == key.pseudonym()));
+        if !is_present && !keys.was_destroyed(slot)? {
+            lost.insert(slot);
+        }
+    }
+    if !lost.is_empty() {
+        findings.push(format!(
+            "the person keys are older than the records, so the content of {} of the persons is unreadable \
+             although they were not forgotten; restore a newer backup of `records/persons`",
+            lost.len()
+        ));
+    }
+    Ok(findings)
+}
+
+/// Returns the key slots of erasable records, each with the pseudonym that its key must have.
+fn used_slots(ledger: &Path) -> Result<BTreeSet<(u64, Option<Digest>)>, RecordsError> {
+    let mut slots = BTreeSet::new();
+    if !Settings::load(ledger)?.has_erasable {
+        return Ok(slots);
+    }
+    let (files, may_be_erasable) = (reader(ledger)?, has_any(&[RecordMark::Erasable.name()]));
+    let mut lines = LineReader::new(files.reader());
+    while let Some(raw) = lines.next_line()? {
+        if may_be_erasable(raw.bytes)
+            && let Some(record) = StoredRecord::unhashed(raw.bytes)
+            && let Some(slot) = slot_of(&record)
+        {
+            let person = record
+                .person
+                .and_then(|person| person.trim_matches('"').parse().ok());
+            slots.insert((slot, person));
+        }
+    }
+    Ok(slots)
+}

@@ -1,0 +1,111 @@
+//! Who was forgotten, and when (REC-10).
+//!
+//! The file lies outside the directory of the keys, so restoring a backup of those does not undo an erasure.
+//!
+//! ```text
+//! header     "althing.forgotten/1\n"
+//! tombstone  HMAC-SHA-256(secret, name), then its number, time and key slot; sorted, big-endian
+//! ```
+
+use std::io::{self, ErrorKind, Read as _};
+use std::path::{Path, PathBuf};
+
+use super::RecordsError;
+use super::book::records_dir;
+use super::disk::failed;
+use crate::keys::private_files::FILE_MODE;
+use crate::storage::files;
+use crate::values::time::Timestamp;
+
+const HEADER: &[u8] = b"althing.forgotten/1\n";
+const ENTRY_BYTES: usize = 56;
+
+/// A name under the secret of the key file.
+pub(super) type Tag = [u8; 32];
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Tombstone {
+    pub(super) tag: Tag,
+    /// Erasures are numbered, and the key file holds the last number that was applied to it.
+    pub(super) number: u64,
+    pub(super) at: Timestamp,
+    /// The slot of the destroyed key; 0 if there was none.
+    pub(super) slot: u64,
+}
+
+impl Tombstone {
+    fn decode(entry: &[u8; ENTRY_BYTES]) -> Option<Self> {
+        let (tag, rest) = entry.split_first_chunk()?;
+        let [number, at, slot] = *rest.as_chunks().0.first_chunk()?;
+        Some(Self {
+            tag: *tag,
+            number: u64::from_be_bytes(number),
+            at: Timestamp::from_micros(u64::from_be_bytes(at))?,
+            slot: u64::from_be_bytes(slot),
+        })
+    }
+}
+
+pub(super) struct Tombstones {
+    path: PathBuf,
+    sorted: Vec<Tombstone>,
+}
+
+impl Tombstones {
+    pub(super) fn load(ledger: &Path) -> Result<Self, RecordsError> {
+        let path = files::resolve(&records_dir(ledger)).join("forgotten");
+        let sorted = read(&path).map_err(failed(&path))?;
+        Ok(Self { path, sorted })
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Tombstone> {
+        self.sorted.iter()
+    }
+
+    pub(super) const fn is_empty(&self) -> bool {
+        self.sorted.is_empty()
+    }
+
+    pub(super) fn last_number(&self) -> u64 {
+        self.iter().map(|stone| stone.number).max().unwrap_or(0)
+    }
+
+    /// Returns the tombstones of one name.
+    pub(super) fn of<'a>(&'a self, tag: &'a [u8]) -> impl Iterator<Item = &'a Tombstone> {
+        let start = self.sorted.partition_point(|stone| stone.tag[..] < *tag);
+        self.sorted[start..]
+            .iter()
+            .take_while(move |stone| stone.tag == tag)
+    }
+
+    /// Adds tombstones durably. The caller holds the write lock.
+    pub(super) fn add(&mut self, new: &[Tombstone]) -> Result<(), RecordsError> {
+        self.sorted.extend(new);
+        self.sorted.sort_unstable();
+        let mut bytes = HEADER.to_vec();
+        for stone in &self.sorted {
+            bytes.extend(stone.tag);
+            for number in [stone.number, stone.at.as_micros(), stone.slot] {
+                bytes.extend(number.to_be_bytes());
+            }
+        }
+        files::replace(&self.path, FILE_MODE, &bytes).map_err(failed(&self.path))
+    }
+}
+
+fn read(path: &Path) -> io::Result<Vec<Tombstone>> {
+    let mut bytes = Vec::new();
+    match files::open(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        file => file?.read_to_end(&mut bytes)?,
+    };
+    let decoded: Option<Vec<_>> = match bytes.strip_prefix(HEADER).map(<[u8]>::as_chunks) {
+        Some((entries, [])) => entries.iter().map(Tombstone::decode).collect(),
+        _ => None,
+    };
+    decoded.filter(|stones| stones.is_sorted()).ok_or_else(|| {
+        io::Error::other(
+            "damaged, or written by a newer version of Althing; restore its latest backup or upgrade",
+        )
+    })
+}
