@@ -13,19 +13,22 @@ from contextvars import ContextVar
 from typing import Any, Literal, ParamSpec, TypeVar, cast
 from uuid import uuid4
 
-from ._arrays import summarize_array
+from ._arrays import hash_arrays, summarize_array
 from ._question import Question
-from ._server import NotAllowed, Rejected, Unreachable
+from ._server import NotAllowed, Rejected, Unreachable, use_ledger
 from ._spool import deliver, log, send, send_or_keep
 from ._streams import TOLERANCE, Transcript, Watch, guarded, is_stream
 from ._values import members
 
 __all__ = ["Call", "NotAllowed", "NotRecorded", "Unreachable"]
 __all__ += ["allowed", "audited", "deliver", "follow_up", "last_request", "summarize_array"]
+__all__ += ["hash_arrays", "last_record_hash", "use_ledger"]
 
 P = ParamSpec("P")
 R = TypeVar("R")
 _last_request: ContextVar[Any] = ContextVar("last_request", default=None)
+# A list, because a call may be recorded on another thread, whose context is a copy.
+_last_hashes: ContextVar[list[str | None]] = ContextVar("last_hashes")
 
 
 class NotRecorded(Exception):
@@ -53,7 +56,14 @@ class Call:
         # Written now, because the function may change its arguments.
         self._members = members(timestamp=time.time(), **about)
         self._problem: Unreachable | None = None
+        self._hashes: list[str | None] = [None]
         _last_request.set(self.request)
+        _last_hashes.set(self._hashes)
+
+    @property
+    def record_hash(self) -> str | None:
+        """The hash of the call's record; `None` until the call ends, and if the record was spooled."""
+        return self._hashes[0]
 
     def __enter__(self) -> Call:
         try:
@@ -103,12 +113,14 @@ class Call:
     def _record(self, outcome: str, error: BaseException | None) -> None:
         what = "prediction" if self._kind == "model" else "action"
         target = f"/v1/records/{what}?input=input&{self._question.query}"
+        if isinstance(self.request, str):  # Otherwise, the server takes an id with spaces for a prompt.
+            target += "&request=request"
         line = f"{{{self._members}, {outcome}}}"
         try:
             if self._on_failure == "raise":
-                send(target, line)
+                self._hashes[0] = send(target, line)
             else:
-                send_or_keep(target, line, self._problem)
+                self._hashes[0] = send_or_keep(target, line, self._problem)
         except Exception as problem:  # Whatever it is, the result must not be lost.
             if error is None:
                 raise NotRecorded(problem, self.result) from problem
@@ -145,6 +157,7 @@ def audited(
     person: Callable[..., object] = lambda *_, **__: None,
     on_failure: Literal["spool", "raise"] = "spool",
     record_as: Callable[[Any], object] | None = None,
+    input_as: Callable[[Any], object] | None = None,
     **context: object,
 ) -> Callable[[Callable[P, R]], Callable[P, R]]:
     """Has each call of a model allowed before, and recorded after with its answer and the hash of its arguments.
@@ -153,9 +166,12 @@ def audited(
     If the server does not answer, "spool" runs the function and keeps the record on disk, and "raise" does not run it.
     A model that was last denied stays denied either way. Streams are cut with `NotAllowed` when the model is revoked.
     `record_as` turns a result, or each chunk of a stream, into what is recorded: for example `summarize_array`.
+    `input_as` turns each argument into what is hashed: for example `hash_arrays`, which is much faster for large arrays.
     """
     if record_as is not None and not callable(record_as):  # Any keyword can be a context key.
         context["record_as"], record_as = record_as, None
+    if input_as is not None and not callable(input_as):
+        context["input_as"], input_as = input_as, None
 
     def decorate(function: Callable[P, R]) -> Callable[P, R]:
         signature = inspect.signature(function)
@@ -163,6 +179,8 @@ def audited(
         def call(*args: P.args, **kwargs: P.kwargs) -> Call:
             arguments = signature.bind(*args, **kwargs).arguments
             arguments.pop("self", None)
+            if input_as:
+                arguments.update({name: input_as(value) for name, value in arguments.items()})
             about = {"request": request(*args, **kwargs), "person": person(*args, **kwargs), "input": arguments}
             audited_call = Call(subject, "model", context, "run" if on_failure == "spool" else "raise", **about)
             audited_call._record_as = record_as
@@ -210,6 +228,11 @@ def audited(
 def last_request() -> Any:
     """Returns the request of the last call in this thread or task, for `follow_up`."""
     return _last_request.get()
+
+
+def last_record_hash() -> str | None:
+    """Returns the hash of the record of the last call in this thread or task. See `Call.record_hash`."""
+    return _last_hashes.get([None])[0]
 
 
 def follow_up(request: object, /, **what: object) -> None:

@@ -1,7 +1,21 @@
-"""A short record of a large array."""
+"""Short records of large arrays."""
 
+from collections.abc import Mapping
 from hashlib import sha256
 from typing import Any
+
+
+def hash_arrays(value: Any) -> Any:
+    """Replaces each numeric array in a value by its `shape`, its `dtype` and the `sha256` of its bytes in C order.
+
+    It looks into lists, tuples and mappings. Data frames stay as they are, because their labels matter.
+    """
+    if isinstance(value, Mapping):
+        return {key: hash_arrays(item) for key, item in value.items()}
+    if isinstance(value, (list, tuple)):
+        return [hash_arrays(item) for item in value]
+    array = None if hasattr(type(value), "columns") or hasattr(type(value), "iloc") else _numeric(value)
+    return value if array is None or array.ndim == 0 else _signature(array)
 
 
 def summarize_array(values: Any, threshold: float = 0.5) -> Any:
@@ -9,15 +23,22 @@ def summarize_array(values: Any, threshold: float = 0.5) -> Any:
 
     `sha256` covers the bytes in C order, and `positive_fraction` is the share of values above `threshold`.
     """
-    array = values.detach().cpu() if hasattr(values, "detach") else values
-    array = array.__array__() if hasattr(array, "__array__") else None
-    if array is None or array.dtype.kind not in "biuf":
+    array = _numeric(values)
+    if array is None:
         return values
-    return {
-        "shape": list(array.shape),
-        "dtype": str(array.dtype),
-        "sha256": sha256(array.tobytes()).hexdigest(),
+    return _signature(array) | {
         "mean_confidence": float(array.mean()) if array.size else None,
         "positive_fraction": int((array > threshold).sum()) / array.size if array.size else None,
         "threshold": threshold,
     }
+
+
+def _numeric(value: Any) -> Any:
+    array = value.detach().cpu() if hasattr(value, "detach") else value
+    array = array.__array__() if hasattr(array, "__array__") else None
+    return array if array is not None and array.dtype.kind in "biuf" else None
+
+
+def _signature(array: Any) -> dict[str, Any]:
+    content = array.data if array.flags.c_contiguous else array.tobytes()
+    return {"shape": list(array.shape), "dtype": str(array.dtype), "sha256": sha256(content).hexdigest()}

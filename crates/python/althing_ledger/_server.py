@@ -5,16 +5,21 @@ import os
 import socket
 import ssl
 from contextlib import closing, suppress
+from hashlib import sha256
 from http.client import HTTPConnection, HTTPException, HTTPSConnection, InvalidURL
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote, urlsplit
+
+from ._private import NotStarted, PrivateServer
 
 TIMEOUT = 2.0
 """The longest wait for the server, in seconds."""
 
 _answered: set[str] = set()
 """The addresses at which this process has reached an Althing server."""
+
+_private: PrivateServer | None = None
 
 
 class NotAllowed(PermissionError):
@@ -29,14 +34,50 @@ class Rejected(Unreachable):
     """No decision, but no plain outage either, so the model must not run."""
 
 
-def state_directory(purpose: str) -> Path:
+def use_ledger(directory: str | os.PathLike[str] | None) -> None:
+    """Uses a ledger directory instead of `ALTHING_URL`, or with `None` stops doing so.
+
+    The package runs `althing serve` on it, for this user only, until the last process that uses it ends.
+    Call this at start-up; any number of workers may. Raises `Unreachable` if the ledger cannot be opened.
+    """
+    global _private
+    previous = _private
+    if directory is None:
+        _private = None
+    else:
+        ledger = Path(directory).expanduser().resolve()
+        try:
+            _private = PrivateServer(ledger, _state() / "private" / sha256(bytes(ledger)).hexdigest())
+        except OSError as error:
+            raise Rejected(f"set ALTHING_STATE to a writable directory: {error}") from error
+    if previous:
+        previous.close()
+    _endpoint()
+
+
+def _state() -> Path:
     state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
-    state = os.environ.get("ALTHING_STATE") or os.path.join(state, "althing")
-    return Path(state, purpose, quote(address(), safe=""))
+    return Path(os.environ.get("ALTHING_STATE") or os.path.join(state, "althing"))
+
+
+def state_directory(purpose: str) -> Path:
+    name = sha256(bytes(_private.ledger)).hexdigest() if _private else quote(address(), safe="")
+    return _state() / purpose / name
 
 
 def address() -> str:
-    return os.environ.get("ALTHING_URL", "http://127.0.0.1:8460").rstrip("/")
+    """Names the server. A private one goes by its ledger, because its port changes."""
+    return str(_private.ledger) if _private else os.environ.get("ALTHING_URL", "http://127.0.0.1:8460").rstrip("/")
+
+
+def _endpoint() -> tuple[str, str]:
+    """Returns the server's URL and the token for it."""
+    if not _private:
+        return address(), os.environ.get("ALTHING_TOKEN", "").strip()
+    try:
+        return _private.endpoint()
+    except (NotStarted, OSError) as error:
+        raise Rejected(f"the ledger in {address()} cannot be used: {error}") from error
 
 
 def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
@@ -84,12 +125,13 @@ def _ambiguous(message: str) -> Unreachable:
 
 
 def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
-    url = urlsplit(address())
+    location, token = _endpoint()
+    url = urlsplit(location)
     if not url.hostname or url.scheme not in ("http", "https"):
         raise InvalidURL(f"found {address()!r}")
     connect = HTTPSConnection if url.scheme == "https" else HTTPConnection
     headers = {"Content-Type": "application/json"}
-    if token := os.environ.get("ALTHING_TOKEN", "").strip():
+    if token:
         if not (token.isascii() and token.isprintable()):  # The error of http.client would quote the token.
             raise Rejected("ALTHING_TOKEN: expected only the token, in printable ASCII on one line")
         headers |= {"X-Althing-Token": token} if target.startswith("/v1/gate") else {"Authorization": f"Bearer {token}"}

@@ -24,23 +24,26 @@ class Refused(Exception):
     """The server's no to a record, which will never be taken as it is."""
 
 
-def send(target: str, line: str) -> None:
-    """Records a line of a log. It is durable afterwards."""
+def send(target: str, line: str) -> str | None:
+    """Records a line of a log durably, and returns the record's hash unless the server is too old to tell."""
     answer = ask("POST", target, line)
     if "recorded" not in answer:
         raise Refused(answer.get("detail"))
+    return answer.get("last_hash")
 
 
-def send_or_keep(target: str, line: str, problem: Exception | None = None) -> None:
-    """Records a line, or keeps it on disk: at once, if the server is known to have a problem."""
+def send_or_keep(target: str, line: str, problem: Exception | None = None) -> str | None:
+    """As `send`, but keeps the line on disk if that fails: at once, if the server is known to have a problem."""
     if problem is None:
         try:
-            send(target, line)
-            return deliver_meanwhile()
+            record_hash = send(target, line)
+            deliver_meanwhile()
+            return record_hash
         except (Unreachable, Refused) as error:
             problem = error
     _keep(target, line)
     log.warning("A record was spooled to disk: %s", problem)
+    return None
 
 
 def deliver() -> int:

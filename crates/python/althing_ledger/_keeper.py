@@ -1,0 +1,61 @@
+"""Runs `althing serve` for as long as any process uses it. `_private` starts this file as a script.
+
+It prints "ready", or why the server did not start, and then closes its output.
+"""
+
+import fcntl
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+from threading import Thread
+
+
+def main(program: str, ledger: str, directory: Path) -> None:
+    def command(*arguments: str) -> list[str]:
+        return [program, *arguments, "--ledger", ledger, "--no-input", "--json"]
+
+    created = subprocess.run(command("token", "create", "python-private", "--scope", "record"), capture_output=True)
+    if created.returncode != 0:
+        sys.exit(_message(created.stdout + created.stderr))
+    token = json.loads(created.stdout)
+    try:
+        serve = command("serve", "--listen", "127.0.0.1:0", "--access", "tokens", "--log", "warn")
+        # The server inherits the lock, so the address is valid exactly as long as the lock is held.
+        with open(directory / "address", "w") as address, open(directory / "log", "wb") as log:
+            fcntl.flock(address, fcntl.LOCK_EX)
+            server = subprocess.Popen(serve, stdout=subprocess.PIPE, stderr=log, pass_fds=[address.fileno()])
+            report = server.stdout.readline() if server.stdout else b""
+            if b'"url"' not in report:
+                server.wait()
+                sys.exit(_message(report + (directory / "log").read_bytes()))
+            address.write(f"{json.loads(report)['url']} {token['secret']}\n")
+        print("ready", flush=True)
+        with open(os.devnull, "w") as nowhere:
+            os.dup2(nowhere.fileno(), sys.stdout.fileno())
+            os.dup2(nowhere.fileno(), sys.stderr.fileno())
+        Thread(target=_stop_when_unused, args=(server, directory), daemon=True).start()
+        server.wait()
+    finally:
+        subprocess.run(command("token", "revoke", token["id"]), capture_output=True)
+
+
+def _stop_when_unused(server: "subprocess.Popen[bytes]", directory: Path) -> None:
+    # The lock stays until this process ends, so a new user waits for the shutdown.
+    fcntl.flock(os.open(directory / "users", os.O_RDWR), fcntl.LOCK_EX)
+    server.terminate()
+
+
+def _message(output: bytes) -> str:
+    text = output.decode(errors="replace").strip()
+    try:
+        error = json.loads(text.splitlines()[-1])["error"]
+        return "; ".join(str(error[name]) for name in ("message", "hint") if error.get(name)) or text
+    except (ValueError, LookupError, TypeError):
+        return text
+
+
+# The caller reaps the parent at once, so it is never left with a zombie.
+if __name__ == "__main__" and os.fork() == 0:
+    main(sys.argv[1], sys.argv[2], Path(sys.argv[3]))

@@ -1,0 +1,197 @@
+"""A program that names a ledger directory and starts no server."""
+
+import asyncio
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from hashlib import sha256
+from pathlib import Path
+from urllib.error import HTTPError
+from urllib.request import urlopen
+
+import numpy
+import pytest
+from conftest import Ledger
+
+import althing_ledger as althing
+from althing_ledger import _server, _spool
+
+RANDOM = numpy.random.default_rng(7)
+TILE, MASK = RANDOM.random((4, 16, 16), dtype=numpy.float32), RANDOM.random((16, 16), dtype=numpy.float32)
+
+WORKER = """
+import os, sys
+import althing_ledger as althing
+althing.use_ledger(sys.argv[1])
+predict = althing.audited("forest", on_failure="raise")(lambda number: number)
+child = os.fork()
+for number in range(5):
+    predict(number)
+    os.write(1, f"{althing.last_record_hash()}\\n".encode())
+if child:
+    sys.exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+"""
+
+
+def segmenter(version="1"):
+    options = {"input_as": althing.hash_arrays, "record_as": althing.summarize_array, "on_failure": "raise"}
+    return althing.audited("forest", version=version, **options)(lambda tile: MASK)
+
+
+def wait_for(condition):
+    for _ in range(6_000):
+        if condition():
+            return
+        time.sleep(0.01)
+    raise TimeoutError
+
+
+@pytest.fixture(scope="module")
+def template(tmp_path_factory):
+    ledger = Ledger(tmp_path_factory.mktemp("template"))
+    ledger.grant("authorize-model", "forest")
+    return ledger
+
+
+@pytest.fixture
+def own(template, tmp_path, monkeypatch):
+    """A ledger without records, in use as a directory. Nothing listens at `ALTHING_URL`."""
+    ledger = Ledger.__new__(Ledger)
+    ledger.directory = Path(shutil.copytree(template.directory, tmp_path / "copy"))
+    monkeypatch.setenv("PATH", f"{Path(os.environ.get('ALTHING', 'althing')).parent}:{os.environ['PATH']}")
+    monkeypatch.setenv("ALTHING_URL", f"http://{template.address}")
+    monkeypatch.setenv("ALTHING_STATE", str(tmp_path / "state"))
+    monkeypatch.setenv("ALTHING_KEYS", str(ledger.directory / "keys"))
+    althing.use_ledger(ledger.directory / "ledger")
+    yield ledger
+    stop(ledger)
+
+
+def stop(ledger):
+    """Waits until the server has ended and its token is revoked."""
+    althing.use_ledger(None)
+    wait_for(lambda: not processes(ledger))
+
+
+def processes(ledger, word=""):
+    listed = subprocess.run(["ps", "-A", "-ww", "-o", "pid,args"], stdout=subprocess.PIPE, text=True).stdout
+    return [int(line.split()[0]) for line in listed.splitlines() if str(ledger.directory) in line and word in line]
+
+
+def segment_file(ledger):
+    return ledger.directory / "ledger/records/ledger/00000000000000000001.jsonl"
+
+
+def chain(ledger):
+    return [json.loads(line) for line in segment_file(ledger).read_text().splitlines()]
+
+
+def test_the_first_record_follows_a_hash_of_zeros(own):
+    segmenter()(TILE)
+    [line] = chain(own)
+    assert (line["prev_hash"], line["entry_hash"]) == ("0" * 64, althing.last_record_hash())
+
+
+def test_each_record_names_the_hash_that_the_call_before_it_returned(own):
+    returned = []
+    for version in "112":
+        segmenter(version)(TILE)
+        returned.append(althing.last_record_hash())
+    assert [line["prev_hash"] for line in chain(own)[1:]] == returned[:2]
+    assert json.loads(own.run("records", "verify"))["head"] == returned[2]
+
+
+def test_an_altered_version_fails_verification(own):
+    segmenter("1")(TILE)
+    segmenter("2")(TILE)
+    stop(own)
+    segment_file(own).write_text(segment_file(own).read_text().replace('"version":"1"', '"version":"9"'))
+    with pytest.raises(subprocess.CalledProcessError) as failure:
+        own.run("records", "verify")
+    assert failure.value.returncode == 10
+
+
+def test_a_later_run_continues_the_chain(own):
+    segmenter()(TILE)
+    first = althing.last_record_hash()
+    stop(own)
+    althing.use_ledger(own.directory / "ledger")
+    segmenter()(TILE)
+    assert [line["prev_hash"] for line in chain(own)] == ["0" * 64, first]
+
+
+def test_a_function_records_into_the_chosen_directory_without_any_logger_object(own):
+    assert segmenter("unet-3")(TILE) is MASK
+    [record] = own.records()
+    assert (record["version"], record["judgement"]["reason"]) == ("unet-3", "granted")
+    signature = {"shape": [4, 16, 16], "dtype": "float32", "sha256": sha256(TILE.tobytes()).hexdigest()}
+    assert record["input"] == sha256(json.dumps({"tile": signature}).encode()).hexdigest()
+
+
+def test_dictionaries_work_as_input_and_output(own):
+    althing.audited("forest", input_as=althing.hash_arrays)(lambda area: {"lost_km2": 12.5})({"west": -3, "year": 2026})
+    [record] = own.records()
+    assert json.loads(record["output"]) == {"lost_km2": 12.5}
+    assert record["input"] == sha256(b'{"area": {"west": -3, "year": 2026}}').hexdigest()
+
+
+def test_workers_share_one_server_and_one_chain(own):
+    stop(own)
+    command = [sys.executable, "-c", WORKER, str(own.directory / "ledger")]
+    workers = [subprocess.Popen(command, stdout=subprocess.PIPE, text=True) for _ in range(3)]
+    returned = [line for worker in workers for line in worker.communicate()[0].split()]
+    assert [worker.returncode for worker in workers] == [0, 0, 0]
+    assert len(returned) == 30
+    assert sorted(returned) == sorted(line["entry_hash"] for line in chain(own))
+
+
+def test_a_killed_server_is_replaced_and_strangers_are_refused(own):
+    [server] = processes(own, " serve ")
+    os.kill(server, signal.SIGKILL)
+    wait_for(lambda: not processes(own))
+    segmenter()(TILE)
+    assert len(chain(own)) == 1
+    with pytest.raises(HTTPError, match="401"):
+        urlopen(f"{_server._endpoint()[0]}/v1/status")
+
+
+def test_nothing_runs_without_a_ledger_or_a_grant(own, tmp_path):
+    with pytest.raises(althing.NotAllowed):
+        althing.audited("unknown")(pytest.fail)()
+    with pytest.raises(althing.Unreachable, match="althing init"):
+        althing.use_ledger(tmp_path / "typo")
+    with pytest.raises(althing.Unreachable):
+        althing.audited("forest")(pytest.fail)()
+
+
+def test_a_coroutine_returns_its_hash_and_keeps_an_id_with_spaces(own):
+    @althing.audited("forest", request=lambda: "north plot")
+    async def predict():
+        return 1
+
+    async def call():
+        await predict()
+        return althing.last_record_hash()
+
+    assert asyncio.run(call()) == chain(own)[0]["entry_hash"]
+    assert own.records()[0]["request"] == "north plot"
+
+
+def test_a_spooled_record_does_not_bring_back_a_forgotten_person(own, monkeypatch):
+    predict = althing.audited("forest", person=lambda: "Ana")(lambda: "finding")
+    predict()
+    with monkeypatch.context() as outage:
+        outage.setattr(_spool, "ask", lambda *_: (_ for _ in ()).throw(althing.Unreachable()))
+        predict()
+    assert althing.last_record_hash() is None
+    own.run("records", "forget", "Ana")
+    assert althing.deliver() == 0
+    assert own.records()[-1]["erased"] and own.records("--person", "Ana") == []
+
+
+def test_an_array_has_one_hash_in_any_memory_layout():
+    assert althing.hash_arrays([TILE.T]) == althing.hash_arrays((TILE.T.copy(),)) != althing.hash_arrays([TILE])
