@@ -4,7 +4,7 @@ use std::io::Read;
 use std::sync::Arc;
 
 use althing::records::{LogForm, LogOptions, RecordKind};
-use althing_logs::{Format, Rows, Table};
+use althing_logs::{Format, Rows, Table, Workbook};
 use serde_json::Value;
 
 /// One log of each format.
@@ -73,6 +73,15 @@ pub fn run(bytes: &[u8]) -> bool {
             table
                 .rows()
                 .all(|(_, cells)| cells.len() == table.columns().len())
+        );
+    }
+    for (_, rows) in Workbook::read(bytes)
+        .map(Workbook::into_sheets)
+        .unwrap_or_default()
+    {
+        assert!(
+            rows.iter()
+                .all(|(row, cells)| *row > 0 && !cells.is_empty())
         );
     }
     Rows::decode(bytes, Format::Auto, &options).is_ok()

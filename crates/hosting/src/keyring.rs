@@ -41,3 +41,22 @@ pub(crate) fn refresh(
     }
     Ok(())
 }
+
+/// Changes to the host's key if it is here, as after hosting has passed to another member on this machine.
+pub(crate) fn follow_host(
+    key: &mut Option<JournaledKey>,
+    keys: Option<&KeyStore>,
+    state: &State,
+) -> Result<(), CopyError> {
+    let host = state
+        .members
+        .present(state.host.node)
+        .and_then(|host| host.head_key());
+    if let (Some(held), Some(keys), Some(host)) = (&key, keys, host)
+        && held.key.public_key() != host
+        && let Some(stored) = MachineKey::of(keys, host)?
+    {
+        *key = Some(stored.open()?);
+    }
+    Ok(())
+}

@@ -26,6 +26,7 @@ mod spans;
 mod stream;
 mod table;
 mod text;
+mod workbook;
 mod zone;
 
 pub use body::Rows;
@@ -34,6 +35,7 @@ pub use error::LogError;
 pub use importer::{ImportReport, Importer};
 pub use table::Table;
 pub use text::unicode_text;
+pub use workbook::Workbook;
 pub use zone::Zone;
 
 type Result<T = ()> = std::result::Result<T, LogError>;

@@ -3,20 +3,19 @@
 //! A link only lets its holder offer a key. Joining still takes a confirmed fingerprint and a vote.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::side_file::SideFile;
 use althing::ledger::signing::ClaimedKey;
 use althing::rules::statements::MemberKeys;
-use althing::storage::files;
+use althing::values::label::Name;
 use althing::values::slug::Slug;
 use althing::{Digest, MlDsaVerifier, NodeId, State, Timestamp};
-
-const VERSION: u32 = 1;
-const MODE: u32 = 0o600;
-const MAX_BYTES: u64 = 64 << 20;
+use althing_views::board::names::{Names, PersonName};
+use althing_views::forms::ProposalForm;
 
 #[derive(Debug, thiserror::Error)]
 pub enum InvitationError {
@@ -60,13 +59,23 @@ impl InvitationError {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Invitation {
     pub(crate) name: Slug,
+    #[serde(default)]
+    pub(crate) display_name: Option<Name>,
     /// The member whose lost key it replaces.
     pub(crate) replaces: Option<NodeId>,
     pub(crate) expires_at: Timestamp,
     /// What the invitee sent.
     pub(crate) keys: Option<MemberKeys>,
     /// The hash of the link's secret.
-    sha256: Digest,
+    pub(crate) sha256: Digest,
+}
+
+/// The first 96 bits of a hash, in groups to read aloud.
+pub(crate) fn spoken(digest: &Digest) -> String {
+    let groups = digest.as_bytes()[..12]
+        .chunks(2)
+        .map(|pair| format!("{:02x}{:02x}", pair[0], pair[1]));
+    groups.collect::<Vec<_>>().join(" ")
 }
 
 impl Invitation {
@@ -81,11 +90,7 @@ impl Invitation {
             keys.voting_key,
             keys.machine_key
         ]);
-        let digest = Digest::of(claim.to_string().as_bytes());
-        let groups = digest.as_bytes()[..12]
-            .chunks(2)
-            .map(|pair| format!("{:02x}{:02x}", pair[0], pair[1]));
-        Some(groups.collect::<Vec<_>>().join(" "))
+        Some(spoken(&Digest::of(claim.to_string().as_bytes())))
     }
 
     pub(crate) fn key(&self) -> Option<Digest> {
@@ -98,6 +103,17 @@ impl Invitation {
             .is_some_and(|keys| state.members.knows_key(&keys.voting_key))
     }
 
+    pub(crate) fn shown_name(&self) -> &str {
+        self.display_name
+            .as_ref()
+            .map_or(self.name.as_str(), Name::as_str)
+    }
+
+    /// Whether it brought this member here, whatever key they have by now.
+    pub(crate) fn brought(&self, member: NodeId, state: &State) -> bool {
+        self.keys.as_ref().is_some_and(|keys| keys.node == member) && self.is_admitted(state)
+    }
+
     fn is_pending_for(&self, name: &Slug, state: &State) -> bool {
         self.name == *name && !self.is_admitted(state)
     }
@@ -107,16 +123,15 @@ impl Invitation {
     }
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 struct Content {
-    version: u32,
     invitations: Vec<Invitation>,
 }
 
 /// The invitations of one installation, at one time.
 #[derive(Debug)]
 pub struct Invitations<'a> {
-    path: PathBuf,
+    file: SideFile,
     state: &'a State,
     now: Timestamp,
 }
@@ -124,7 +139,7 @@ pub struct Invitations<'a> {
 impl<'a> Invitations<'a> {
     pub fn new(dir: &Path, state: &'a State, now: Timestamp) -> Self {
         Self {
-            path: files::resolve(dir).join("invitations.json"),
+            file: SideFile::new(dir, "invitations.json"),
             state,
             now,
         }
@@ -132,30 +147,51 @@ impl<'a> Invitations<'a> {
 
     /// Accepted invitations never expire: they also say which members belong to this server.
     pub(crate) fn list(&self) -> Result<Vec<Invitation>, InvitationError> {
-        let Some(text) = files::read_if_there(&self.path, MAX_BYTES)? else {
-            return Ok(Vec::new());
-        };
-        let Content {
-            version,
-            mut invitations,
-        } = serde_json::from_str(&text).map_err(io::Error::from)?;
-        if version != VERSION {
-            return Err(
-                io::Error::other(format!("version {version} needs a newer Althing")).into(),
-            );
-        }
+        let Content { mut invitations } = self.file.read()?.unwrap_or_default();
         invitations
             .retain(|invitation| invitation.keys.is_some() || self.now < invitation.expires_at);
         Ok(invitations)
     }
 
-    /// Returns the path of a new link. An earlier invitation for the same name stops working.
+    /// The group's names, with those under which its founders were invited. A damaged file only loses the latter.
+    pub fn names(&self) -> Names<'a> {
+        let admitted = self
+            .list()
+            .unwrap_or_default()
+            .into_iter()
+            .filter(|invitation| {
+                invitation.replaces.is_none() && invitation.is_admitted(self.state)
+            });
+        Names::of(self.state).with_people(admitted.filter_map(|invitation| {
+            Some((invitation.keys?.node, invitation.display_name?.to_string()))
+        }))
+    }
+
+    /// As [`invite`](Self::invite), without a display name.
     pub fn create(
         &self,
         name: &Slug,
         replaces_key: bool,
         expires_at: Timestamp,
     ) -> Result<String, InvitationError> {
+        self.invite(
+            &PersonName {
+                name: name.clone(),
+                display_name: None,
+            },
+            replaces_key,
+            expires_at,
+        )
+    }
+
+    /// Returns the path of a new link. An earlier invitation for the same name stops working.
+    pub fn invite(
+        &self,
+        person: &PersonName,
+        replaces_key: bool,
+        expires_at: Timestamp,
+    ) -> Result<String, InvitationError> {
+        let name = &person.name;
         let replaces = match (self.state.members.named(name.as_str()), replaces_key) {
             (Some(_), false) => return Err(InvitationError::NameTaken(name.clone())),
             (None, true) => return Err(InvitationError::NoMember(name.clone())),
@@ -166,6 +202,7 @@ impl<'a> Invitations<'a> {
             all.retain(|earlier| !earlier.is_pending_for(name, self.state));
             all.push(Invitation {
                 name: name.clone(),
+                display_name: person.display_name.clone(),
                 replaces,
                 expires_at,
                 keys: None,
@@ -235,19 +272,33 @@ impl<'a> Invitations<'a> {
         })
     }
 
-    fn change(
+    /// The proposal to admit the invitee, if `typed` is their fingerprint.
+    pub fn admission(&self, name: &Slug, typed: &str) -> Result<ProposalForm, InvitationError> {
+        let form = ProposalForm::admit(self.state, &self.confirm(name, typed)?);
+        let invitation = self
+            .list()?
+            .into_iter()
+            .find(|invitation| invitation.is_pending_for(name, self.state));
+        Ok(
+            match invitation
+                .filter(|invitation| invitation.replaces.is_none())
+                .and_then(|invitation| invitation.display_name)
+            {
+                Some(shown) => form
+                    .and("title", format!("Admit {shown}"))
+                    .and("display_name", shown),
+                None => form,
+            },
+        )
+    }
+
+    pub(crate) fn change(
         &self,
         change: impl FnOnce(&mut Vec<Invitation>) -> Result<(), InvitationError>,
     ) -> Result<(), InvitationError> {
-        let lock = files::open_lock(&self.path.with_extension("lock"), MODE)?;
-        lock.lock()?;
+        let _lock = self.file.lock()?;
         let mut invitations = self.list()?;
         change(&mut invitations)?;
-        let text = json!(Content {
-            version: VERSION,
-            invitations
-        })
-        .to_string();
-        Ok(files::replace(&self.path, MODE, text.as_bytes())?)
+        Ok(self.file.write(&Content { invitations })?)
     }
 }

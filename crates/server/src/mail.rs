@@ -18,16 +18,18 @@ use tokio::time::{sleep, timeout};
 
 use crate::error::HttpError;
 use crate::group::Moment;
+use crate::invitations::Invitations;
 use crate::service::Service;
 use althing::rules::action::FreezeTarget;
 use althing::storage::files;
 use althing::values::time::Seconds;
 use althing::{Action, State};
-use althing_views::board::progress;
-use althing_views::feeds;
+use althing_views::board::card::Card;
+use althing_views::board::names::Names;
 use althing_views::pages::LinkStyle;
 use althing_views::status::{StatusItem, StatusSection, StatusSubject, StatusView};
 use althing_views::text::escaped;
+use althing_views::{SettledState, feeds};
 
 /// The people who get mail, and the program that sends it.
 #[derive(Debug, Clone)]
@@ -105,13 +107,13 @@ impl MailSettings {
             file => serde_json::from_reader(file?).ok(),
         };
         let mut known = BTreeSet::new();
-        let mut sections = status.sections();
+        let mut sections = status.sections_in(&state);
         for section in &mut sections {
             let (title, is_first) = (section.title, told.is_none());
             section.items.retain(|item| {
                 let id = told_as(title, item, &status);
                 // Whoever asks for mail today need not hear what was decided before.
-                let is_old = is_first && item.is_over(status.at);
+                let is_old = is_first && title != StatusSection::REVIEWS && item.is_over(status.at);
                 let is_known = told.as_ref().is_some_and(|it| it.contains(&id));
                 known.insert(id);
                 !is_old && !is_known
@@ -135,12 +137,18 @@ impl MailSettings {
         Ok(())
     }
 
-    fn message(&self, state: &State, sections: &[StatusSection], service: &Service) -> String {
+    fn message(
+        &self,
+        state: &SettledState<'_>,
+        sections: &[StatusSection],
+        service: &Service,
+    ) -> String {
+        let names = Invitations::new(&service.dir, state, state.at).names();
         let counts = sections.iter();
         let counts = counts.map(|it| format!("{} ({})", it.title, it.items.len()));
         let items = sections.iter().flat_map(|section| &section.items);
         let freezes: BTreeSet<String> = items
-            .filter_map(|item| freeze_headline(state, item))
+            .filter_map(|item| freeze_headline(state, &names, item))
             .collect();
         let is_urgent = !freezes.is_empty();
         let subject = if is_urgent {
@@ -156,19 +164,17 @@ impl MailSettings {
         for section in sections {
             let _ = writeln!(text, "{}\n", section.title);
             for item in &section.items {
-                let _ = writeln!(
-                    text,
-                    "{}\n{}",
-                    escaped(&item.sentence),
-                    escaped(&item.lasting_note())
-                );
-                if let StatusSubject::Proposal(id) = item.subject
-                    && let Some(status) = state
-                        .proposals
-                        .get(id)
-                        .and_then(|proposal| progress::freeze_status(state, proposal))
-                {
-                    let _ = writeln!(text, "{status}");
+                let proposal = match item.subject {
+                    StatusSubject::Proposal(id) => state.proposals.get(id),
+                    _ => None,
+                };
+                // Of a freeze in force, the item says when it ends, and the card why it began.
+                if proposal.is_none() || section.is_urgent {
+                    let _ = writeln!(text, "{}", escaped(&names.plain(&item.sentence)));
+                    let _ = writeln!(text, "{}", escaped(&item.lasting_note()));
+                }
+                if let Some(proposal) = proposal {
+                    text += &Card::of(state, &names, proposal).text();
                 }
                 if let Some(link) = service.url.of(&item.subject.link(LinkStyle::Paths)) {
                     let _ = writeln!(text, "{link}");
@@ -231,7 +237,7 @@ impl MailSettings {
 }
 
 /// The subject line for a freeze that is proposed or in force.
-fn freeze_headline(state: &State, item: &StatusItem) -> Option<String> {
+fn freeze_headline(state: &State, names: &Names<'_>, item: &StatusItem) -> Option<String> {
     let StatusSubject::Proposal(id) = item.subject else {
         return None;
     };
@@ -240,8 +246,8 @@ fn freeze_headline(state: &State, item: &StatusItem) -> Option<String> {
         return None;
     };
     let name = match target {
-        FreezeTarget::Everything => "everything",
-        FreezeTarget::Subject(subject) => subject.as_str(),
+        FreezeTarget::Everything => "everything".to_owned(),
+        FreezeTarget::Subject(subject) => names.system(subject.as_str()),
     };
     if proposal.ended.is_none() {
         return Some(format!("vote on freezing {name}"));

@@ -45,6 +45,13 @@ impl PublicUrl {
         self.url.starts_with("https:")
     }
 
+    /// The scheme, host and port, as browsers state them.
+    pub(crate) fn origin(&self) -> Option<&str> {
+        self.url
+            .strip_suffix(&self.prefix)
+            .filter(|origin| !origin.is_empty())
+    }
+
     /// The whole address of a path; nothing where it isn't known.
     pub(crate) fn of(&self, path: &str) -> Option<String> {
         (!self.url.is_empty()).then(|| format!("{}{path}", self.url))

@@ -15,6 +15,7 @@ use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
 use althing::{Command, Decision, Entry, LedgerError, ProposalId, State, Timestamp};
+use althing_views::board::hosting::HostNeeded;
 use althing_views::proposals::ProposalView;
 use althing_views::summary::EventSummary;
 use althing_views::{SettledState, View};
@@ -78,6 +79,14 @@ async fn record(asker: &Asker, commands: Vec<Command>) -> Answer {
     let mut about: Vec<ProposalId> = commands.iter().filter_map(proposal_of).collect();
     about.sort_unstable();
     about.dedup();
+    if let Some(view) = asker.service.ledger.last_view() {
+        let checked = commands
+            .iter()
+            .try_for_each(|command| HostNeeded::check(&view.state, command));
+        checked.map_err(|refusal| {
+            HttpError::conflict(HostNeeded::CODE, refusal).hint(HostNeeded::HINT)
+        })?;
+    }
     let answers = asker.service.submit(commands).await?;
     let taken = answers.iter().filter(|answer| answer.is_ok()).count();
     let mut recorded = Vec::new();

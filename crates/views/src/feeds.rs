@@ -2,6 +2,8 @@
 
 use maud::{PreEscaped, html};
 
+use crate::board::names::Names;
+use crate::board::register::Review;
 use crate::pages::LinkStyle;
 use crate::status::{StatusItem, StatusSection, StatusView};
 use crate::text::{escaped, time};
@@ -10,7 +12,7 @@ use althing::{LedgerId, State, Timestamp};
 /// A feed with an entry for each item.
 #[must_use]
 pub fn atom(status: &StatusView, state: &State) -> String {
-    let sections = status.sections();
+    let sections = status.sections_in(state);
     let feed = html! {
         (PreEscaped("<?xml version=\"1.0\" encoding=\"utf-8\"?>"))
         feed xmlns="http://www.w3.org/2005/Atom" {
@@ -33,7 +35,7 @@ pub fn atom(status: &StatusView, state: &State) -> String {
     feed.into_string()
 }
 
-/// A calendar with everything that ends.
+/// A calendar with everything that ends, and every review date.
 #[must_use]
 pub fn calendar(status: &StatusView, state: &State) -> String {
     let mut lines = vec![
@@ -56,6 +58,24 @@ pub fn calendar(status: &StatusView, state: &State) -> String {
                 value(&format!("{}: {}", section.title, item.sentence))
             ),
             format!("DESCRIPTION:{}", value(&item.lasting_note())),
+            "END:VEVENT".to_owned(),
+        ]);
+    }
+    let names = Names::of(state);
+    for review in Review::all(state, status.at, Timestamp::MAX) {
+        let name = names.system(review.subject.as_str());
+        let state_of_it = if review.is_overdue(status.at) {
+            "Review overdue"
+        } else {
+            "Review due"
+        };
+        lines.extend([
+            "BEGIN:VEVENT".to_owned(),
+            format!("UID:urn:x-althing:{}:review:{}", state.ledger, review.grant),
+            format!("DTSTAMP:{}", instant(status.at)),
+            format!("DTSTART;VALUE=DATE:{:.8}", instant(review.date)),
+            format!("SUMMARY:{}", value(&format!("{state_of_it}: {name}"))),
+            format!("DESCRIPTION:{}", value(&review.item(status.at).remark)),
             "END:VEVENT".to_owned(),
         ]);
     }

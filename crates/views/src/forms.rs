@@ -12,7 +12,8 @@ pub use fields::{FieldInput, FormField, fields, invitation};
 use super::authorizations::GrantView;
 use super::pages::links;
 use crate::board::facts::{self, SystemFacts};
-use crate::board::import::subject_of;
+use crate::board::register::{approved_facts, same_again};
+use crate::board::subjects::subject_of;
 use crate::input;
 use crate::uses::date;
 use althing::ledger::signing::{ClaimedKey, ProposalDraft};
@@ -121,12 +122,18 @@ impl ProposalForm {
     /// # Errors
     /// [`FormProblem`] with the first field that can't be read.
     pub fn draft(&self) -> Result<ProposalDraft, FormProblem> {
-        Ok(ProposalDraft {
+        let mut draft = ProposalDraft {
             action: self.action()?,
             title: self.need("title")?,
             description: self.read::<Prose>("description")?.unwrap_or_default(),
             parameters: facts::parameters(&self.facts()?, &self.citations()?),
-        })
+        };
+        if self.kind.grants().is_none()
+            && let Some(name) = self.read("display_name")?
+        {
+            facts::set_member_name(&mut draft.parameters, &name);
+        }
+        Ok(draft)
     }
 
     /// Like [`draft`](Self::draft), but refuses to freeze or revoke a name that the group does not know.
@@ -134,7 +141,17 @@ impl ProposalForm {
     /// # Errors
     /// [`FormProblem`] with the first field that can't be used.
     pub fn draft_in(&self, state: &State) -> Result<ProposalDraft, FormProblem> {
-        let draft = self.draft()?;
+        let mut draft = self.draft()?;
+        // The rules know no display names and refuse an empty change, so the member's name is restated.
+        if let Action::ChangeNode(change) = &mut draft.action
+            && change.is_empty()
+            && !self.value("display_name").is_empty()
+        {
+            change.name = state
+                .members
+                .get(change.node)
+                .map(|member| member.name.clone());
+        }
         let (field, subject) = match (&draft.action, draft.action.revokes()) {
             (
                 Action::EmergencyFreeze {
@@ -171,10 +188,10 @@ impl ProposalForm {
         let is_respelled =
             self.kind.grants().is_some() && !self.subject()?.as_str().ends_with(typed);
         Ok(SystemFacts {
-            name: if is_respelled {
-                typed.to_owned()
-            } else {
-                String::new()
+            name: match self.value("display_name") {
+                "" if is_respelled => typed.to_owned(),
+                name if self.kind.grants().is_some() => name.to_owned(),
+                _ => String::new(),
             },
             owner: self.value("owner").to_owned(),
             purpose: self.value("purpose").to_owned(),
@@ -351,6 +368,49 @@ impl ProposalForm {
             ("title", format!("Renew {}", terms.subject)),
         ];
         Self::with(Self::allow(grant.kind, &terms.subject).kind, values)
+    }
+
+    /// A grant's approved facts, to change them. The limits and the end stay as they are.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn change_facts(state: &State, id: GrantId) -> Option<Self> {
+        let grant = state.grants.get(id)?;
+        let action = same_again(id, grant);
+        let (_, terms) = action.grants()?;
+        let facts = approved_facts(state, grant.kind, &terms.subject, None);
+        let text = |value: Option<String>| value.unwrap_or_default();
+        let values = [
+            ("subject", terms.subject.to_string()),
+            ("scope", lines(&terms.scope)),
+            (
+                "expires_at",
+                text(terms.expires_at.map(|end| end.to_string())),
+            ),
+            (
+                "not_before",
+                text(terms.not_before.map(|start| start.to_string())),
+            ),
+            ("fresh_within", text(terms.fresh_within.map(duration))),
+            (
+                "parent",
+                text(grant.parent.map(|parent| parent.to_string())),
+            ),
+            ("replaces", id.to_string()),
+            ("display_name", facts.name),
+            ("owner", facts.owner),
+            ("purpose", facts.purpose),
+            ("risk", facts.risk),
+            ("review_date", facts.review_date),
+        ];
+        Some(Self::with(action.kind(), values))
+    }
+
+    /// The same form with one more field filled in.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn and(mut self, name: &str, value: impl Display) -> Self {
+        self.values.insert(name.to_owned(), value.to_string());
+        self
     }
 
     /// The end of all grants of somebody.

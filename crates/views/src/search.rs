@@ -1,10 +1,15 @@
 //! Looking for a name, a title, a subject, an id, a hash or a number.
 
+use std::collections::BTreeMap;
+
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
 use althing::{GrantKind, Member, NodeId, PublicKey};
 
 use super::SettledState;
+use super::board::facts::SystemFacts;
+use super::board::names::Names;
+use super::board::words;
 use super::pages::{LinkStyle, NavItem, links};
 
 /// The number of things of one sort that are found at most.
@@ -26,6 +31,18 @@ pub struct FoundItem {
 /// Everything that has all of the words, whatever their case; the newest decisions first.
 #[must_use]
 pub fn search(state: &SettledState<'_>, text: &str, links: LinkStyle) -> Vec<FoundItem> {
+    search_with(state, &Names::of(state), text, links)
+}
+
+/// As [`search`], with the names that an installation knows.
+#[doc(hidden)]
+#[must_use]
+pub fn search_with(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    text: &str,
+    links: LinkStyle,
+) -> Vec<FoundItem> {
     let text = text.to_lowercase();
     let has_all = |found: &str| has_all(found, &text);
     let number = text.trim().parse().ok();
@@ -35,24 +52,29 @@ pub fn search(state: &SettledState<'_>, text: &str, links: LinkStyle) -> Vec<Fou
         let keys = [member.voting_key(), member.machine_key.as_ref()];
         let keys = keys.into_iter().flatten().map(PublicKey::fingerprint);
         let keys: String = keys.map(|it| format!(" {it}")).collect();
-        format!("{} {id}{keys}", member.name)
+        format!("{} {} {id}{keys}", member.name, names.person(id))
     };
     let members = state.members.ever();
     let members = members.filter(|(id, member)| has_all(&words_of_member(*id, member)));
-    let members =
-        members.map(|(id, member)| found("member", links.node(id), member.name.to_string()));
-    let mut subjects: Vec<(GrantKind, &str)> = state
-        .grants
-        .iter()
-        .map(|(_, it)| (it.kind, it.terms.subject.as_str()))
-        .collect();
-    subjects.sort_unstable();
-    subjects.dedup();
-    let subjects = subjects.into_iter().filter(|(_, subject)| has_all(subject));
-    let subjects = subjects.map(|(kind, subject)| {
+    let members = members.map(|(id, _)| found("member", links.node(id), names.person(id)));
+    // A system is found by everything that was ever said about it, such as an earlier owner.
+    let mut subjects = BTreeMap::<(GrantKind, &str), String>::new();
+    for proposal in state.proposals.iter() {
+        if let Some((kind, terms)) = proposal.content.action.grants() {
+            let id = terms.subject.as_str();
+            let said = subjects.entry((kind, id)).or_insert_with(|| id.to_owned());
+            said.extend(
+                SystemFacts::of(&proposal.content.parameters)
+                    .stated()
+                    .flat_map(|(_, fact)| [" ", fact]),
+            );
+        }
+    }
+    let subjects = subjects.into_iter().filter(|(_, said)| has_all(said));
+    let subjects = subjects.map(|((kind, subject), _)| {
         let question = [("subject", subject.to_owned()), ("kind", kind.to_string())];
         let link = links::query(&links.place(NavItem::Authorizations), question);
-        found(kind.name(), link, subject.to_owned())
+        found(kind.name(), link, names.system(subject))
     });
     let decisions = state
         .proposals
@@ -60,11 +82,11 @@ pub fn search(state: &SettledState<'_>, text: &str, links: LinkStyle) -> Vec<Fou
         .rev()
         .filter(|it| has_all(&words_of(it)));
     let decisions = decisions.map(|it| FoundItem {
-        title: it.content.title.to_string(),
+        title: names.plain(it.content.title.as_str()),
         ..found(
             "decision",
             links.proposal(it.id),
-            state.preview_of(it).sentence,
+            words::effect(state, names, it, &state.preview_of(it).sentence),
         )
     });
     let all = entry
@@ -79,7 +101,13 @@ pub fn search(state: &SettledState<'_>, text: &str, links: LinkStyle) -> Vec<Fou
 pub fn used(uses: &UseCounts, text: &str, links: LinkStyle) -> Vec<FoundItem> {
     let text = text.to_lowercase();
     let names = uses.names.keys().filter(|it| has_all(&it.name, &text));
-    let found = names.map(|it| found("used here", links.uses(it.kind, &it.name), it.name.clone()));
+    let found = names.map(|it| {
+        found(
+            "used here",
+            links.uses(it.kind, &it.name),
+            crate::board::inventory::short_name(&it.name).to_owned(),
+        )
+    });
     found.take(MOST).collect()
 }
 

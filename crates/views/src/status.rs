@@ -6,7 +6,8 @@ use serde::Serialize;
 
 use super::SettledState;
 use super::authorizations::{FreezeView, GrantView};
-use super::board::progress::freeze_status;
+use super::board::progress::{OUTGROWN, freeze_status, is_outgrown};
+use super::board::register::{NOTICE, Review};
 use super::evidence::{EvidenceList, EvidenceSummary};
 use super::forms::ProposalForm;
 use super::nodes::NodeName;
@@ -133,6 +134,9 @@ pub struct StatusSection {
 
 impl StatusSection {
     pub(crate) const DECIDED: &'static str = "Recently decided";
+
+    #[doc(hidden)]
+    pub const REVIEWS: &'static str = "Reviews due";
 
     /// The heading of votes that wait for the member itself.
     pub const YOURS: &'static str = "Waiting for your vote";
@@ -261,6 +265,7 @@ impl StatusView {
     }
 
     /// As [`sections`](Self::sections), but an open freeze says that it is not in force, and who can change that.
+    /// It adds the reviews that are due.
     #[doc(hidden)]
     #[must_use]
     pub fn sections_in(&self, state: &State) -> Vec<StatusSection> {
@@ -268,10 +273,24 @@ impl StatusView {
         for item in sections.iter_mut().flat_map(|section| &mut section.items) {
             if let StatusSubject::Proposal(id) = item.subject
                 && let Some(proposal) = state.proposals.get(id)
-                && let Some(status) = freeze_status(state, proposal)
+                && let Some(status) = freeze_status(state, proposal).or_else(|| {
+                    is_outgrown(state, proposal).then(|| format!("{OUTGROWN} Propose it again."))
+                })
             {
                 item.remark = status;
             }
+        }
+        let reviews = Review::all(state, self.at, self.at.saturating_add(NOTICE));
+        if !reviews.is_empty() {
+            let place = sections
+                .iter()
+                .position(|section| section.title == StatusSection::DECIDED);
+            let section = StatusSection {
+                title: StatusSection::REVIEWS,
+                is_urgent: false,
+                items: reviews.iter().map(|review| review.item(self.at)).collect(),
+            };
+            sections.insert(place.unwrap_or(sections.len()), section);
         }
         sections
     }

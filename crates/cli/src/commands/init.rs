@@ -8,6 +8,7 @@ use clap::Args;
 use serde::Serialize;
 use uuid::Uuid;
 
+use super::browser_founding;
 use super::founding::FoundingFile;
 use super::key::public_key;
 use crate::error::CliError;
@@ -25,6 +26,7 @@ use althing::values::id::LedgerId;
 use althing::values::label::{Label, Name};
 use althing::values::slug::Slug;
 use althing::values::weight::Weight;
+use althing_views::board::names::PersonName;
 
 /// Arguments of `init`.
 #[derive(Debug, Args)]
@@ -34,7 +36,8 @@ use althing::values::weight::Weight;
   althing init --name hospitals --founder clinic --founder university.pub.json:2
   althing init --name hospitals --founder a.pub.json --founder b.pub.json --out founding.json
   althing founding sign founding.json --as a     (each founder, on its own machine)
-  althing init --from founding.json"
+  althing init --from founding.json
+  althing init --name board --url https://board.example --invite 'Åsa Lind' --invite 'Ben Okoro'"
 ))]
 pub struct InitArgs {
     /// The group's name.
@@ -45,9 +48,13 @@ pub struct InitArgs {
     #[arg(
         long = "founder",
         value_name = "NAME|FILE[:WEIGHT]",
-        required_unless_present = "from"
+        required_unless_present_any = ["from", "invited"]
     )]
     founders: Vec<String>,
+    /// A founder who has only a browser, such as 'Åsa Lind'. Prints a link for each. Repeatable.
+    #[arg(long = "invite", value_name = "NAME", requires = "url",
+        conflicts_with_all = ["founders", "roles", "policy", "out", "from"])]
+    invited: Vec<PersonName>,
     /// A role of a founder. Repeatable.
     #[arg(long = "role", value_name = "FOUNDER=ROLE")]
     roles: Vec<String>,
@@ -72,7 +79,7 @@ pub struct InitArgs {
 }
 
 #[derive(Serialize)]
-struct InitReport {
+pub(super) struct InitReport {
     ledger: LedgerId,
     /// The same id, under the name that first-release scripts pass to `--origin`.
     origin: LedgerId,
@@ -113,6 +120,21 @@ pub fn run(
 ) -> Result<ExitReason, CliError> {
     if init.out.is_none() {
         session.check_vacant()?;
+    }
+    if let (Some(name), Some(url), [_, ..]) = (&init.name, &init.url, &init.invited[..]) {
+        // Founders should not learn only after signing that this place is taken.
+        if init.forget {
+            session.forget(None)?
+        } else {
+            session.refuse_gone()?
+        }
+        return browser_founding::invite(
+            (name, url),
+            &init.invited,
+            init.host.as_ref(),
+            session,
+            output,
+        );
     }
     let file = if init.from.is_empty() {
         let mut file = FoundingFile::unsigned(draw_up(init, session)?);
@@ -215,7 +237,11 @@ fn sign_what_we_can(file: &mut FoundingFile, session: &CliSession) -> Result<(),
     Ok(())
 }
 
-fn found(genesis: &Genesis, forget: bool, session: &CliSession) -> Result<InitReport, CliError> {
+pub(super) fn found(
+    genesis: &Genesis,
+    forget: bool,
+    session: &CliSession,
+) -> Result<InitReport, CliError> {
     // Nothing is left behind by a founding that the rules refuse.
     genesis.validate(&MlDsaVerifier)?;
     let store = session.create_ledger(forget)?;

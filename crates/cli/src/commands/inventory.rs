@@ -1,8 +1,8 @@
-//! `althing inventory import`: one proposal for each new row of a spreadsheet.
+//! `althing inventory import`: one proposal for each new or changed row of a spreadsheet.
 
 use std::fs::File;
 use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -14,32 +14,49 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{TextGrid, escaped};
 use althing::{Command, Subject};
-use althing_logs::Table;
-use althing_views::board::facts::SystemFacts;
+use althing_logs::Workbook;
+use althing_views::board::columns::{Field, Mapping, Register};
+use althing_views::board::facts::{FactChange, SystemFacts};
 use althing_views::board::import::ImportPlan;
+use althing_views::board::words::shortened;
 
-const MAX_BYTES: u64 = 16 << 20;
+/// The rows that text output lists of each sort. JSON has all of them.
+const LISTED: usize = 10;
 
 pub const EXAMPLES: &str = help!(
-    "  althing inventory import systems.csv --as clinic --dry-run
+    "  althing inventory import systems.xlsx --as clinic --dry-run
   althing inventory import systems.csv --as clinic --approve
+  althing inventory import register.xlsx --column name=Tool --column owner=Team --skip-invalid
 
-The columns are name, owner, purpose and risk, and optionally kind (model or agent), review date
-and subject. Rows that were proposed before are skipped. An import leaves 20 of your 100 daily
-statements unused; run it again the next day for the remaining rows."
+Only a column of names is required. Usual headings are recognized; --column names the others.
+Rows marked retired or planned are not proposed for approval. Importing again proposes what
+changed. An import leaves 20 of your 100 daily statements unused; run it again the next day for
+the remaining rows."
 );
 
 #[derive(Debug, Subcommand)]
 pub enum InventoryCommand {
-    /// Propose the models and agents in a spreadsheet's CSV file
+    /// Propose the models and agents in a spreadsheet, and what has changed about them
     #[command(after_long_help = EXAMPLES)]
     Import(InventoryImportArgs),
 }
 
 #[derive(Debug, Args)]
 pub struct InventoryImportArgs {
-    /// The CSV file
+    /// An .xlsx workbook or a CSV file, up to 16 MiB
     file: PathBuf,
+    /// Your heading for name, owner, purpose, risk, status, review-date, kind or subject; empty to read none
+    #[arg(long = "column", value_name = "FIELD=HEADING", value_parser = parse_column)]
+    columns: Vec<(Field, Option<String>)>,
+    /// The sheet to read [default: the longest with a column of names]
+    #[arg(long, value_name = "NAME")]
+    sheet: Option<String>,
+    /// A status that means "in use"; can be repeated
+    #[arg(long, value_name = "STATUS")]
+    in_use: Vec<String>,
+    /// Import the good rows even if others can't be read
+    #[arg(long)]
+    skip_invalid: bool,
     /// The key to sign with [default: your only key]
     #[arg(long = "as", value_name = "NAME")]
     signer: Option<String>,
@@ -54,6 +71,8 @@ pub struct InventoryImportArgs {
 #[derive(Serialize)]
 struct ImportedRow<'a> {
     subject: &'a Subject,
+    change: &'static str,
+    changes: &'a [FactChange],
     #[serde(flatten)]
     facts: &'a SystemFacts,
 }
@@ -63,6 +82,8 @@ struct ImportReport<'a> {
     proposed: Vec<ImportedRow<'a>>,
     known: usize,
     deferred: usize,
+    skipped: &'a [String],
+    invalid: &'a [String],
     dry_run: bool,
     #[serde(skip)]
     plan: &'a ImportPlan,
@@ -74,47 +95,116 @@ impl CommandReport for ImportReport<'_> {
     fn text(&self) -> String {
         match self.dry_run {
             true => format!(
-                "{}{} Nothing was signed.\n",
+                "{}{}{} Nothing was signed.\n",
                 preview(self.plan),
+                notes(self.plan),
                 self.plan.summary()
             ),
-            false => self.plan.summary() + "\n",
+            false => notes(self.plan) + &self.plan.summary() + "\n",
         }
     }
+}
+
+fn listed(notes: &[String]) -> Vec<String> {
+    let more = (notes.len() > LISTED).then(|| format!("and {} more", notes.len() - LISTED));
+    notes
+        .iter()
+        .take(LISTED)
+        .map(|note| escaped(note))
+        .chain(more)
+        .collect()
+}
+
+/// The rows that are not proposed, and why.
+fn notes(plan: &ImportPlan) -> String {
+    let mut text = String::new();
+    for (heading, notes) in [
+        ("Left out:", &plan.skipped),
+        ("Could not be read:", &plan.problems),
+    ] {
+        if !notes.is_empty() {
+            text += &format!("{heading}\n  {}\n\n", listed(notes).join("\n  "));
+        }
+    }
+    if !plan.unknown_statuses.is_empty() {
+        text += "If a status means that a system is in use, pass it with --in-use.\n\n";
+    }
+    text
 }
 
 fn preview(plan: &ImportPlan) -> String {
     if plan.today.is_empty() {
         return String::new();
     }
-    let mut grid = TextGrid::new(&["subject", "owner", "purpose", "risk", "review date"]);
-    for system in &plan.today {
-        let facts = &system.facts;
+    let mut grid = TextGrid::new(&[
+        "subject",
+        "change",
+        "owner",
+        "purpose",
+        "risk",
+        "review date",
+    ]);
+    let mut changes = String::new();
+    for row in &plan.today {
+        let facts = &row.facts;
+        let [owner, purpose, risk] =
+            [&facts.owner, &facts.purpose, &facts.risk].map(|fact| shortened(fact, 40));
         grid.row(
             [
-                system.subject.as_str(),
-                &facts.owner,
-                &facts.purpose,
-                &facts.risk,
+                row.subject.as_str(),
+                row.change.name(),
+                &owner,
+                &purpose,
+                &risk,
                 &facts.review_date,
             ]
             .map(escaped),
         );
+        changes.extend(
+            row.changes
+                .iter()
+                .map(|change| escaped(&format!("{}: {change}", facts.name)) + "\n"),
+        );
     }
-    format!("{}\n{}\n", grid.text(), plan.notice())
+    format!("{}\n{changes}{}\n", grid.text(), plan.notice())
 }
 
-fn read(path: &Path) -> Result<Table, CliError> {
-    let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes));
-    if read.map_err(|error| CliError::file(path, &error))? as u64 > MAX_BYTES {
+fn parse_column(text: &str) -> Result<(Field, Option<String>), String> {
+    let (field, heading) = text
+        .split_once('=')
+        .ok_or("expected FIELD=HEADING, such as name=Tool")?;
+    Ok((
+        field.parse()?,
+        (!heading.is_empty()).then(|| heading.to_owned()),
+    ))
+}
+
+fn read(import: &InventoryImportArgs) -> Result<Register, CliError> {
+    let (path, mut bytes) = (&import.file, Vec::new());
+    let read = File::open(path).and_then(|file| {
+        file.take(Workbook::MAX_BYTES as u64 + 1)
+            .read_to_end(&mut bytes)
+    });
+    if read.map_err(|error| CliError::file(path, &error))? > Workbook::MAX_BYTES {
         return Err(CliError::usage(
             "inventory.too-long",
             "the file is larger than 16 MiB: split it",
         ));
     }
-    Table::read(&bytes)
-        .map_err(|error| CliError::usage(error.code(), format!("{}: {error}", path.display())))
+    let workbook = Workbook::read(&bytes)
+        .map_err(|error| CliError::usage(error.code(), format!("{}: {error}", path.display())))?;
+    let mapping = Mapping {
+        sheet: import.sheet.clone(),
+        columns: import.columns.iter().cloned().collect(),
+        in_use: import.in_use.clone(),
+    };
+    let unusable =
+        |problem: String| CliError::usage("inventory.rows", problem.replace(['\r', '\n'], " "));
+    let register = Register::find(workbook.into_sheets(), &mapping).map_err(unusable)?;
+    register.check(&mapping).map_err(|problem| {
+        unusable(problem).hint("name your own heading, such as --column name=Tool")
+    })?;
+    Ok(register)
 }
 
 pub fn run(
@@ -122,28 +212,27 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let table = read(&import.file)?;
+    let register = read(import)?;
     let mut signer = session.signer(&session.key_name(import.signer.as_deref())?)?;
     let view = session.view()?;
     let member = signer.member(&view.state)?;
     let plan_in = |state: &althing::State| {
         ImportPlan::new(
-            state,
+            &state.settled(session.now()),
             (member, session.now()),
-            table.columns(),
-            table.rows(),
+            &register,
         )
-        .map_err(|problems| {
-            CliError::usage("inventory.rows", problems.replace('\n', "; "))
-                .hint("nothing was proposed: correct the file and import it again")
-        })
     };
-    let mut plan = plan_in(&view.state)?;
+    let mut plan = plan_in(&view.state);
+    if !plan.problems.is_empty() && !import.skip_invalid {
+        return Err(CliError::usage("inventory.rows", listed(&plan.problems).join("; "))
+            .hint("nothing was proposed: correct the file, or import the other rows with --skip-invalid"));
+    }
     if !import.dry_run && !plan.today.is_empty() {
         session.confirm(&preview(&plan))?;
         let mut writer = session.writer()?;
         // Another import may have run while the user read the preview.
-        let current = plan_in(writer.state())?;
+        let current = plan_in(writer.state());
         plan.today.retain(|system| current.today.contains(system));
         for system in &plan.today {
             let signed = signer.propose(system.draft.clone(), writer.state(), session.now())?;
@@ -158,12 +247,16 @@ pub fn run(
     }
     let rows = plan.today.iter().map(|system| ImportedRow {
         subject: &system.subject,
+        change: system.change.name(),
+        changes: &system.changes,
         facts: &system.facts,
     });
     output.report(&ImportReport {
         proposed: rows.collect(),
         known: plan.known,
         deferred: plan.deferred,
+        skipped: &plan.skipped,
+        invalid: &plan.problems,
         dry_run: import.dry_run,
         plan: &plan,
     });

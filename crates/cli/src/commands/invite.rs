@@ -16,7 +16,7 @@ use althing::values::time::Seconds;
 use althing::{Command, Timestamp, Weight};
 use althing_server::PublicUrl;
 use althing_server::invitations::{InvitationError, Invitations};
-use althing_views::forms::ProposalForm;
+use althing_views::board::names::PersonName;
 use althing_views::{input, text};
 
 #[derive(Debug, Args)]
@@ -30,9 +30,9 @@ and reads you a fingerprint, by phone or in person. --confirm then proposes the 
 approves it."
 ))]
 pub struct InviteArgs {
-    /// The invitee's name in the group
-    #[arg(value_parser = input::name)]
-    name: Slug,
+    /// The invitee's name, such as ethics or 'Åsa Lind'
+    #[arg(value_name = "NAME")]
+    person: PersonName,
     /// The server's address as the invitee will use it; their passkey is tied to its domain
     #[arg(long, value_name = "URL", default_value = "http://localhost:8460", value_parser = parse_url)]
     url: String,
@@ -56,7 +56,7 @@ pub struct InviteArgs {
 }
 
 /// WebAuthn rejects IP addresses, but accepts `localhost`.
-fn parse_url(text: &str) -> Result<String, String> {
+pub(super) fn parse_url(text: &str) -> Result<String, String> {
     let text: String = crate::address::url(text)?;
     text.parse::<PublicUrl>()?;
     Ok(text
@@ -94,8 +94,8 @@ pub fn run(
     }
     let (state, now) = (session.view()?.state, session.now());
     let expires_at = now.saturating_add(invite.valid_for);
-    let path = Invitations::new(session.dir()?, &state, now).create(
-        &invite.name,
+    let path = Invitations::new(session.dir()?, &state, now).invite(
+        &invite.person,
         invite.replace_key,
         expires_at,
     )?;
@@ -103,7 +103,7 @@ pub fn run(
         session.warn("on other computers, passkeys need https and a domain name: give that address with --url");
     }
     output.show(&InviteReport {
-        name: invite.name.clone(),
+        name: invite.person.name.clone(),
         link: format!("{}{path}", invite.url),
         expires_at,
     })?;
@@ -122,8 +122,9 @@ fn confirm(
         session,
         output,
         |signer, state, now| {
-            let claim = Invitations::new(dir, state, now).confirm(&invite.name, fingerprint)?;
-            let draft = ProposalForm::admit(state, &claim).draft();
+            let draft = Invitations::new(dir, state, now)
+                .admission(&invite.person.name, fingerprint)?
+                .draft();
             let mut draft =
                 draft.map_err(|problem| CliError::usage("key.claim", problem.to_string()))?;
             if let althing::Action::AddNode(new) = &mut draft.action {

@@ -1,6 +1,7 @@
 //! One file a command.
 
 pub mod authorization;
+pub mod browser_founding;
 pub mod check;
 pub mod checkpoint;
 pub mod cluster;

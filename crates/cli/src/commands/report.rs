@@ -11,6 +11,7 @@ use crate::session::CliSession;
 use crate::statement_file::write_text;
 use althing::Timestamp;
 use althing::records::UseCounts;
+use althing_server::invitations::Invitations;
 use althing_views::board::report::{Period, Report};
 use althing_views::input;
 
@@ -46,6 +47,7 @@ pub fn run(
     let uses = uses.map_err(|error| CliError::file(dir, &error))?;
     let report = Report {
         authorizer: &authorizer,
+        names: &Invitations::new(dir, authorizer.state(), authorizer.now()).names(),
         period,
         uses: Some(&uses),
     };

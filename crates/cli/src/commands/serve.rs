@@ -139,6 +139,17 @@ pub fn run(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     session.expect_own_clock()?;
+    let listener = ServerConfig {
+        listen: serve.listen,
+        tls: (serve.tls_cert.clone().zip(serve.tls_key.clone()))
+            .map(|(certificate, key)| TlsFiles { certificate, key }),
+        insecure: serve.insecure,
+        url: serve.url.clone().unwrap_or_default(),
+        ..ServerConfig::new(session.ledger_dir().to_owned())
+    };
+    if !super::browser_founding::complete(&listener, session)? {
+        return Ok(ExitReason::Ok);
+    }
     let config = config(serve, session)?;
     let writer = session.unattended_writer()?;
     serve.records.save(session)?;

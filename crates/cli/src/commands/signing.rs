@@ -19,6 +19,7 @@ use althing::rules::{Command, State, decide};
 use althing::values::time::Timestamp;
 use althing::{Decision, Digest};
 use althing_views::SettledState;
+use althing_views::board::hosting::HostNeeded;
 use althing_views::proposals::ProposalView;
 
 /// The key that signs, and where the statement goes.
@@ -39,7 +40,10 @@ impl SigningArgs {
         if self.out.is_none() {
             decide(state, command, now.max(state.now), &MlDsaVerifier)?;
         }
-        Ok(())
+        HostNeeded::check(state, command).map_err(|refusal| {
+            CliError::new(ExitReason::Refused, HostNeeded::CODE, refusal.to_string())
+                .hint(HostNeeded::HINT)
+        })
     }
 }
 

@@ -221,7 +221,7 @@ impl CliSession {
     }
 
     /// Refuses a place without a ledger where one was seen.
-    pub(super) fn refuse_gone(&self) -> Result<(), CliError> {
+    pub fn refuse_gone(&self) -> Result<(), CliError> {
         match self.memory.of_path(&self.ledger)? {
             Some(seen) => Err(gone(&seen)),
             None => Ok(()),

@@ -1,4 +1,4 @@
-"""A review board's six jobs in a real browser: board_jobs.py ALTHING CHROMIUM TOOLS [PICTURES].
+"""A review board's jobs in a real browser: board_jobs.py ALTHING CHROMIUM TOOLS [PICTURES].
 
 Runs behind nginx, on a desktop and on a phone that has no ML-DSA and whose clock is ten minutes ahead.
 """
@@ -12,20 +12,10 @@ import tempfile
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
-from board_site import Site, sign, wait_until
+from board_founding import a_lone_founder_must_save_the_key, five_found_a_board
+from board_site import Site, download, says, sign, wait_until
 from common import Browser, check, verified
 from playwright.sync_api import expect
-
-
-def says(page, text, where="main"):
-    expect(page.locator(where)).to_contain_text(text, timeout=60_000)
-
-
-def download(page, selector, file):
-    with page.expect_download() as started:
-        page.click(selector)
-    started.value.save_as(file)
-    return file
 
 
 def visitor_votes_in_the_demo(site):
@@ -40,7 +30,7 @@ def visitor_votes_in_the_demo(site):
     says(page, "37 calls denied", "#stopped")
     site.inspect(page, "revoked")
     page.click("nav >> text=Today")
-    page.click("a:has-text('child-sepsis-warning')")
+    page.click("h4 a:has-text('sepsis')")
     says(page, "3 of 4 needed")
     site.inspect(page, "decision")
     page.check("[value=approve]")
@@ -66,7 +56,7 @@ def join_and_vote(site, operator):
 
     operator.goto(site.url + "/nodes")
     site.inspect(operator, "members")
-    for typed, answer in (fingerprint[:-1], "does not match"), (fingerprint.upper(), "ethics joins with 20.0 %"):
+    for typed, answer in (fingerprint[:-1], "does not match"), (fingerprint.upper(), "Ethics (ethics) joins with 20.0"):
         operator.fill("[name=fingerprint]", typed)
         operator.click("text=Check fingerprint")
         says(operator, answer)
@@ -79,12 +69,12 @@ def join_and_vote(site, operator):
 
     member.check("[value=approve]")  # Step 3
     sign(member)  # Step 4
-    says(member, "ethics has voted: approve")
+    says(member, "Ethics has voted: approve")
 
     member.click("text=Log out")
     site.inspect(member, "login")
     member.click("#login-passkey")
-    member.click("a:has-text('refill-agent')")
+    member.click("h4 a:has-text('refill')")
     says(member, "opened before you joined")
 
     member.route(
@@ -114,7 +104,7 @@ def stop_at_night(site, operator, member):
     says(operator, "one such freeze in 30 days")
     site.inspect(operator, "stop")
     site.sign_with_file(operator, "medicine")
-    says(operator, "Not frozen yet: 1 more approval needed, from ethics, nursing, privacy or visitor.")
+    says(operator, "Not frozen yet: 1 more approval needed, from Ethics, nursing, privacy or visitor.")
     site.inspect(operator, "not-frozen-yet")
     check(reason() == "blocked", "an operator's Stop blocks at once")
 
@@ -144,9 +134,14 @@ def keep_an_inventory(site, member):
     rows = ["Röntgen helper;Radiology;=1+1;High;;31.03.2027", "Sepsis warning;Someone else;Known;low;;"]
     rows += [f"Ward bot {number};Nursing;Answers the bell;Low;Agent;" for number in range(11)]
     upload(site, member, [*rows, "Odd;a;b;low;;03/04/2027"])
-    says(member, "line 15: review date")
+    says(member, "row 15: review date")
+    says(member, "13 new proposals", "#plan")
+    member.select_option("[name=name]", "Owner")
+    check(not member.is_visible("#signing"), "nobody signs a preview of other columns")
+    member.click("text=Update the preview")
+    says(member, "Radiology", "#preview-rows tbody th >> nth=0")
     upload(site, member, rows)
-    says(member, "12 new proposals, 1 row already", "#plan")
+    says(member, "13 new proposals, 0 rows already", "#plan")
     site.inspect(member, "import")
     sign(member)
     upload(site, member, rows)
@@ -157,7 +152,7 @@ def keep_an_inventory(site, member):
     for name in "medicine", "nursing", "privacy":
         reviewer = site.person(site.url + "/review")
         reviewer.set_input_files("#login-file", site.dir / f"keys/{name}.pem")
-        reviewer.check("article:has-text('ward-bot-7') [value=reject]")
+        reviewer.check("article:has-text('Ward bot 7') [value=reject]")
         reviewer.click("#approve-all")
         if name == "medicine":
             site.inspect(reviewer, "review")
@@ -200,7 +195,7 @@ def decide_on_evidence(site, member):
     expect(author.locator("[name='file.1.sha256']")).not_to_have_value("", timeout=60_000)
     author.fill("[name='file.1.link']", "https://models.example/card.pdf")
     author.click("button:has-text('Preview')")
-    says(author, "environment prod, version 1.2, for 90 days", "#preview")
+    says(author, "where environment is prod and version is 1.2, for 90 days", "#preview")
     site.inspect(author, "draft")
     link = author.locator(".share a").evaluate("link => link.href")
     check(len(link) > 8192, "the draft is longer than nginx allows for a URL")
@@ -251,8 +246,9 @@ def report_to_an_auditor(site, member):
     file = download(member, "text=Download as one file", site.dir / "report.html")
     site.inspect(member, "report-page")
     auditor = site.person(file.as_uri())
-    says(auditor, "1.0 s37", "[aria-label^=Revocations] tr:has-text('triage-assistant')")
-    says(auditor, "medicine, ethics", "[aria-label=Decisions]")
+    says(auditor, "1.0 s37", "[aria-label^=Revocations] tr:has-text('Triage assistant')")
+    says(auditor, "For: medicine, Ethics", ".cards")
+    says(auditor, "Cited file: ", ".cards")
     says(auditor, "without any grant", "[aria-label=Use] tr:has-text('meeting-notes')")
     entries = auditor.inner_text("dt:text('Entries') + dd")
     says(auditor, site.run("replay", "--at", entries)["head"])
@@ -270,7 +266,7 @@ def replace_a_lost_passkey(site, old):
     vote = site.run("invite", "ethics", "--confirm", new.inner_text(".fingerprint"), "--as", "medicine")["proposal_id"]
     for name in "nursing", "privacy", "visitor":
         site.run("vote", vote, "approve", "--as", name)
-    says(new, "ethics", ".reader")
+    says(new, "Ethics", ".reader")
     old.goto(site.url + "/")
     old.click("#login-passkey")
     says(old, "no current member")
@@ -297,12 +293,12 @@ def company_login(site, tools):
     site.inspect(chair, "company-login")
     upload(site, chair, ["Menu planner;Kitchen;Plans meals;low;;"])
     sign(chair)
-    says(chair, "menu-planner")
+    says(chair, "Menu planner")
     chair.goto(site.url + "/review")
     chair.click("#approve-all")
     sign(chair)
     chair.goto(site.url + "/review")
-    says(chair, "Nothing is waiting")
+    check(not chair.is_visible("[data-bulk]"), "only what needs reading is left")
 
     says(log_in("intern"), "intern@clinic.example does not have the read permission")
     auditor = log_in("audit")
@@ -356,6 +352,13 @@ def main():
     althing, chromium, tools, *pictures = (Path(argument).absolute() for argument in sys.argv[1:])
     browser = Browser(chromium)
     for is_phone in False, True:
+        for job in five_found_a_board, a_lone_founder_must_save_the_key:
+            with (
+                tempfile.TemporaryDirectory() as directory,
+                Site(althing, browser, directory, is_phone, *pictures or [None]) as site,
+            ):
+                job(site)
+                site.close_pages()
         with (
             tempfile.TemporaryDirectory() as directory,
             Site(althing, browser, directory, is_phone, *pictures or [None]) as site,
@@ -373,7 +376,7 @@ def main():
             notify_a_chat(site)
             site.run("verify")
             site.close_pages()
-        print(f"all six jobs work on a {'phone' if is_phone else 'desktop'}", flush=True)
+        print(f"all jobs work on a {'phone' if is_phone else 'desktop'}", flush=True)
 
 
 if __name__ == "__main__":

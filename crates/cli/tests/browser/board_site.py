@@ -11,8 +11,27 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from common import WITHOUT_ML_DSA, check, looks_right, save
+from playwright.sync_api import expect
 
 GUIDE = Path(__file__).parents[4] / "docs/server.md"
+
+# Terms that a board member should meet only after opening a details section.
+JARGON = """() => {
+    const copy = document.body.cloneNode(true);
+    for (const details of copy.querySelectorAll("details, textarea")) details.remove();
+    return copy.textContent.match(/.{0,40}(merkle|\\bdid:|urn:|bearer|json|%[c-f][0-9a-f]%).{0,40}/i)?.[0];
+}"""
+
+
+def says(page, text, where="main"):
+    expect(page.locator(where)).to_contain_text(text, timeout=60_000)
+
+
+def download(page, selector, file):
+    with page.expect_download() as started:
+        page.click(selector)
+    started.value.save_as(file)
+    return file
 
 
 def free_port():
@@ -93,6 +112,11 @@ class Site(ExitStack):
         )
         return port
 
+    def restart(self):
+        self.server.terminate()
+        self.server.wait()
+        self.server = self.start(*self.server.args)
+
     def serve_behind_nginx(self):
         """With nginx's default limits. The phone's site is below a path."""
         port = free_port()
@@ -155,7 +179,7 @@ class Site(ExitStack):
             page.add_init_script("{ const now = Date.now; Date.now = () => now() + 600_000; }")
         session = page.context.new_cdp_session(page)
         session.send("WebAuthn.enable")
-        session.send(
+        device = session.send(
             "WebAuthn.addVirtualAuthenticator",
             {
                 "options": {
@@ -169,9 +193,17 @@ class Site(ExitStack):
                 }
             },
         )
+        page.passkeys = lambda method, **more: session.send(f"WebAuthn.{method}", {**device, **more})
+        page.credentials = []
+        session.on("WebAuthn.credentialAdded", lambda event: page.credentials.append(event["credential"]))
         self.pages.append(page)
         page.goto(url)
         return page
+
+    def forget_older_passkeys(self, page):
+        """As a person does after making a new one. A virtual device would choose among them by itself."""
+        for credential in page.credentials[:-1]:
+            page.passkeys("removeCredential", credentialId=credential["credentialId"])
 
     def with_token(self, name, path, *options):
         page = self.person(self.url + path)
@@ -188,12 +220,13 @@ class Site(ExitStack):
         page.wait_for_load_state()
         if self.pictures:
             save(page, self.pictures / f"{name}{'-phone' if self.is_phone else ''}.png", full_page=True)
+        check(not page.evaluate(JARGON), f"{name}: {page.evaluate(JARGON)}")
         looks_right(page, name)
 
     def close_pages(self):
         for page in self.pages:
             # Browsers log the refusals that the jobs provoke.
-            errors = [error for error in page.errors if not re.search(r"status of 40[134]", error)]
+            errors = [error for error in page.errors if not re.search(r"status of (40[134]|502)", error)]
             check(not errors, f"{page.url}: {errors}")
             page.context.close()
 

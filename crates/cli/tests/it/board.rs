@@ -40,18 +40,21 @@ fn an_import_keeps_a_reserve_and_resumes_the_next_day() {
 fn a_faulty_spreadsheet_proposes_nothing() {
     let place = Place::founded();
     for (text, expected) in [
-        ("name,owner,risk\na,b,c\n", "\"purpose\" is missing"),
         (
-            "name,owner,purpose,risk\nö,b,c,d\nO\u{308},x,c,d\n",
-            "line 3: line 2 has the same name",
+            "tool,owner\na,b\n",
+            "\"name\" is missing: found tool, owner",
         ),
         (
-            "name,owner,purpose,risk,kind\na,b,c,d,model\nb,b,c,d,robot\n",
-            "line 3: kind",
+            "name,owner\nö,b\nO\u{308},x\n",
+            "row 3: row 2 has the same name",
         ),
         (
-            "name,owner,purpose,risk\nСистема поддержки принятия врачебных решений в приемном отделении,b,c,d\n",
-            "in a column \"subject\"",
+            "name;purpose;kind\r\na;\"two\nlines\";model\r\n\r\nb;c;robot\r\n",
+            "row 4: kind",
+        ),
+        (
+            "name,owner\na,\"b\n",
+            "row 2: a quoted cell is never closed",
         ),
     ] {
         place.file("systems.csv", text);
@@ -159,5 +162,104 @@ fn an_import_names_the_columns_that_it_ignores() {
     assert!(
         shown.contains("These columns are ignored: Type, Review by."),
         "{shown}"
+    );
+}
+
+/// Each proposed row as `change subject`, and the places of those left out.
+fn imported(place: &Place, options: &str) -> String {
+    let report = place.json(&format!("inventory import {options} --as ada"));
+    let text = |value: &serde_json::Value| value.as_str().unwrap().replace("urn:model:", "");
+    let proposed = report["proposed"].as_array().unwrap().iter();
+    let proposed =
+        proposed.map(|row| format!("{} {}", text(&row["change"]), text(&row["subject"])));
+    let others = ["skipped", "invalid"].into_iter().flat_map(|list| {
+        let notes = report[list].as_array().unwrap().iter();
+        notes.map(move |note| format!("{list} {}", text(note).split(':').next().unwrap()))
+    });
+    Vec::from_iter(proposed.chain(others)).join(", ")
+}
+
+#[test]
+fn a_workbook_is_read_as_its_author_sees_it() {
+    let place = Place::founded();
+    place.file("register.xlsx", include_bytes!("register.xlsx"));
+    place
+        .run("inventory import register.xlsx --as ada")
+        .exits(2);
+    assert_eq!(
+        imported(&place, "register.xlsx --skip-invalid"),
+        "new Porter, skipped row 5, invalid row 7"
+    );
+    assert_eq!(
+        place.json("proposal show urn:model:Porter")["parameters"]["system"],
+        json!({"name": "Porter", "owner": "Ward", "review_date": "2027-03-31"})
+    );
+    assert_eq!(
+        imported(&place, "register.xlsx --sheet Sideways"),
+        "new Parkeren, skipped column C"
+    );
+}
+
+#[test]
+fn only_rows_that_are_known_to_be_in_use_are_proposed() {
+    let place = Place::founded();
+    let long = "Система поддержки принятия врачебных решений в приемном отделении";
+    place.file("list.csv", format!("Tool,Phase\na,Live\nb,Not in use\nc,Pre-deployment\nd,Amber\ne,\"Deployed, retired in May\"\n{long},\n"));
+    let import = |more: &str| {
+        imported(
+            &place,
+            &format!("list.csv --column name=Tool --column status=phase --dry-run {more}"),
+        )
+    };
+    assert!(
+        import("").starts_with("new a, new system-"),
+        "{}",
+        import("")
+    );
+    assert!(import("").ends_with("skipped row 4, skipped row 5, skipped row 6, skipped row 3"));
+    assert!(import("--in-use amber").starts_with("new a, new d, new system-"));
+}
+
+#[test]
+fn importing_again_proposes_what_changed_or_lapsed() {
+    let place = Place::founded();
+    for system in ["same", "moved", "gone"] {
+        place.pass(&format!(
+            "authorize-model {system} --scope environment=prod --duration 90d"
+        ));
+    }
+    place.propose("authorize-model lapsed --scope environment=test");
+    let refused = place.propose("authorize-model refused");
+    place.ok(&format!("vote {refused} reject --as bea"));
+    place.wait_days(8);
+    place.file(
+        "list.csv",
+        "name,owner,status\nsame,,\nmoved,Nursing,\ngone,,retired\nlapsed,,\nrefused,,\n",
+    );
+    assert_eq!(
+        imported(&place, "list.csv"),
+        "changed moved, again lapsed, retired gone, skipped row 6"
+    );
+    assert_eq!(imported(&place, "list.csv"), "skipped row 6, skipped row 4");
+    let open = place.json("proposal list --status open")["proposals"].clone();
+    let action = |index: usize| {
+        place.json(&format!(
+            "proposal show {}",
+            open[index]["proposal_id"].as_str().unwrap()
+        ))["action"]
+            .clone()
+    };
+    let grant = &place.json("authorization list")["authorizations"][1];
+    assert_eq!(
+        [
+            &action(0)["expires_at"],
+            &action(0)["scope"],
+            &action(1)["scope"]
+        ],
+        [
+            &grant["expires_at"],
+            &json!({"environment": ["prod"]}),
+            &json!({"environment": ["test"]})
+        ]
     );
 }

@@ -118,6 +118,9 @@ impl Node {
             let (view, now) = (self.ledger.view()?, self.ledger.now());
             check_history(self.dir(), &view.state)?;
             keyring::refresh(&mut heads.key, self.settings.keys.as_ref(), &view.state)?;
+            if self.is_host() {
+                keyring::follow_host(&mut heads.key, self.settings.keys.as_ref(), &view.state)?;
+            }
             let signed = match cosigned.clone() {
                 Some(given) => heads.add(given, &view, now),
                 None => heads.present(&view, now),

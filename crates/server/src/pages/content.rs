@@ -2,12 +2,14 @@
 
 use maud::html;
 
-use super::{Content, PageContent, PageSource, stop};
+use super::{Content, PageContent, PageSource, hosting, stop};
 use crate::error::HttpError;
 use crate::group::find_evidence;
 use crate::history::{HistoryCursor, HistoryQuery};
 use crate::parameters::{Parameters, bad};
 use althing::{Digest, ProposalStatus};
+use althing_views::board::today::Today;
+use althing_views::board::words;
 use althing_views::evidence::EvidenceView;
 use althing_views::nodes::NodeName;
 use althing_views::pages::lists::ListPage;
@@ -47,13 +49,15 @@ pub(super) fn today(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let status = source.asker.status(&source.state, member, None);
     let twin = links::query("/v1/status", member.map(|it| ("node", it.to_string())));
     let body = html! {
-        p.propose {
-            @if source.member.is_some() { a href="/review" { "Review and vote" } }
-            a href="/propose" { "Propose something" }
-            a.stop href="/stop" { "Stop a model or agent" }
+        @if source.asker.client.person.member.is_some() {
+            p.notice.open #old-passkey hidden {
+                "Your passkey is of an earlier kind, which another website under this host name could misuse. "
+                a href="/nodes#key-change" { "Make a new passkey" } "."
+            }
         }
+        (hosting::notice(source))
         (stop::block_list(source))
-        (pages::today::page_with(&status, &status.sections_in(&source.state), LINKS))
+        (Today { state: &source.state, names: &source.names, status: &status }.page())
     };
     Ok(PageContent::of(NavItem::Today, twin, body))
 }
@@ -98,7 +102,17 @@ pub(super) fn proposals(source: &PageSource<'_>, parameters: &mut Parameters) ->
         .collect();
     let shown = all.iter().skip(from).take(ROWS);
     let shown: Vec<_> = shown
-        .map(|it| ProposalSummary::of(&source.state, it))
+        .map(|proposal| {
+            let mut summary = ProposalSummary::of(&source.state, proposal);
+            summary.preview.sentence = words::effect(
+                &source.state,
+                &source.names,
+                proposal,
+                &summary.preview.sentence,
+            );
+            summary.title = source.names.plain(&summary.title);
+            summary
+        })
         .collect();
     let name = status.map_or("", ProposalStatus::name);
     let link = |from: &str| links::query("/proposals", [("status", name), ("from", from)]);
@@ -114,7 +128,7 @@ pub(super) fn found(source: &PageSource<'_>, parameters: &mut Parameters) -> Con
     if text.len() > LONGEST_SEARCH {
         return Err(bad("q", format!("expected at most {LONGEST_SEARCH} bytes")));
     }
-    let mut found = search::search(&source.state, &text, LINKS);
+    let mut found = search::search_with(&source.state, &source.names, &text, LINKS);
     if let Ok(hash) = text.trim().parse() {
         let entry = entry_with(source, &hash)?;
         found.extend(entry.map(|seq| search::entry(seq, LINKS)));

@@ -1,48 +1,103 @@
-//! Uploading a spreadsheet of systems.
+//! Importing a spreadsheet of systems: its columns, a preview, and the signatures.
 
 use axum::response::Response;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use maud::{Markup, html};
 
-use super::{Content, PageContent, PageSource, login, proposing};
+use super::{Content, PageContent, PageSource, login, proposing, uploads};
 use crate::error::HttpError;
 use crate::parameters::{Parameters, Posted};
 use crate::service::Asker;
 use crate::submit::VoteRequest;
-use althing::NodeId;
-use althing::authorization::Authorizer;
-use althing_logs::Table;
-use althing_views::board::import::ImportPlan;
+use althing_logs::Workbook;
+use althing_views::board::columns::{Field, Mapping, Register};
+use althing_views::board::import::{ImportPlan, PlannedRow};
+use althing_views::board::inventory::short_name;
+use althing_views::board::words::shortened;
 use althing_views::pages::signing::Signing;
-use althing_views::pages::{NavItem, parts};
+use althing_views::pages::{NavItem, links, parts};
+use althing_views::text::{escaped, plural};
 
-fn plan(authorizer: &Authorizer, member: NodeId, content: &str) -> Result<ImportPlan, String> {
-    let bytes = BASE64.decode(content).map_err(|error| error.to_string())?;
-    let table = Table::read(&bytes).map_err(|error| error.to_string())?;
-    ImportPlan::new(
-        authorizer.state(),
-        (member, authorizer.now()),
-        table.columns(),
-        table.rows(),
-    )
+/// The value that chooses no column.
+const NO_COLUMN: &str = "-";
+const LISTED: usize = 50;
+
+/// An uploaded file, and how to read it.
+struct Choice {
+    file: String,
+    mapping: Mapping,
+}
+
+impl Choice {
+    fn take(parameters: &mut Parameters) -> Result<Self, HttpError> {
+        let mut mapping = Mapping {
+            sheet: parameters.take("sheet")?,
+            in_use: parameters.all("in-use"),
+            ..Mapping::default()
+        };
+        for field in Field::ALL {
+            let heading = parameters.take::<String>(field.name())?;
+            mapping
+                .columns
+                .extend(heading.map(|heading| (field, (heading != NO_COLUMN).then_some(heading))));
+        }
+        Ok(Self {
+            file: parameters.require("file")?,
+            mapping,
+        })
+    }
+
+    fn register(&self) -> Result<Register, HttpError> {
+        let unreadable = |problem: String| HttpError::bad_request("inventory.rows", problem);
+        let workbook = Workbook::read(&uploads::get(&self.file)?)
+            .map_err(|error| unreadable(error.to_string()))?;
+        Register::find(workbook.into_sheets(), &self.mapping).map_err(unreadable)
+    }
+
+    fn link(&self) -> String {
+        let Mapping {
+            sheet,
+            columns,
+            in_use,
+        } = &self.mapping;
+        let columns = columns
+            .iter()
+            .map(|(field, heading)| (field.name(), heading.as_deref().unwrap_or(NO_COLUMN)));
+        let file = [
+            ("file", self.file.as_str()),
+            ("sheet", sheet.as_deref().unwrap_or_default()),
+        ];
+        links::query(
+            "/inventory/import",
+            file.into_iter()
+                .chain(columns)
+                .chain(in_use.iter().map(|value| ("in-use", value.as_str()))),
+        )
+    }
 }
 
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let member = source.require_member()?;
+    let choice = parameters
+        .has("file")
+        .then(|| Choice::take(parameters))
+        .transpose()?;
     let body = html! {
-        @if let Some(content) = parameters.take::<String>("content")? {
-            @match plan(source.authorizer, member, &content) {
-                Ok(plan) => (preview(source, &plan, &content)),
-                Err(problem) => p.notice.bad role="alert" { "Nothing was imported. Correct the file and choose it again." br; (parts::prose(&problem)) },
+        @if let Some(choice) = &choice {
+            @match choice.register() {
+                Err(problem) => p.notice.bad role="alert" { "Nothing was imported: " (parts::prose(&problem.detail)) "." },
+                Ok(register) => {
+                    @let plan = register.check(&choice.mapping).map(|()| ImportPlan::new(&source.state, (member, source.state.at), &register));
+                    @if plan.is_err() { p.notice.open role="alert" { "Choose the column that has the systems' names." } }
+                    (columns(choice, &register, plan.as_ref().ok()))
+                    @if let Ok(plan) = &plan { (preview(source, choice, plan)) }
+                }
             }
         }
-        form.upload.card.slim method="post" action="/inventory/preview" {
-            p { "Save your spreadsheet as CSV, with the columns " strong { "name, owner, purpose" } " and " strong { "risk" } ". It may also have kind (model or agent) and review date." }
-            p { "You see a preview before you sign. Rows that are already in the inventory are skipped, so you can import the same file again." }
+        form.upload.card.slim {
+            p { "Choose your spreadsheet as it is: an Excel workbook (.xlsx) or a CSV file, up to 16 MiB. Only a column of names is required." }
+            p { "You see a preview before you sign. Import the same file again whenever it changes: only the differences are proposed." }
             p.without-script { "This needs JavaScript." }
-            input type="hidden" name="content";
-            label.field { "CSV file" input type="file"; }
+            label.field { "Spreadsheet" input type="file"; }
             div role="alert" {}
         }
     };
@@ -53,36 +108,94 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     ))
 }
 
-fn preview(source: &PageSource<'_>, plan: &ImportPlan, content: &str) -> Markup {
+fn columns(choice: &Choice, register: &Register, plan: Option<&ImportPlan>) -> Markup {
+    let unknown = plan
+        .into_iter()
+        .flat_map(|plan| &plan.unknown_statuses)
+        .take(LISTED);
+    let statuses = choice
+        .mapping
+        .in_use
+        .iter()
+        .map(|value| (value, true))
+        .chain(unknown.map(|value| (value, false)));
+    // A browser would change a heading's line breaks, and matching ignores them.
+    let one_line = |heading: &str| Vec::from_iter(heading.split_whitespace()).join(" ");
+    html! {
+        @if !register.other_sheets.is_empty() {
+            form.filters.wide method="get" action="/inventory/import" aria-label="Sheet" {
+                input type="hidden" name="file" value=(choice.file);
+                label { "Sheet" select name="sheet" {
+                    @for sheet in [&register.sheet].into_iter().chain(&register.other_sheets) { option value=(sheet) { (escaped(sheet)) } }
+                } }
+                span.do { button.second type="submit" { "Read this sheet" } }
+            }
+        }
+        form.card #columns method="get" action="/inventory/import" aria-label="Columns" {
+            h3.label { "Your columns" }
+            input type="hidden" name="file" value=(choice.file);
+            input type="hidden" name="sheet" value=(register.sheet);
+            div.mapping {
+                @for field in Field::ALL {
+                    label.field { (field.label()) select name=(field.name()) {
+                        option value=(NO_COLUMN) { "none" }
+                        @for (index, heading) in register.header.iter().enumerate().filter(|(_, heading)| !heading.is_empty()).take(200) {
+                            option value=(one_line(heading)) selected[register.positions.get(&field) == Some(&index)] { (escaped(&shortened(&one_line(heading), 40))) }
+                        }
+                    } }
+                }
+            }
+            @for (status, is_checked) in statuses {
+                p { label { input type="checkbox" name="in-use" value=(status) checked[is_checked]; " “" (parts::said(&shortened(status, 60))) "” means in use" } }
+            }
+            p { button.second type="submit" { "Update the preview" } }
+        }
+    }
+}
+
+fn preview(source: &PageSource<'_>, choice: &Choice, plan: &ImportPlan) -> Markup {
     let mut signing = Signing::new(&source.state, source.signer);
-    for system in &plan.today {
-        signing.propose(&system.draft);
+    for row in &plan.today {
+        signing.propose(&row.draft);
     }
     let rows = html! {
-        @for system in &plan.today {
-            @let facts = &system.facts;
+        @for row in &plan.today {
+            @let facts = &row.facts;
             tr {
-                th scope="row" { (parts::said(&facts.name)) br; small { (system.subject) } }
-                @for cell in [&facts.owner, &facts.purpose, &facts.risk, &facts.review_date] { td { (parts::said(cell)) } }
+                th scope="row" { (parts::said(&facts.name)) br; small.hash { (shortened(short_name(row.subject.as_str()), 60)) } }
+                td { (row.change.name()) @for change in &row.changes { br; small { (escaped(&change.to_string())) } } }
+                @for cell in [&facts.owner, &facts.purpose, &facts.risk, &facts.review_date] { td { (escaped(&shortened(cell, 80))) } }
             }
         }
     };
     let fields = html! {
-        input type="hidden" name="content" value=(content);
         // The server must not sign rows that were not previewed, even if the day changes meanwhile.
-        @for system in &plan.today { input type="hidden" name="subject" value=(system.subject); }
+        @if source.signer.is_some() { @for row in &plan.today { input type="hidden" name="row" value=(token(row)); } }
         p { label { input type="checkbox" name="approve" checked; " Also vote for them" } }
     };
     html! {
-        div.card {
+        div.card #preview-rows {
             p.lead #plan { (plan.summary()) }
+            @for (notes, what, is_open) in [(&plan.problems, "could not be read", true), (&plan.skipped, "left out", false)] {
+                @if !notes.is_empty() {
+                    details.more open[is_open && notes.len() <= 10] {
+                        summary { (plural(notes.len(), "row")) " " (what) }
+                        ul.plain { @for note in notes.iter().take(LISTED) { li { (escaped(note)) } } }
+                        @if notes.len() > LISTED { p { "and " (notes.len() - LISTED) " more" } }
+                    }
+                }
+            }
             @if !plan.today.is_empty() {
-                (parts::table("New systems", &["Name", "Owner", "Purpose", "Risk class", "Review date"], &rows))
+                (parts::table("Proposals", &["Name", "Change", "Owner", "Purpose", "Risk class", "Review date"], &rows))
                 p.notice.open { (plan.notice()) }
-                (signing.form("/inventory/import", &fields, "propose"))
+                (signing.form(&choice.link(), &fields, "propose"))
             }
         }
     }
+}
+
+fn token(row: &PlannedRow) -> String {
+    format!("{} {}", row.change.name(), row.subject)
 }
 
 /// Has the server sign the previewed rows.
@@ -90,10 +203,7 @@ pub(super) async fn sign(
     asker: Asker,
     Posted(mut parameters): Posted,
 ) -> Result<Response, HttpError> {
-    let (content, previewed) = (
-        parameters.require::<String>("content")?,
-        parameters.all("subject"),
-    );
+    let (choice, previewed) = (Choice::take(&mut parameters)?, parameters.all("row"));
     let approves = parameters.flag("approve");
     let authorizer = asker.service.authorizer().await?;
     let member = asker
@@ -103,12 +213,15 @@ pub(super) async fn sign(
         .await
         .member(authorizer.state())?;
     let planned = move || {
-        plan(&authorizer, member, &content)
-            .map_err(|problem| HttpError::bad_request("inventory.rows", problem))
+        Ok(ImportPlan::new(
+            authorizer.state(),
+            (member, authorizer.now()),
+            &choice.register()?,
+        ))
     };
-    for system in asker.read(planned).await?.today {
-        if previewed.contains(&system.subject.to_string()) {
-            proposing::open(&asker, system.draft, approves.then(VoteRequest::approval)).await?;
+    for row in asker.read(planned).await?.today {
+        if previewed.contains(&token(&row)) {
+            proposing::open(&asker, row.draft, approves.then(VoteRequest::approval)).await?;
         }
     }
     Ok(login::see("/proposals"))

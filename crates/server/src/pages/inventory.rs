@@ -154,7 +154,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         }
         (form)
         div.card {
-            (table::table(&source.state, shown, &selection.headings(), true))
+            (table::table(&source.names, shown, &selection.headings(), true))
             p.quiet role="status" {
                 @if systems.len() < all { (systems.len()) " of " } (plural(all, "system")) ". "
                 @if uses.is_some() { "Use comes from this server's records of the last 90 days." }

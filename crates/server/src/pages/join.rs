@@ -10,14 +10,14 @@ use maud::{Markup, html};
 use serde_json::json;
 use tokio::task::block_in_place;
 
-use super::{bare, login};
+use super::{account, bare, login};
 use crate::access::KeySession;
 use crate::error::HttpError;
 use crate::group::Answer;
 use crate::invitations::{Invitation, InvitationError, Invitations};
+use crate::passkeys::{Credential, Passkeys};
 use crate::service::Service;
 use althing::rules::statements::MemberKeys;
-use althing::{Digest, LedgerId};
 use althing_views::pages;
 
 impl From<InvitationError> for HttpError {
@@ -50,13 +50,19 @@ pub(super) async fn page(
         Some((key, fingerprint))
             if KeySession::read(&service, &headers).is_some_and(|session| session.key == key) =>
         {
+            let reading = html! {
+                h3 { "Read this to the person who invited you" }
+                p.fingerprint { (fingerprint) }
+                p { "Do that by phone or in person, so that they know this key is yours. The group then votes on it, and this page continues by itself. You can also come back to this link later." }
+            };
+            let is_irreplaceable = account::is_irreplaceable(state, invitation.replaces);
             html! {
-                div.card.slim #awaiting-admission {
-                    h3 { "Read this to the person who invited you" }
-                    p.fingerprint { (fingerprint) }
-                    p { "Do that by phone or in person, so that they know this key is yours. The group then votes on it, and this page continues by itself. You can also come back to this link later." }
+                div.card.slim.account #awaiting-admission data-waiting="admission" data-name=(invitation.name) data-fingerprint=(key) {
+                    // Without the fingerprint, nobody can propose the admission.
+                    @if is_irreplaceable { (account::recovery_gate(&reading)) } @else { (reading) }
+                    div role="alert" {}
                 }
-                (recovery(state.ledger, invitation.name.as_str(), key))
+                @if !is_irreplaceable { (account::recovery(invitation.name.as_str(), key)) }
             }
         }
         // Showing the fingerprint here would have the real invitee vouch for whoever came first.
@@ -72,31 +78,29 @@ fn offer(invitation: &Invitation, state: &althing::State, secret: &str) -> Marku
     html! {
         div.card.slim.account data-ledger=(state.ledger) data-group=(state.name) data-name=(invitation.name)
             data-node=[invitation.replaces] data-secret=(secret) {
-            p.lead { "You are invited to vote as " strong { (invitation.name) } "." }
-            p { "A passkey logs you in and signs your votes. You confirm it the way you unlock your device." }
-            p.without-script { "This needs JavaScript." }
-            p { button #join-passkey type="button" { "Create my passkey" } }
-            div role="alert" {}
-            p.quiet { "Your voting key is made on this device and is never sent. You do trust this server to deliver an honest page: a dishonest one could take the key." }
-            details.more {
-                summary { "Use a key file instead" }
-                p { "Anyone who has the file can vote as you, so keep it private." }
-                p { button.second #join-download type="button" { "Save a new key file" } }
-                label.field { "Then choose the saved file" input #join-file type="file"; }
-            }
+            p.lead { "You are invited to vote as " strong { (pages::parts::said(invitation.shown_name())) } "." }
+            (account::key_choice())
         }
     }
 }
 
-pub(super) fn recovery(ledger: LedgerId, name: &str, key: Digest) -> Markup {
-    html! {
-        div.card.slim.account data-ledger=(ledger) data-name=(name) data-fingerprint=(key) {
-            h3 { "If you use a passkey, save a recovery key" }
-            p { "A passkey works only at this web address. The file also works at another address, in any browser and on the command line. Anyone who has it can vote as you." }
-            p { button.second #save-recovery type="button" { "Save recovery key file" } }
-            div role="alert" {}
-        }
+/// Registers a passkey for an invitation that is not used yet.
+pub(super) async fn register(
+    State(service): State<Arc<Service>>,
+    Path(secret): Path<String>,
+    Json(credential): Json<Credential>,
+) -> Answer {
+    let view = service.view().await?;
+    let all = block_in_place(|| Invitations::new(&service.dir, &view.state, view.time()).list())?;
+    let invitation = all
+        .iter()
+        .find(|invitation| invitation.has_secret(&secret))
+        .ok_or(InvitationError::Unknown)?;
+    if invitation.keys.is_some() {
+        return Err(InvitationError::Used.into());
     }
+    block_in_place(|| Passkeys::at(&service.dir).register(invitation.sha256, credential))?;
+    Ok(Json(json!({})))
 }
 
 /// This logs nobody in: a claim becomes public, so it does not prove who sent it.

@@ -1,6 +1,7 @@
-//! Logging in by signing a challenge with a voting key.
+//! Logging in by signing a challenge with a voting key, and unlocking passkeys.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::Json;
@@ -11,15 +12,20 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::task::block_in_place;
 
+use super::LoginCookies;
+use crate::PublicUrl;
 use crate::access::KeySession;
 use crate::error::HttpError;
 use crate::group::Answer;
 use crate::invitations::Invitations;
-use crate::service::Service;
+use crate::parameters::RequestBody;
+use crate::passkeys::{Assertion, Passkeys, SALT_PREFIX};
+use crate::service::{Asker, Service};
+use althing::chain::line::Line;
 use althing::ledger::clock::system_time;
 use althing::values::key::Signature;
 use althing::values::time::Seconds;
-use althing::{MlDsaVerifier, PublicKey, SignatureVerifier as _, Timestamp};
+use althing::{Entry, Event, MlDsaVerifier, NodeId, PublicKey, SignatureVerifier as _, Timestamp};
 
 const PREFIX: &str = "challenge-";
 
@@ -35,15 +41,108 @@ impl UsedChallenges {
     }
 }
 
-/// The ledger's id salts the passkey. It is public: every checkpoint starts with it.
+fn stale() -> HttpError {
+    let message = "this login attempt is invalid or has expired: try again";
+    HttpError::new(StatusCode::UNAUTHORIZED, "session.challenge", message)
+}
+
+impl LoginCookies {
+    pub(super) fn challenge(&self) -> String {
+        let id = format!("{PREFIX}{}", uuid::Uuid::new_v4().simple());
+        self.sign(&id, system_time().saturating_add(Seconds::FIVE_MINUTES))
+    }
+
+    /// Uses up a challenge. Call it last, so that strangers can't fill the memory.
+    fn redeem(&self, challenge: &str) -> Result<(), HttpError> {
+        let now = system_time();
+        let (id, end) = self
+            .open(challenge, now)
+            .filter(|(id, _)| id.starts_with(PREFIX))
+            .ok_or_else(stale)?;
+        self.used_challenges
+            .is_first_use(id, end, now)
+            .then_some(())
+            .ok_or_else(stale)
+    }
+}
+
+/// The ledger's id and the passkeys' salt are public: every checkpoint starts with the one, and the other guards nothing.
 pub(super) async fn challenge(State(service): State<Arc<Service>>) -> Answer {
-    let id = format!("{PREFIX}{}", uuid::Uuid::new_v4().simple());
-    let challenge = service
-        .cookies
-        .sign(&id, system_time().saturating_add(Seconds::FIVE_MINUTES));
+    let ledger = service.view().await?.state.ledger;
+    let salt = match service.cookies.passkey_salt.get() {
+        Some(salt) => salt,
+        None => {
+            let salt =
+                block_in_place(|| founders_salt(&service))?.unwrap_or_else(|| ledger.to_string());
+            service.cookies.passkey_salt.get_or_init(|| salt)
+        }
+    };
+    let (challenge, now) = (service.cookies.challenge(), system_time());
     Ok(Json(
-        json!({"ledger": service.view().await?.state.ledger, "challenge": challenge}),
+        json!({"ledger": ledger, "salt": salt, "challenge": challenge, "now": now}),
     ))
+}
+
+fn founders_salt(service: &Service) -> Result<Option<String>, HttpError> {
+    let raw = service
+        .files
+        .range(1, 1)?
+        .next()
+        .transpose()?
+        .unwrap_or_default();
+    let entry = Line::decode(&raw)
+        .ok()
+        .and_then(|line| Entry::read(&line).ok());
+    let Some(Event::LedgerCreated(genesis)) = entry.map(|entry| entry.event) else {
+        return Err(HttpError::internal(
+            "ledger.damaged",
+            "the first entry can't be read",
+        ));
+    };
+    Ok(Some(genesis.statement.content().nonce.to_string())
+        .filter(|nonce| nonce.starts_with(SALT_PREFIX)))
+}
+
+/// Answers a passkey's assertion with the server's half of its key.
+pub(super) fn release(
+    dir: &Path,
+    url: &PublicUrl,
+    cookies: &LoginCookies,
+    assertion: &Assertion,
+) -> Answer {
+    let (challenge, secret) = block_in_place(|| Passkeys::at(dir).unlock(assertion, url))?;
+    cookies.redeem(&challenge)?;
+    Ok(Json(json!({"secret": *secret})))
+}
+
+pub(super) async fn unlock(
+    State(service): State<Arc<Service>>,
+    Json(assertion): Json<Assertion>,
+) -> Answer {
+    release(&service.dir, &service.url, &service.cookies, &assertion)
+}
+
+/// The member who has logged in with their own key.
+pub(super) fn member(asker: &Asker) -> Result<NodeId, HttpError> {
+    let message = "This page is for voting members. Log in with your passkey or key file.";
+    asker
+        .client
+        .person
+        .member
+        .ok_or_else(|| HttpError::new(StatusCode::UNAUTHORIZED, "access.member", message))
+}
+
+/// Registers a passkey that a member is about to change to.
+pub(super) async fn register(asker: Asker, body: RequestBody) -> Answer {
+    let (node, view) = (member(&asker)?, asker.service.view().await?);
+    let key = view
+        .state
+        .members
+        .present(node)
+        .and_then(|member| member.voting_key())
+        .ok_or_else(stale)?;
+    block_in_place(|| Passkeys::at(&asker.service.dir).register(key.fingerprint(), body.parse()?))?;
+    Ok(Json(json!({})))
 }
 
 #[derive(Deserialize)]
@@ -58,18 +157,6 @@ pub(super) async fn enter(
     State(service): State<Arc<Service>>,
     Json(login): Json<KeyLogin>,
 ) -> Result<Response, HttpError> {
-    let refuse = |code, message| HttpError::new(StatusCode::UNAUTHORIZED, code, message);
-    let stale = || {
-        refuse(
-            "session.challenge",
-            "this login attempt is invalid or has expired: try again",
-        )
-    };
-    let now = system_time();
-    let opened = service.cookies.open(&login.challenge, now);
-    let (id, end) = opened
-        .filter(|(id, _)| id.starts_with(PREFIX))
-        .ok_or_else(stale)?;
     let message = format!("althing/browser-login/v1\n{}", login.challenge);
     if !MlDsaVerifier.verify(&login.key, message.as_bytes(), &login.signature) {
         return Err(stale());
@@ -77,23 +164,28 @@ pub(super) async fn enter(
 
     let (view, key) = (service.view().await?, login.key.fingerprint());
     let state = &view.state;
-    let invitations = block_in_place(|| Invitations::new(&service.dir, state, now).list())?;
+    let invitations =
+        block_in_place(|| Invitations::new(&service.dir, state, system_time()).list())?;
     let invited = invitations
         .iter()
         .find(|invitation| invitation.key() == Some(key));
     let member = state.members.with_key(&login.key).map(|(node, _)| node);
     if member.is_none() && invited.is_none_or(|invitation| invitation.is_admitted(state)) {
-        return Err(refuse(
+        return Err(HttpError::new(
+            StatusCode::UNAUTHORIZED,
             "session.no-member",
             "this key belongs to no current member",
         ));
     }
-    if !service.cookies.used_challenges.is_first_use(id, end, now) {
-        return Err(stale());
-    }
+    service.cookies.redeem(&login.challenge)?;
+    let was_invited = member.is_some_and(|node| {
+        invitations
+            .iter()
+            .any(|invitation| invitation.brought(node, state))
+    });
     let session = KeySession {
         key,
-        is_local: invited.is_some() || member == service.signs_for(state),
+        is_local: invited.is_some() || was_invited || member == service.signs_for(state),
     };
     let cookie = [(header::SET_COOKIE, service.cookies.log_in(&session.id()))];
     Ok((cookie, Json(json!({"member": member}))).into_response())

@@ -3,7 +3,7 @@
 //! The cookie is not the token: it names the token and an end, under a key that the service makes when it starts. It
 //! opens what the token does, as long as the token does, for a day at most; and writes only for the service's own pages.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use aws_lc_rs::error::Unspecified;
 use aws_lc_rs::hmac;
@@ -34,6 +34,7 @@ pub(crate) struct LoginCookies {
     is_secure: bool,
     path: String,
     pub(super) used_challenges: UsedChallenges,
+    pub(super) passkey_salt: OnceLock<String>,
 }
 
 impl LoginCookies {
@@ -47,6 +48,7 @@ impl LoginCookies {
             is_secure,
             path,
             used_challenges: UsedChallenges::default(),
+            passkey_salt: OnceLock::new(),
         })
     }
 

@@ -2,15 +2,15 @@
 
 use maud::{Markup, html};
 
-use super::{Content, PageContent, PageSource, join, proposing};
+use super::{Content, PageContent, PageSource, account, proposing};
 use crate::error::HttpError;
 use crate::invitations::{Invitation, InvitationError, Invitations};
-use crate::parameters::{Parameters, bad};
+use crate::parameters::Parameters;
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
-use althing::{Action, State};
-use althing_views::forms::ProposalForm;
-use althing_views::input;
+use althing::{Action, NodeId, State};
+use althing_views::board::names::PersonName;
+use althing_views::board::progress::{OUTGROWN, can_be_proposed_again};
 use althing_views::nodes::NodeList;
 use althing_views::pages::{self, LinkStyle, NavItem, parts};
 
@@ -19,7 +19,19 @@ fn invitations<'a>(source: &'a PageSource<'_>) -> Invitations<'a> {
 }
 
 fn take_name(parameters: &mut Parameters) -> Result<Slug, HttpError> {
-    input::name(&parameters.require::<String>("name")?).map_err(|error| bad("name", error))
+    Ok(parameters.require::<PersonName>("name")?.name)
+}
+
+/// Whether the member has no machine key elsewhere, which a change of keys in the browser would end.
+pub(super) fn has_no_server(source: &PageSource<'_>, node: NodeId) -> bool {
+    let state = &source.state;
+    state
+        .members
+        .present(node)
+        .is_some_and(|member| member.machine_key.is_none())
+        || invitations(source)
+            .list()
+            .is_ok_and(|all| all.iter().any(|invitation| invitation.brought(node, state)))
 }
 
 pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
@@ -29,7 +41,23 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         .client
         .person
         .member
-        .and_then(|node| state.members.present(node));
+        .and_then(|node| Some((node, state.members.present(node)?)));
+    let mut members = NodeList::of(state);
+    for member in members
+        .nodes
+        .iter_mut()
+        .chain(&mut members.former)
+        .map(|view| &mut view.node)
+    {
+        let shown = source.names.person(member.id);
+        if !shown.contains(&member.name) {
+            member.name = format!("{shown} ({})", member.name);
+        }
+    }
+    let upgrade = html! {
+        h3 { "Make a new passkey" }
+        p { "This replaces your current passkey or key file, and your recovery key file stops working. You keep your votes." }
+    };
     let body = html! {
         @for invitation in invitations(source).list()?.iter().filter(|invitation| !invitation.is_admitted(state)) {
             (pending(state, invitation, is_operator))
@@ -38,17 +66,21 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
             form.card.slim method="post" action="/invitations" autocapitalize="none" {
                 h3 { "Invite someone" }
                 label.field {
-                    "Their name in the group"
-                    input type="text" name="name" required autocomplete="off" pattern="[A-Za-z0-9. \\-]{1,64}";
-                    small { "Letters a to z, digits, dots and hyphens" }
+                    "Their name"
+                    input type="text" name="name" required autocomplete="off" maxlength="64" autocapitalize="words";
+                    small { "Such as Åsa Lind" }
                 }
                 p { label { input type="checkbox" name="replace"; " This member has lost their passkey or key" } }
                 p { button type="submit" { "Create invitation link" } }
             }
         } @else { p.quiet { "An operator of this server can invite new members here." } }
-        (pages::nodes::page(&NodeList::of(state), LinkStyle::Paths))
-        @if let Some((member, key)) = reader.and_then(|member| Some((member, member.voting_key()?))) {
-            (join::recovery(state.ledger, member.name.as_str(), key.fingerprint()))
+        @if source.asker.service.node.is_host() && source.asker.service.machine.is_some() { p { a href="/hosting" { "Hand hosting over to another member" } } }
+        (pages::nodes::page(&members, LinkStyle::Paths))
+        @if let Some((node, member)) = reader {
+            @if let Some(key) = member.voting_key() { (account::recovery(member.name.as_str(), key.fingerprint())) }
+            @if node != state.host.node && has_no_server(source, node) {
+                (account::key_change(state, node, ("new-passkey", "Make a new passkey"), &upgrade))
+            }
         }
     };
     Ok(PageContent::of(NavItem::Nodes, "/v1/nodes", body))
@@ -57,7 +89,9 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
 fn pending(state: &State, invitation: &Invitation, is_operator: bool) -> Markup {
     let vote = state
         .proposals
-        .open()
+        .iter()
+        .rev()
+        .filter(|proposal| proposal.ended.is_none() || can_be_proposed_again(state, proposal))
         .find(|proposal| match &proposal.content.action {
             Action::AddNode(new) => Some(&new.keys) == invitation.keys.as_ref(),
             Action::ReplaceKey { keys } => Some(&**keys) == invitation.keys.as_ref(),
@@ -65,8 +99,10 @@ fn pending(state: &State, invitation: &Invitation, is_operator: bool) -> Markup 
         });
     html! {
         div.card.slim {
-            h3 { "Invited: " (invitation.name) }
-            @if let Some(vote) = vote {
+            h3 { "Invited: " (parts::said(invitation.shown_name())) }
+            @if let Some(vote) = vote.filter(|vote| can_be_proposed_again(state, vote)) {
+                p { (OUTGROWN) " " a href=(LinkStyle::Paths.proposal(vote.id)) { "Propose the admission again" } "." }
+            } @else if let Some(vote) = vote {
                 p { a href=(LinkStyle::Paths.proposal(vote.id)) { "The vote is open." } }
             } @else if invitation.keys.is_some() {
                 (fingerprint_form(&invitation.name, ""))
@@ -96,11 +132,14 @@ fn fingerprint_form(name: &Slug, typed: &str) -> Markup {
 
 pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     source.asker.operator()?;
-    let (name, end) = (
-        take_name(parameters)?,
+    let (person, end) = (
+        parameters.require::<PersonName>("name")?,
         source.state.at.saturating_add(Seconds::days(7)),
     );
-    let path = invitations(source).create(&name, parameters.flag("replace"), end)?;
+    let path = invitations(source).invite(&person, parameters.flag("replace"), end)?;
+    let name = person
+        .display_name
+        .map_or(person.name.to_string(), |shown| shown.to_string());
     let link = source.asker.service.url.of(&path).unwrap_or(path);
     let body = html! {
         div.card.slim {
@@ -128,7 +167,7 @@ pub(super) fn confirm(source: &PageSource<'_>, parameters: &mut Parameters) -> C
         take_name(parameters)?,
         parameters.require::<String>("fingerprint")?,
     );
-    let claim = match invitations(source).confirm(&name, &typed) {
+    let form = match invitations(source).admission(&name, &typed) {
         Err(error @ InvitationError::Fingerprint) => {
             let body = html! { p.notice.bad role="alert" { "Not confirmed: " (error) "." } (fingerprint_form(&name, &typed)) };
             return Ok(PageContent::titled(
@@ -137,10 +176,7 @@ pub(super) fn confirm(source: &PageSource<'_>, parameters: &mut Parameters) -> C
                 body,
             ));
         }
-        claim => claim?,
+        form => form?,
     };
-    Ok(proposing::desk(
-        source,
-        &ProposalForm::admit(&source.state, &claim),
-    ))
+    Ok(proposing::desk(source, &form))
 }

@@ -3,7 +3,10 @@
 //! Pages are no interface for programs, and so they are not part of the description: each leads to the route that gives
 //! programs the same.
 
+mod account;
 mod content;
+pub(crate) mod founders;
+mod hosting;
 mod import;
 mod inventory;
 mod join;
@@ -14,6 +17,7 @@ mod proposing;
 mod report;
 mod stop;
 mod system;
+mod uploads;
 mod voting;
 
 use std::sync::{Arc, LazyLock};
@@ -28,7 +32,7 @@ use maud::Markup;
 
 use crate::access::TokenScope;
 use crate::error::HttpError;
-
+use crate::invitations::Invitations;
 use crate::parameters::{Parameters, Posted};
 use crate::routes::gated;
 use crate::service::{Asker, Service};
@@ -37,6 +41,7 @@ use althing::ledger::LedgerView;
 use althing::storage::LedgerFiles;
 use althing::{Digest, NodeId};
 use althing_views::SettledState;
+use althing_views::board::names::Names;
 use althing_views::pages::signing::ServerSigner;
 use althing_views::pages::{
     self, ICON, LedgerHeading, NavItem, PageShell, Reader, SERVED_SCRIPT, STYLE,
@@ -64,6 +69,7 @@ struct PageSource<'a> {
     view: &'a LedgerView,
     state: SettledState<'a>,
     authorizer: &'a Authorizer,
+    names: Names<'a>,
     signer: Option<ServerSigner>,
     /// The member that the reader votes as, if the login says so.
     member: Option<NodeId>,
@@ -71,9 +77,8 @@ struct PageSource<'a> {
 
 impl PageSource<'_> {
     fn require_member(&self) -> Result<NodeId, HttpError> {
-        let message = "This page is for voting members. Log in with your passkey or key file.";
         self.member
-            .ok_or_else(|| HttpError::new(StatusCode::UNAUTHORIZED, "access.member", message))
+            .map_or_else(|| key_login::member(self.asker), Ok)
     }
 }
 
@@ -128,7 +133,8 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
         show(asker, parameters.with("id", id), voting::decision)
     };
     let one_key = DefaultBodyLimit::max(16 << 10);
-    Router::new()
+    let submit = |handler| gated(service, TokenScope::Submit, handler);
+    let pages = Router::new()
         .route("/", page(content::today))
         .route("/timeline", page(content::timeline))
         .route("/proposals", page(content::proposals))
@@ -136,6 +142,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             "/proposals/{id}",
             read(get(decision)).merge(sign(post(voting::sign_one))),
         )
+        .route("/proposals/{id}/again", sign(post(proposing::sign_again)))
         .route(
             "/review",
             page(voting::review).merge(sign(post(voting::sign_several))),
@@ -171,6 +178,16 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             "/join/{secret}",
             get(join::page).post(join::accept).layer(one_key),
         )
+        .route(
+            "/join/{secret}/passkey",
+            post(join::register).layer(one_key),
+        )
+        .route("/passkeys", submit(post(key_login::register)))
+        .route("/hosting", page(hosting::page))
+        .route("/hosting/key", submit(post(hosting::spare_key)))
+        .route("/hosting/stand", submit(post(hosting::stand)))
+        .route("/hosting/sign", submit(post(hosting::sign)))
+        .route("/login/passkey", post(key_login::unlock).layer(one_key))
         .route("/login/challenge", post(key_login::challenge))
         .route("/login/key", post(key_login::enter).layer(one_key))
         .route("/search", page(content::found))
@@ -179,10 +196,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             "/inventory/import",
             page(import::page).merge(sign(post(import::sign))),
         )
-        .route(
-            "/inventory/preview",
-            posted(import::page).merge(back("/inventory/import")),
-        )
+        .route("/inventory/upload", read(post(uploads::receive)))
         .route("/report", page(report::page))
         .route("/report.html", read(get(report::download)))
         .route("/evidence", page(content::evidence))
@@ -195,7 +209,12 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
         )
         .route("/logout", post(login::leave))
         .fallback(unknown)
-        .layer(from_fn(for_people))
+        .layer(from_fn(for_people));
+    with_assets(pages)
+}
+
+fn with_assets<S: Clone + Send + Sync + 'static>(pages: Router<S>) -> Router<S> {
+    pages
         .route(
             "/assets/{version}/page.css",
             asset("text/css; charset=utf-8", STYLE),
@@ -212,7 +231,10 @@ async fn unknown() -> HttpError {
         .hint("GET /openapi.json lists the routes")
 }
 
-fn asset(kind: &'static str, text: &'static str) -> MethodRouter<Arc<Service>> {
+fn asset<S: Clone + Send + Sync + 'static>(
+    kind: &'static str,
+    text: &'static str,
+) -> MethodRouter<S> {
     let headers = [
         (header::CONTENT_TYPE, kind),
         (header::CACHE_CONTROL, "public, max-age=31536000, immutable"),
@@ -241,6 +263,7 @@ async fn show(
             view,
             state: SettledState::at_hand(&view.state, authorizer.state(), authorizer.now()),
             authorizer: &authorizer,
+            names: Invitations::new(&service.dir, authorizer.state(), authorizer.now()).names(),
             signer: signer.map(|node| ServerSigner { node, is_reader }),
             member: person.member.or(signer.filter(|_| is_reader)),
         };
@@ -258,11 +281,10 @@ async fn show(
             can_leave: client.has_login,
             assets: assets(),
         };
-        let name = person.name.clone().map(|name| {
-            match source.member.map(|node| source.state.members.name_of(node)) {
-                Some(member) if member != name => format!("{name} for {member}"),
-                _ => name,
-            }
+        let name = person.name.clone().map(|name| match source.member {
+            Some(node) if source.state.members.name_of(node) == name => source.names.person(node),
+            Some(node) => format!("{name} for {}", source.names.person(node)),
+            None => name,
         });
         let reader = Reader {
             name,
@@ -329,8 +351,11 @@ async fn for_people(request: Request, next: Next) -> Response {
 
 fn problem_page(problem: &HttpError, to: &str) -> Response {
     if problem.status == StatusCode::UNAUTHORIZED || problem.code == "access.scope" {
-        let is_wrong = problem.code != "access.token-missing";
-        let words = is_wrong.then_some(problem.detail.as_str());
+        let words = match problem.code {
+            "access.token-missing" => None,
+            "access.token-invalid" => Some("This token is unknown, revoked or expired."),
+            _ => Some(problem.detail.as_str()),
+        };
         return bare("Log in", &pages::login(words, login::path_of(to)));
     }
     let title = problem.status.canonical_reason().unwrap_or("Problem");

@@ -6,6 +6,7 @@ use maud::html;
 
 use super::{Content, PageContent, PageSource};
 use crate::error::HttpError;
+use crate::invitations::Invitations;
 use crate::parameters::{Parameters, bad};
 use crate::service::Asker;
 use althing::authorization::Authorizer;
@@ -33,6 +34,7 @@ fn with_report<T>(
     let uses = asker.client.is_own.then(count).transpose()?;
     Ok(show(&Report {
         authorizer,
+        names: &Invitations::new(&asker.service.dir, authorizer.state(), authorizer.now()).names(),
         period,
         uses: uses.as_ref(),
     }))

@@ -17,7 +17,8 @@ use althing::ledger::signing::ProposalDraft;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, NodeId, State, Subject};
-use althing_views::board::inventory::{short_name, systems};
+use althing_views::board::card::Card;
+use althing_views::board::inventory::systems;
 use althing_views::board::progress;
 use althing_views::forms::ProposalForm;
 use althing_views::pages::signing::Signing;
@@ -72,9 +73,11 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     };
     let body = html! {
         div.card.slim.stopping {
-            p.lead { strong { (state.preview(action).sentence) } }
+            @match open {
+                Some(open) => { h3.label { "Already proposed" } (Card::of(state, &source.names, open).brief(&html! {})) },
+                None => p.lead { strong { (escaped(&source.names.plain(&state.preview(action).sentence))) } },
+            }
             @if state.grants.is_frozen(&subject, state.at) { p.notice { "It is frozen already. Another freeze would only extend that." } }
-            @else if let Some(status) = open.and_then(|open| progress::freeze_status(state, open)) { p.notice.bad { (status) } }
             (block_notice(source, &subject))
             p {
                 @if open.is_some() { "You approve the freeze that is already proposed." } @else { "You propose this freeze and approve it." }
@@ -88,7 +91,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         }
     };
     Ok(PageContent::titled(
-        format!("Stop {}", short_name(subject.as_str())),
+        format!("Stop {}", source.names.system(subject.as_str())),
         NavItem::Authorizations,
         body,
     ))
@@ -103,7 +106,7 @@ fn chooser(source: &PageSource<'_>) -> Markup {
                 select name="subject" required {
                     option value="" { "Choose…" }
                     @for system in systems.iter().filter(|system| system.status.can_be_stopped()) {
-                        option value=(system.id) { (escaped(system.name())) " (" (system.id) ")" }
+                        option value=(system.id) { (escaped(&source.names.system(system.id))) }
                     }
                 }
             }
@@ -138,7 +141,7 @@ pub(super) fn block_list(source: &PageSource<'_>) -> Markup {
                 @for block in &blocks {
                     li {
                         @if let Some(subject) = &block.subject {
-                            a href=(link("/authorizations", subject)) { (escaped(subject.as_str())) }
+                            a href=(link("/authorizations", subject)) { (escaped(&source.names.system(subject.as_str()))) }
                         } @else {
                             "The subject with the SHA-256 " code { (block.digest.to_string()) }
                         }

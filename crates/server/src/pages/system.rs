@@ -11,9 +11,11 @@ use althing::values::scope::ScopeDimension;
 use althing::{Grant, GrantId, GrantKind, State, Subject, SubjectName};
 use althing_views::answer::AnswerView;
 use althing_views::board::inventory::{Status, System, short_name, system_kind, systems};
+use althing_views::board::register::current_grant;
 use althing_views::board::{progress, table};
 use althing_views::pages::{self, LinkStyle, NavItem, authorizations, decision, links, parts};
 use althing_views::stops::StopReport;
+use althing_views::text::escaped;
 use althing_views::why::WhyView;
 
 const LINKS: LinkStyle = LinkStyle::Paths;
@@ -50,7 +52,16 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         .find(|system| system_kind(system.kind) == system_kind(kind));
     let status = system.map_or(Status::Unregistered, |system| system.status);
     // Only its history is used. Every yes or no on this page comes from the authorizer.
-    let why = WhyView::of(state, kind, &subject, &context);
+    let mut why = WhyView::of(state, kind, &subject, &context);
+    let sentences = why
+        .grants
+        .iter_mut()
+        .map(|origin| &mut origin.grant.sentence);
+    for sentence in sentences.chain(why.freezes.iter_mut().map(|freeze| &mut freeze.sentence)) {
+        *sentence = escaped(&source.names.plain(sentence));
+    }
+    let current =
+        current_grant(state, kind, &subject, state.at).filter(|_| why.open_vote.is_none());
     let mut actions = authorizations::proposable(&why);
     actions.retain(|(_, form)| form.kind != althing::ProposalKind::EmergencyFreeze);
     let chart = uses
@@ -63,19 +74,22 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
                 .iter()
                 .any(|(id, _)| needs_context(state, *id))
         });
+    let name = system.map_or(short_name(subject.as_str()), System::name);
 
     let body = html! {
-        p { (table::status(status)) " " (system_kind(kind)) " " code.hash { (subject) } }
+        p { (table::status(status)) " " (system_kind(kind)) @if source.names.system(subject.as_str()) != name { " " code.hash { (short_name(subject.as_str())) } } }
+        details.terms { summary { "The name that programs use" } p { code.hash { (subject) } } }
         @if !is_unaddressed { (answer(source, Question::new(kind, &subject, &context))) }
         @if let Some(report) = uses.as_ref().and_then(|uses| StopReport::of(state, uses, &subject)) { p.notice #stopped { "On this server: " (report) "." } }
         @if let Some(open) = stop::open_freeze(state, &subject, None).filter(|_| status != Status::Frozen) {
-            p.notice.bad { a href=(LINKS.proposal(open.id)) { (progress::freeze_status(state, open).unwrap_or_default()) } }
+            p.notice.bad { a href=(LINKS.proposal(open.id)) { (progress::named_freeze_status(state, open, &|node| source.names.person(node)).unwrap_or_default()) } }
         }
         (stop::block_notice(source, &subject))
         (stop::unblock_button(source, &subject))
         p.propose {
             @if status.can_be_stopped() { a.stop href=(stop::link("/stop", &subject)) { "Stop" } }
             @if let Some(vote) = why.open_vote { a href=(LINKS.proposal(vote)) { "Go to the open vote" } }
+            @if let Some((grant, _)) = current { a href={ "/propose?facts=" (grant) } { "Change the facts" } }
             @for (label, form) in actions { a href=(form.link()) { (label) } }
         }
         div.columns {
@@ -100,9 +114,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         asked.chain(given.iter().map(|pair| ("context", pair.as_str()))),
     );
     Ok(PageContent {
-        title: system
-            .map_or(short_name(subject.as_str()), System::name)
-            .to_owned(),
+        title: name.to_owned(),
         ..PageContent::of(NavItem::Authorizations, twin, body)
     })
 }
@@ -120,7 +132,7 @@ fn answer(source: &PageSource<'_>, question: Question<'_>) -> Markup {
         @match source.authorizer.authorize(question) {
             Ok(answer) => {
                 p.notice.good[answer.is_allowed()].bad[!answer.is_allowed()] #answer data-reason=(answer.reason()) {
-                    (AnswerView::check(source.authorizer, question, &answer).sentence)
+                    (escaped(&source.names.plain(&AnswerView::check(source.authorizer, question, &answer).sentence)))
                 }
             }
             Err(unavailable) => {

@@ -5,7 +5,7 @@ use axum::extract::Path;
 use axum::response::Response;
 use maud::{Markup, html};
 
-use super::{Content, PageContent, PageSource, login, stop};
+use super::{Content, PageContent, PageSource, login, proposing, stop};
 use crate::error::HttpError;
 use crate::group::find_proposal;
 use crate::parameters::{Parameters, Posted};
@@ -17,27 +17,40 @@ use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, Ballot, Entry, Event, ProposalId, ProposalStatus};
 use althing_views::authorizations::FreezeView;
+use althing_views::board::card::Card;
 use althing_views::board::progress;
 use althing_views::pages::ballot::{self, BallotForm};
 use althing_views::pages::decision::{self, Extras};
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{LinkStyle, NavItem, parts};
-use althing_views::proposals::{ProposalSummary, ProposalView};
+use althing_views::proposals::ProposalView;
+use althing_views::text::escaped;
 
 /// Entries that are searched for replaced ballots. The timeline has any beyond them.
 const SEARCHED: u64 = 10_000;
 /// Proposals on one review page.
 const REVIEWED: usize = 40;
+/// The bytes that they may take, which keeps the page under 100 KB.
+const REVIEWED_BYTES: usize = 90_000;
 
 pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let state = &source.state;
     let proposal = find_proposal(state, &parameters.require::<String>("id")?)?;
-    let view = ProposalView::of(state, proposal);
+    let Card {
+        view,
+        effect,
+        changes,
+        ..
+    } = Card::of(state, &source.names, proposal);
     let form =
         BallotForm::of(state, &view, source.signer).map(|form| form.with_voter(source.member));
     let extras = Extras {
-        notices: notices(source, proposal),
-        ballot: form.as_ref().map(ballot::form).unwrap_or_default(),
+        notices: notices(source, proposal, true),
+        changes,
+        ballot: match progress::can_be_proposed_again(state, proposal) {
+            true => propose_again(source, proposal),
+            false => form.as_ref().map(ballot::form).unwrap_or_default(),
+        },
         thresholds: Some(progress::thresholds(
             state,
             proposal,
@@ -57,7 +70,7 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
         }
     };
     Ok(PageContent {
-        title: heading(&view.summary),
+        title: heading(proposal.status, &effect),
         ..PageContent::of(
             NavItem::Proposals,
             format!("/v1/proposals/{}", proposal.id),
@@ -66,34 +79,43 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     })
 }
 
-/// On its own, the sentence of a proposal that has not passed would read as a fact.
-fn heading(summary: &ProposalSummary) -> String {
-    let sentence = summary
-        .preview
-        .sentence
-        .replacen("The model urn:model:", "The model ", 1)
-        .replacen("The agent urn:agent:", "The agent ", 1);
-    match summary.status {
-        ProposalStatus::Open => format!("Proposed: {sentence}"),
-        ProposalStatus::Passed => format!("Decided: {sentence}"),
-        _ => format!("Not adopted: {sentence}"),
+/// On its own, the effect of a proposal that has not passed would read as a fact.
+fn heading(status: ProposalStatus, effect: &str) -> String {
+    match status {
+        ProposalStatus::Open => format!("Proposed: {effect}"),
+        ProposalStatus::Passed => format!("Decided: {effect}"),
+        _ => format!("Not adopted: {effect}"),
     }
 }
 
-fn notices(source: &PageSource<'_>, proposal: &ProposalState) -> Markup {
-    let (state, action) = (&source.state, &proposal.content.action);
+fn propose_again(source: &PageSource<'_>, proposal: &ProposalState) -> Markup {
+    let mut signing = Signing::new(&source.state, source.signer);
+    signing.propose(&proposing::again(proposal));
+    let fields = html! { input type="hidden" name="approve" value="on"; };
+    html! {
+        section.ballot aria-label="Propose again" {
+            p { "Propose it again to all of today's members, and approve it. The same key is used, so no new invitation is needed." }
+            (signing.form(&format!("/proposals/{}/again", proposal.id), &fields, "propose again"))
+        }
+    }
+}
+
+/// What to know before voting. A card has the status itself.
+fn notices(source: &PageSource<'_>, proposal: &ProposalState, with_status: bool) -> Markup {
+    let (state, action, names) = (&source.state, &proposal.content.action, &source.names);
     let warning =
         progress::warning(state, action, proposal.opened_at).filter(|_| proposal.ended.is_none());
     html! {
         @if let Action::EmergencyFreeze { target, .. } = action {
             @if let Some(freeze) = FreezeView::all(state, None).iter().find(|freeze| freeze.target == *target) {
-                p.notice.lead { strong { (freeze.sentence) } }
-            } @else if let Some(status) = progress::freeze_status(state, proposal) {
+                p.notice.lead { strong { (escaped(&names.plain(&freeze.sentence))) } }
+            } @else if let Some(status) = progress::named_freeze_status(state, proposal, &|node| names.person(node)).filter(|_| with_status) {
                 p.notice.bad.lead { strong { (status) } }
             }
             @if let FreezeTarget::Subject(subject) = target { (stop::block_notice(source, subject)) }
         }
-        @if let Some(warning) = warning { p.notice.open { (warning) } }
+        @if with_status && progress::is_outgrown(state, proposal) { p.notice.bad { (progress::OUTGROWN) } }
+        @if let Some(warning) = warning { p.notice.open { (escaped(&names.plain(&warning))) } }
     }
 }
 
@@ -130,39 +152,50 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
         parameters.take::<usize>("from")?.unwrap_or(0),
     );
     let member = source.require_member()?;
-    let open = state
-        .proposals
-        .open()
-        .map(|proposal| (proposal, ProposalView::of(state, proposal)));
-    let mut waiting: Vec<_> = open
-        .filter(|(_, view)| {
-            view.votes
-                .iter()
-                .any(|vote| vote.voter.id == member && vote.is_awaited)
-        })
-        .collect();
-    waiting.sort_by_key(|(proposal, _)| proposal.deadline);
-    let more = waiting.len().saturating_sub(from).saturating_sub(REVIEWED);
-    let fields = html! {
-        @for (proposal, view) in waiting.iter().skip(from).take(REVIEWED) {
-            @let summary = &view.summary;
-            article.card {
-                h3 { a href=(LinkStyle::Paths.proposal(proposal.id)) { (summary.preview.sentence) } }
-                p.quiet { "“" (parts::said(&summary.title)) "”, proposed by " (summary.proposer.name) ". Open until " (parts::utc(summary.deadline)) "." }
-                (notices(source, proposal))
-                (parts::changes(&summary.preview))
+    let is_awaited = |proposal: &&ProposalState| {
+        let mut votes = ProposalView::of(state, proposal).votes.into_iter();
+        votes.any(|vote| vote.voter.id == member && vote.is_awaited)
+            && !progress::is_outgrown(state, proposal)
+    };
+    let mut waiting = Vec::from_iter(state.proposals.open().filter(is_awaited));
+    waiting.sort_by_key(|proposal| proposal.deadline);
+    let (mut cards, mut bytes, mut has_bulk) = (Vec::new(), 0, false);
+    for proposal in waiting.iter().skip(from).take(REVIEWED) {
+        let card = Card::of(state, &source.names, proposal).read_by(Some(member));
+        let view = &card.view;
+        let markup = html! {
+            article.card data-bulk[card.allows_bulk_approval()] {
+                (card.brief(&html! {}))
+                (notices(source, proposal, false))
+                (parts::changes(&view.summary.preview))
                 (decision::case(&view.description, &view.parameters, LinkStyle::Paths))
                 (ballot::choice(view, true))
             }
+        };
+        bytes += markup.0.len();
+        if bytes > REVIEWED_BYTES && !cards.is_empty() {
+            break;
         }
-        @if waiting.len() > 1 { p { button.second.needs-script #approve-all type="button" hidden { "Mark the rest as approved" } } }
+        has_bulk |= card.allows_bulk_approval();
+        cards.push(markup);
+    }
+    let next = from.saturating_add(cards.len());
+    let fields = html! {
+        h3.unseen { "Proposals" }
+        @for card in &cards { (card) }
+        @if has_bulk && cards.len() > 1 {
+            p.needs-script hidden {
+                button.second #approve-all type="button" { "Mark the rest as approved" } br;
+                small { "This leaves out members, the policy, and anything that a colleague has rejected." }
+            }
+        }
     };
     let body = html! {
         @if waiting.len() <= from {
-            p #nothing-waiting { "Nothing is waiting for your vote. New proposals appear here by themselves." }
+            p #nothing-waiting data-waiting="proposals" { "Nothing is waiting for your vote. New proposals appear here by themselves." }
         } @else {
-            div.slim { (Signing::new(state, source.signer).form("/review", &fields, "vote")) }
-            @if more > 0 { p { a href={ "/review?from=" (from + REVIEWED) } { (more) " more" } } }
+            div.wide { (Signing::new(state, source.signer).form("/review", &fields, "vote")) }
+            @if next < waiting.len() { p { a href={ "/review?from=" (next) } { (waiting.len() - next) " more" } } }
         }
     };
     Ok(PageContent::titled(

@@ -227,3 +227,19 @@ fn the_inventory_keeps_proposed_facts_apart_from_approved_ones() {
         [3, 1]
     );
 }
+
+#[test]
+fn the_server_does_not_pass_on_the_removal_of_its_only_host() {
+    let group = Group::new();
+    let server = Server::start(&group, "");
+    let removal = |member: usize| {
+        group.proposal(Action::RemoveNode {
+            node: group.keys[member].key.node_id(),
+        })
+    };
+    assert_eq!(
+        server.submit(&removal(0)).outcome(),
+        (409, "host.needed".to_owned())
+    );
+    server.submit(&removal(2)).is(200);
+}

@@ -19,4 +19,5 @@ mod harness;
 mod lifecycle;
 mod outside;
 mod pages;
+mod passkeys;
 mod records;

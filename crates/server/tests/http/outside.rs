@@ -186,7 +186,7 @@ fn mail_tells_what_is_new_and_nothing_twice() {
         );
         let body = String::from_utf8(BASE64.decode(body.replace('\n', "")).unwrap()).unwrap();
         assert!(
-            body.starts_with("Waiting for your vote\n\nThe model "),
+            body.starts_with("Waiting for your vote\n\n") && body.contains("\nThe model "),
             "{body}"
         );
         assert!(
@@ -252,6 +252,8 @@ fn a_webhook_gets_the_entries_that_replaced_others_in_a_failover() {
 fn freeze_mail_is_urgent_and_names_the_subject() {
     let mut group = Group::new();
     let freeze = group.open(actions::freeze("triage", 1));
+    let ballot = group.ballot(0, freeze, althing::Decision::Approve);
+    group.ledger.submit(ballot).unwrap();
     let (program, sent) = (group.dir.join("sendmail"), group.dir.join("sent"));
     fs::write(&program, format!("#!/bin/sh\ncat > {}\n", sent.display())).unwrap();
     fs::set_permissions(&program, fs::Permissions::from_mode(0o700)).unwrap();
@@ -260,8 +262,16 @@ fn freeze_mail_is_urgent_and_names_the_subject() {
     let sent = fs::read_to_string(sent).unwrap();
     let subject = BASE64.decode(sent.split('?').nth(3).unwrap()).unwrap();
     assert!(
-        subject.starts_with(b"URGENT: vote on freezing urn:model:triage"),
+        subject.starts_with(b"URGENT: vote on freezing triage"),
         "{sent}"
+    );
+    let body = BASE64
+        .decode(sent.split_once("\n\n").unwrap().1.replace('\n', ""))
+        .unwrap();
+    assert!(
+        String::from_utf8(body)
+            .unwrap()
+            .contains("- member-0 approves: Because.")
     );
     for line in [
         "\nFrom: Althing <board@clinic.example>\nDate: ",

@@ -1,12 +1,16 @@
 //! Facts that a proposal carries in its signed `parameters`. The rules never read them.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
+use super::words::shortened;
 use althing::Digest;
-use althing::values::label::Label;
+use althing::values::label::{Label, Name};
 
 const SYSTEM: &str = "system";
+const MEMBER: &str = "member";
 const CITATIONS: &str = "citations";
 
 /// What the inventory says about a system. An empty text means "not stated".
@@ -48,17 +52,90 @@ impl SystemFacts {
         }
     }
 
+    /// The facts that `newer` adds or changes.
+    pub fn changes_to(&self, newer: &Self) -> Vec<FactChange> {
+        let pairs = self.labelled().into_iter().zip(newer.labelled());
+        let changed = pairs.filter(|((_, old), (_, new))| !new.is_empty() && old != new);
+        let changes = changed.map(|((label, old), (_, new))| FactChange {
+            label,
+            old: old.clone(),
+            new: new.clone(),
+        });
+        changes.collect()
+    }
+
+    /// As [`changes_to`](Self::changes_to), but nothing if there were no facts to replace.
+    pub fn replaced_by(&self, newer: &Self) -> Vec<FactChange> {
+        if *self == Self::default() {
+            Vec::new()
+        } else {
+            self.changes_to(newer)
+        }
+    }
+
     /// The facts that are stated, with their labels.
     pub fn stated(&self) -> impl Iterator<Item = (&'static str, &String)> {
-        let all = [
+        self.labelled()
+            .into_iter()
+            .filter(|(_, value)| !value.is_empty())
+    }
+
+    fn labelled(&self) -> [(&'static str, &String); 5] {
+        [
             ("Name", &self.name),
             ("Owner", &self.owner),
             ("Purpose", &self.purpose),
             ("Risk class", &self.risk),
             ("Review date", &self.review_date),
-        ];
-        all.into_iter().filter(|(_, value)| !value.is_empty())
+        ]
     }
+}
+
+/// One fact, before and after.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct FactChange {
+    pub label: &'static str,
+    pub old: String,
+    pub new: String,
+}
+
+impl fmt::Display for FactChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let old = if self.old.is_empty() {
+            "not stated"
+        } else {
+            &self.old
+        };
+        write!(
+            f,
+            "{}: {} → {}",
+            self.label,
+            shortened(old, 120),
+            shortened(&self.new, 120)
+        )
+    }
+}
+
+pub(super) fn system_name(parameters: &Map<String, Value>) -> Option<&str> {
+    parameters
+        .get(SYSTEM)?
+        .get("name")?
+        .as_str()
+        .filter(|name| !name.is_empty())
+}
+
+/// The display name that a proposal about a member gives them.
+pub(super) fn member_name(parameters: &Map<String, Value>) -> Option<Name> {
+    parameters
+        .get(MEMBER)?
+        .get("display_name")?
+        .as_str()?
+        .parse()
+        .ok()
+}
+
+pub(crate) fn set_member_name(parameters: &mut Map<String, Value>, name: &Name) {
+    parameters.insert(MEMBER.to_owned(), json!({"display_name": name}));
 }
 
 /// A file that a proposal cites. Althing stores its hash, never its contents.

@@ -2,36 +2,65 @@
 //!
 //! The ledger itself says which rows are done, so an import can be repeated or resumed from any machine.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use unicode_normalization::UnicodeNormalization as _;
-
-use super::facts::{SystemFacts, parameters};
-use super::inventory::system_kind;
+use super::columns::{Field, Register, Stage};
+use super::facts::{FactChange, SystemFacts, parameters};
+use super::inventory::{short_name, system_kind};
+use super::register::{approved_facts, current_grant, same_again};
+use super::subjects::{slug, subject_for, subject_of};
+use super::words::shortened;
 use crate::input;
 use crate::text::{escaped, plural};
 use crate::uses::date;
 use althing::ledger::signing::ProposalDraft;
-use althing::values::label::Prose;
-use althing::{
-    Action, GrantKind, GrantTerms, NodeId, ProposalStatus, State, Subject, SubjectName, Timestamp,
-};
+use althing::rules::action::RevocationTerms;
+use althing::rules::state::ProposalState;
+use althing::values::display_text;
+use althing::values::label::{Prose, Title};
+use althing::{Action, GrantKind, GrantTerms, NodeId, ProposalStatus, State, Subject, Timestamp};
 
 /// Daily statements that an import leaves unused, so that the member can still act in an incident.
 const RESERVE: u32 = 20;
 const MAX_CELL_CHARS: usize = 2_000;
-const PROBLEMS_SHOWN: usize = 10;
 
-/// What approving an imported row means.
-const EFFECT: &str =
-    "Each proposal, if it passes, lets that system run everywhere, with no end date.";
+/// Why a row is proposed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Change {
+    New,
+    /// Its earlier vote ran out without being voted down.
+    Again,
+    Facts,
+    Retired,
+}
 
-/// A row that the ledger does not know yet.
+impl Change {
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::New => "new",
+            Self::Again => "again",
+            Self::Facts => "changed",
+            Self::Retired => "retired",
+        }
+    }
+
+    const fn effect(self) -> &'static str {
+        match self {
+            Self::New => "A new system, if approved, may run everywhere, with no end date.",
+            Self::Again => "A system whose vote ran out is proposed again on the same terms.",
+            Self::Facts => "A changed system keeps its limits and its end date.",
+            Self::Retired => "A retired system that is still approved is proposed for revocation.",
+        }
+    }
+}
+
+/// A row that leads to a proposal.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NewSystem {
-    pub kind: GrantKind,
+pub struct PlannedRow {
+    pub change: Change,
     pub subject: Subject,
     pub facts: SystemFacts,
+    pub changes: Vec<FactChange>,
     pub draft: ProposalDraft,
 }
 
@@ -39,90 +68,142 @@ pub struct NewSystem {
 #[derive(Debug, Default)]
 pub struct ImportPlan {
     /// The rows to propose now.
-    pub today: Vec<NewSystem>,
-    /// The number of new rows beyond today's limit.
+    pub today: Vec<PlannedRow>,
+    /// The number of rows beyond today's limit.
     pub deferred: usize,
-    /// The number of rows that were proposed before.
+    /// The number of rows that the ledger has already.
     pub known: usize,
-    unread_columns: Vec<String>,
+    /// Rows that are deliberately not proposed, each with its place and the reason.
+    pub skipped: Vec<String>,
+    /// Rows that can't be read, each with its place and the cause.
+    pub problems: Vec<String>,
+    /// Values of the status column that are not understood.
+    pub unknown_statuses: BTreeSet<String>,
+    /// How the spreadsheet was read.
+    reading: String,
+}
+
+/// A row as it was read.
+struct Row {
+    kind: GrantKind,
+    subject: Subject,
+    facts: SystemFacts,
+    title: Title,
+}
+
+enum Outcome {
+    Propose(Change, Action, Vec<FactChange>),
+    Known,
+    Skip(String),
 }
 
 impl ImportPlan {
     /// Plans an import by `member`.
-    ///
-    /// # Errors
-    /// A message that names the missing column or the faulty lines. Nothing should be proposed then.
-    pub fn new<'a>(
-        state: &State,
-        (member, now): (NodeId, Timestamp),
-        header: &[String],
-        rows: impl Iterator<Item = (u64, &'a [String])>,
-    ) -> Result<Self, String> {
-        let (columns, known) = (Columns::find(header)?, known_names(state));
-        let rows: Vec<_> = rows.collect();
+    pub fn new(state: &State, (member, now): (NodeId, Timestamp), register: &Register) -> Self {
+        let dates = register.positions.get(&Field::ReviewDate);
         let day_first = input::is_day_first(
-            rows.iter()
-                .filter_map(|(_, cells)| cells.get(columns.review_date?)),
+            register
+                .rows
+                .iter()
+                .filter_map(|(_, cells)| cells.get(*dates?)),
         );
         let left = state
             .members
             .present(member)
             .map_or(0, |member| member.statements_left(now));
-        let (mut plan, mut problems, mut seen) = (Self::default(), Vec::new(), BTreeMap::new());
-        plan.unread_columns = columns.unread(header);
-        for (line, cells) in rows {
-            let system = match columns.read(cells, day_first) {
-                Ok(system) => system,
-                Err(problem) => {
-                    problems.push(format!("line {line}: {problem}"));
+        let (history, mut seen) = (History::of(state, now), BTreeMap::new());
+        let mut plan = Self {
+            reading: reading(register),
+            ..Self::default()
+        };
+        let mut rows = Vec::from_iter(register.rows.iter().map(|(number, cells)| {
+            (
+                Stage::of(register.cell(cells, Field::Status), &register.in_use),
+                register.place(*number),
+                cells,
+            )
+        }));
+        // A retired row must not revoke a system that another row lists as in use.
+        rows.sort_by_key(|(stage, ..)| *stage == Stage::Retired);
+        for (stage, place, cells) in rows {
+            let status = shortened(register.cell(cells, Field::Status), 40);
+            let row =
+                Row::read(register, cells, day_first).map(|row| history.identify(register, row));
+            let mut row = match (row, stage) {
+                (Ok(row), Stage::InUse | Stage::Retired) => row,
+                (Err(problem), Stage::InUse) => {
+                    plan.problems.push(format!("{place}: {problem}"));
+                    continue;
+                }
+                (row, _) => {
+                    if stage == Stage::Unknown {
+                        plan.unknown_statuses
+                            .insert(register.cell(cells, Field::Status).to_owned());
+                    }
+                    if let Ok(row) = row {
+                        seen.entry(row.key()).or_insert((place.clone(), None));
+                    }
+                    plan.skipped
+                        .push(format!("{place}: its status is “{status}”"));
                     continue;
                 }
             };
-            let id = system.subject.as_str().to_lowercase();
-            let (first, facts) = seen
-                .entry(id.clone())
-                .or_insert_with(|| (line, system.facts.clone()));
-            let is_known = |name: &str| {
-                known
-                    .get(name)
-                    .is_some_and(|kinds| columns.kind.is_none() || kinds.contains(&system.kind))
-            };
-            if *first != line {
-                if *facts != system.facts {
-                    problems.push(format!(
-                        "line {line}: line {first} has the same name with other facts; keep one"
-                    ));
+            let outcome = match (seen.get(&row.key()), stage) {
+                (Some(_), Stage::Retired) => None,
+                (None, Stage::Retired) => history.retire(&row),
+                (Some((first, Some(facts))), _) => {
+                    if *facts != row.facts {
+                        plan.problems.push(format!(
+                            "{place}: {first} has the same name with other facts; rename one"
+                        ));
+                    }
+                    continue;
                 }
-            } else if is_known(&id)
-                || columns.subject.is_none() && is_known(&slug(&system.facts.name))
+                _ => Some(history.update(&row)),
+            };
+            seen.insert(row.key(), (place.clone(), Some(row.facts.clone())));
+            match outcome.unwrap_or_else(|| Outcome::Skip(format!("its status is “{status}”")))
             {
-                plan.known += 1;
-            } else if plan.today.len() < left.saturating_sub(RESERVE) as usize {
-                plan.today.push(system);
-            } else {
-                plan.deferred += 1;
+                Outcome::Known => plan.known += 1,
+                Outcome::Skip(reason) => plan.skipped.push(format!("{place}: {reason}")),
+                Outcome::Propose(..)
+                    if plan.today.len() >= left.saturating_sub(RESERVE) as usize =>
+                {
+                    plan.deferred += 1
+                }
+                Outcome::Propose(change, action, changes) => {
+                    let facts = std::mem::take(&mut row.facts);
+                    let parameters = if change == Change::Retired {
+                        Default::default()
+                    } else {
+                        parameters(&facts, &[])
+                    };
+                    let draft = ProposalDraft {
+                        action,
+                        title: row.title,
+                        description: Prose::default(),
+                        parameters,
+                    };
+                    plan.today.push(PlannedRow {
+                        change,
+                        subject: row.subject,
+                        facts,
+                        changes,
+                        draft,
+                    });
+                }
             }
         }
-        if problems.len() > PROBLEMS_SHOWN {
-            let more = problems.split_off(PROBLEMS_SHOWN).len();
-            problems.push(format!("and {more} more"));
-        }
-        if problems.is_empty() {
-            Ok(plan)
-        } else {
-            Err(problems.join("\n"))
-        }
+        plan
     }
 
     /// What to know before signing. Under an unknown heading such as "Type", agents would silently become models.
     pub fn notice(&self) -> String {
-        if self.unread_columns.is_empty() {
-            return EFFECT.to_owned();
-        }
-        format!(
-            "{EFFECT} These columns are ignored: {}. The optional columns must be named kind, review date and subject.",
-            escaped(&self.unread_columns.join(", "))
-        )
+        let changes = [Change::New, Change::Again, Change::Facts, Change::Retired].into_iter();
+        let present = changes.filter(|change| self.today.iter().any(|row| row.change == *change));
+        let mut sentences: Vec<&str> = present.map(Change::effect).collect();
+        sentences.push(&self.reading);
+        sentences.join(" ")
     }
 
     pub fn summary(&self) -> String {
@@ -131,6 +212,14 @@ impl ImportPlan {
             plural(self.today.len(), "new proposal"),
             plural(self.known, "row")
         );
+        for (rows, what) in [
+            (&self.skipped, "left out"),
+            (&self.problems, "could not be read"),
+        ] {
+            if !rows.is_empty() {
+                text += &format!(" {} {what}.", plural(rows.len(), "row"));
+            }
+        }
         if self.deferred > 0 {
             text += &format!(
                 " {} must wait, to leave {RESERVE} of your daily signatures unused: import the same file again after midnight UTC.",
@@ -141,116 +230,66 @@ impl ImportPlan {
     }
 }
 
-/// Every spelling under which a system was proposed. A withdrawn proposal may be corrected and imported again.
-fn known_names(state: &State) -> BTreeMap<String, Vec<GrantKind>> {
-    let mut known = BTreeMap::<_, Vec<_>>::new();
-    for proposal in state
-        .proposals
-        .iter()
-        .filter(|proposal| proposal.status != ProposalStatus::Withdrawn)
-    {
-        if let Some((kind, terms)) = proposal.content.action.grants() {
-            let id = terms.subject.as_str().to_lowercase();
-            let local = id.splitn(3, ':').last().unwrap_or_default().to_owned();
-            for name in [
-                id,
-                local,
-                slug(&SystemFacts::of(&proposal.content.parameters).name),
-            ] {
-                known.entry(name).or_default().push(system_kind(kind));
-            }
-        }
-    }
-    known
-}
-
-/// Subjects are ASCII without spaces. Percent-encoding keeps names in other scripts distinct.
-fn slug(name: &str) -> String {
-    // macOS saves "ö" as two characters.
-    let name: String = name.nfc().collect();
-    let joined = name
-        .split_whitespace()
-        .collect::<Vec<_>>()
-        .join("-")
-        .to_lowercase();
-    let encode = |byte: u8| match byte.is_ascii_graphic() {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02x}"),
-    };
-    joined.bytes().map(encode).collect()
-}
-
-/// The subject for a name as people write it: `gpt-4o` keeps its spelling, `Bed Planner` becomes `bed-planner`.
-pub(crate) fn subject_of(name: &str, kind: GrantKind) -> Result<Subject, String> {
-    let parsed = name.parse::<SubjectName>().or_else(|error| {
-        match name.contains(':') && !name.contains(": ") {
-            true => Err(error),
-            false => slug(name).parse(),
-        }
+fn reading(register: &Register) -> String {
+    let short = |heading: &str| escaped(&shortened(&one_line(heading), 40));
+    let read = Field::ALL.into_iter().filter_map(|field| {
+        Some(format!(
+            "{} from “{}”",
+            field.name(),
+            short(register.heading(field)?)
+        ))
     });
-    Ok(parsed.map_err(|error| error.to_string())?.subject(kind))
-}
-
-struct Columns {
-    name: usize,
-    owner: usize,
-    purpose: usize,
-    risk: usize,
-    kind: Option<usize>,
-    review_date: Option<usize>,
-    subject: Option<usize>,
-}
-
-impl Columns {
-    fn find(header: &[String]) -> Result<Self, String> {
-        let plain = |text: &str| {
-            text.to_lowercase()
-                .replace(|c: char| !c.is_alphanumeric(), "")
-        };
-        let optional = |names: &[&str]| {
-            names
-                .iter()
-                .find_map(|name| header.iter().position(|column| plain(column) == *name))
-        };
-        let required = |names: &[&str]| {
-            optional(names).ok_or_else(|| {
-                let found = header.join(", ");
-                format!("the column \"{}\" is missing: expected name, owner, purpose and risk, found {found}", names[0])
-            })
-        };
-        Ok(Self {
-            name: required(&["name", "systemname", "system", "modelname"])?,
-            owner: required(&["owner"])?,
-            purpose: required(&["purpose"])?,
-            risk: required(&["risk", "riskclass", "risklevel"])?,
-            kind: optional(&["kind"]),
-            review_date: optional(&["reviewdate", "review", "nextreview"]),
-            subject: optional(&["subject"]),
-        })
+    let mut text = format!("It reads {}.", Vec::from_iter(read).join(", "));
+    if !register.other_sheets.is_empty() {
+        text += &format!(" Only the sheet “{}” is read.", short(&register.sheet));
     }
-
-    fn unread(&self, header: &[String]) -> Vec<String> {
-        let required = [self.name, self.owner, self.purpose, self.risk];
-        let optional = [self.kind, self.review_date, self.subject];
-        let unread = header.iter().enumerate().filter(|(index, name)| {
-            !name.is_empty() && !required.contains(index) && !optional.contains(&Some(*index))
+    let unread = register
+        .header
+        .iter()
+        .enumerate()
+        .filter(|(index, heading)| {
+            !heading.is_empty() && !register.positions.values().any(|column| column == index)
         });
-        unread.map(|(_, name)| name.clone()).collect()
+    let unread = Vec::from_iter(unread.map(|(_, heading)| short(heading))).join(", ");
+    if !unread.is_empty() {
+        text += &format!(" These columns are ignored: {}.", shortened(&unread, 200));
     }
+    let mut cells = register.rows.iter().flat_map(|(_, cells)| {
+        register
+            .positions
+            .values()
+            .filter_map(|column| cells.get(*column))
+    });
+    if cells.any(|cell| cell.chars().count() > MAX_CELL_CHARS) {
+        text += &format!(" Cells are cut after {MAX_CELL_CHARS} characters.");
+    }
+    text
+}
 
-    fn read(&self, cells: &[String], day_first: Option<bool>) -> Result<NewSystem, String> {
-        let cell = |column: Option<usize>| {
-            let text = column
-                .and_then(|column| cells.get(column))
-                .map_or("", String::as_str);
-            text.split_whitespace().collect::<Vec<_>>().join(" ")
-        };
+/// Without line breaks and the invisible characters that pasted text brings along.
+fn one_line(text: &str) -> String {
+    let visible = text.replace(
+        |letter: char| {
+            !letter.is_whitespace() && !display_text::is_plain(letter.encode_utf8(&mut [0; 4]))
+        },
+        "",
+    );
+    Vec::from_iter(visible.split_whitespace()).join(" ")
+}
+
+impl Row {
+    fn read(
+        register: &Register,
+        cells: &[String],
+        day_first: Option<bool>,
+    ) -> Result<Self, String> {
+        let cell = |field| shortened(&one_line(register.cell(cells, field)), MAX_CELL_CHARS);
         let facts = SystemFacts {
-            name: cell(Some(self.name)),
-            owner: cell(Some(self.owner)),
-            purpose: cell(Some(self.purpose)),
-            risk: cell(Some(self.risk)).to_lowercase(),
-            review_date: match cell(self.review_date).as_str() {
+            name: cell(Field::Name),
+            owner: cell(Field::Owner),
+            purpose: cell(Field::Purpose),
+            risk: cell(Field::Risk).to_lowercase(),
+            review_date: match cell(Field::ReviewDate).as_str() {
                 "" => String::new(),
                 text => date(
                     input::time_in_order(text, day_first)
@@ -261,41 +300,181 @@ impl Columns {
         if !facts.name.contains(char::is_alphanumeric) {
             return Err("the name is missing".to_owned());
         }
-        if let Some((label, _)) = facts
-            .stated()
-            .find(|(_, text)| text.chars().count() > MAX_CELL_CHARS)
-        {
-            return Err(format!("{label} has more than {MAX_CELL_CHARS} characters"));
-        }
-        let id = Some(cell(self.subject)).filter(|id| !id.is_empty());
-        let id = id.as_ref().unwrap_or(&facts.name);
-        let kind = match cell(self.kind).to_lowercase().as_str() {
+        let id = cell(Field::Subject);
+        let kind = match cell(Field::Kind).to_lowercase().as_str() {
             "agent" => GrantKind::Agent,
-            "" if id.starts_with("urn:agent:") => GrantKind::Agent,
+            "" if [&id, &facts.name]
+                .iter()
+                .any(|text| text.starts_with("urn:agent:")) =>
+            {
+                GrantKind::Agent
+            }
             "model" | "" => GrantKind::Model,
             other => return Err(format!("kind: expected model or agent, found {other}")),
         };
-        let subject = subject_of(id, kind).map_err(|problem| {
-            format!("{problem}; to keep the name, put a short identifier in a column \"subject\"")
-        })?;
-        let terms = GrantTerms::unlimited(subject.clone());
-        let draft = ProposalDraft {
-            action: match kind {
-                GrantKind::Model => Action::AuthorizeModel(terms),
-                _ => Action::AuthorizeAgent(terms),
-            },
-            title: facts
-                .name
-                .parse()
-                .map_err(|error| format!("name: {error}"))?,
-            description: Prose::default(),
-            parameters: parameters(&facts, &[]),
+        let subject = match id.as_str() {
+            "" => subject_for(&facts.name, kind),
+            id => subject_of(id, kind),
         };
-        Ok(NewSystem {
+        // 60 characters fit a title in any script.
+        let title = facts
+            .name
+            .parse()
+            .or_else(|_| shortened(&facts.name, 60).parse::<Title>());
+        Ok(Self {
             kind,
-            subject,
+            subject: subject.map_err(|problem| format!("subject: {problem}"))?,
+            title: title.map_err(|error| format!("name: {error}"))?,
             facts,
-            draft,
         })
     }
+
+    fn key(&self) -> String {
+        self.subject.as_str().to_lowercase()
+    }
+}
+
+/// What the group has done about each system so far.
+struct History<'a> {
+    state: &'a State,
+    now: Timestamp,
+    /// Every spelling under which a system was proposed.
+    spellings: BTreeMap<String, Vec<(GrantKind, &'a Subject)>>,
+    /// The latest proposal to grant or revoke. A withdrawn one may be corrected and imported again.
+    latest: BTreeMap<&'a Subject, &'a ProposalState>,
+}
+
+impl<'a> History<'a> {
+    fn of(state: &'a State, now: Timestamp) -> Self {
+        let (mut spellings, mut latest) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
+        for proposal in state
+            .proposals
+            .iter()
+            .filter(|proposal| proposal.status != ProposalStatus::Withdrawn)
+        {
+            let action = &proposal.content.action;
+            if let Some((_, terms)) = action.revokes() {
+                latest.insert(&terms.subject, proposal);
+            }
+            if let Some((kind, terms)) = action.grants() {
+                latest.insert(&terms.subject, proposal);
+                let id = terms.subject.as_str().to_lowercase();
+                let local = id.splitn(3, ':').last().unwrap_or_default().to_owned();
+                for name in [
+                    id,
+                    local,
+                    slug(&SystemFacts::of(&proposal.content.parameters).name),
+                ] {
+                    spellings
+                        .entry(name)
+                        .or_default()
+                        .push((kind, &terms.subject));
+                }
+            }
+        }
+        Self {
+            state,
+            now,
+            spellings,
+            latest,
+        }
+    }
+
+    /// Gives a row the subject under which the group knows it, if it does.
+    fn identify(&self, register: &Register, mut row: Row) -> Row {
+        let has = |field| register.positions.contains_key(&field);
+        let names = [
+            Some(row.key()),
+            (!has(Field::Subject)).then(|| slug(&row.facts.name)),
+        ];
+        let known = names
+            .iter()
+            .flatten()
+            .filter_map(|name| self.spellings.get(name))
+            .flatten();
+        let fitting = known.filter(|(kind, _)| !has(Field::Kind) || system_kind(*kind) == row.kind);
+        if let Some((kind, subject)) = fitting.min_by_key(|(_, subject)| **subject != row.subject) {
+            (row.kind, row.subject) = (*kind, (*subject).clone());
+        }
+        row
+    }
+
+    fn retire(&self, row: &Row) -> Option<Outcome> {
+        current_grant(self.state, row.kind, &row.subject, self.now)?;
+        let latest = self.latest.get(&row.subject)?;
+        if latest.content.action.revokes().is_some()
+            && (latest.ended.is_none() || is_voted_down(latest))
+        {
+            return None;
+        }
+        let terms = RevocationTerms {
+            grant_id: None,
+            subject: row.subject.clone(),
+        };
+        let action = match row.kind {
+            GrantKind::Model => Action::RevokeModel(terms),
+            GrantKind::Agent => Action::RevokeAgent(terms),
+            GrantKind::Delegation => Action::RevokeDelegation(terms),
+        };
+        Some(Outcome::Propose(Change::Retired, action, Vec::new()))
+    }
+
+    fn update(&self, row: &Row) -> Outcome {
+        let Some(latest) = self.latest.get(&row.subject) else {
+            let terms = GrantTerms::unlimited(row.subject.clone());
+            let action = match row.kind {
+                GrantKind::Model => Action::AuthorizeModel(terms),
+                _ => Action::AuthorizeAgent(terms),
+            };
+            return Outcome::Propose(Change::New, action, Vec::new());
+        };
+        let proposed = SystemFacts::of(&latest.content.parameters);
+        if latest.ended.is_none() {
+            return match proposed.replaced_by(&row.facts).first() {
+                Some(change) => Outcome::Skip(format!(
+                    "it changed while its vote is open ({change}); import it again afterwards"
+                )),
+                None => Outcome::Known,
+            };
+        }
+        if let Some((id, grant)) = current_grant(self.state, row.kind, &row.subject, self.now) {
+            let mut approved = approved_facts(self.state, row.kind, &row.subject, None);
+            if approved.name.is_empty() {
+                short_name(row.subject.as_str()).clone_into(&mut approved.name);
+            }
+            return match approved.changes_to(&row.facts) {
+                changes if changes.is_empty() => Outcome::Known,
+                _ if is_voted_down(latest) && proposed == row.facts => {
+                    Outcome::Skip("the group rejected this change".to_owned())
+                }
+                changes => Outcome::Propose(Change::Facts, same_again(id, grant), changes),
+            };
+        }
+        let action = &latest.content.action;
+        let has_time_left = action
+            .grants()
+            .is_some_and(|(_, terms)| terms.expires_at.is_none_or(|end| end > self.now));
+        let was_approved = !self.state.grants.of(row.kind, &row.subject).is_empty();
+        if latest.status == ProposalStatus::Rejected
+            && !is_voted_down(latest)
+            && has_time_left
+            && !was_approved
+        {
+            return Outcome::Propose(Change::Again, action.clone(), Vec::new());
+        }
+        Outcome::Skip(
+            "the group rejected it, or its approval has ended; propose it on its own page"
+                .to_owned(),
+        )
+    }
+}
+
+/// Whether objections defeated it, rather than too few votes.
+fn is_voted_down(proposal: &ProposalState) -> bool {
+    let count = proposal
+        .ended
+        .as_ref()
+        .and_then(|end| end.decision.as_ref());
+    proposal.status == ProposalStatus::Rejected
+        && count.is_some_and(|count| count.approve < 2 * count.reject)
 }

@@ -10,7 +10,9 @@ use althing::records::UseCounts;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::scope::ScopeDimension;
-use althing::{Context, Decision, Grant, GrantId, GrantKind, ProposalStatus, State, Timestamp};
+use althing::{
+    Context, Decision, Grant, GrantId, GrantKind, NodeId, ProposalStatus, State, Timestamp,
+};
 
 /// Where a system stands. Of several grants, the one with the first status counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -158,11 +160,23 @@ impl<'a> System<'a> {
     }
 
     /// The members who approved its latest grant.
-    pub fn approvers(&self, state: &State) -> Vec<String> {
-        let voters = self
+    pub fn approving(&self) -> impl Iterator<Item = NodeId> {
+        let electorate = self
             .decision
-            .map(|decision| voters(state, decision, Decision::Approve));
-        voters.unwrap_or_default()
+            .into_iter()
+            .flat_map(|decision| &decision.electorate);
+        electorate.filter_map(|(node, elector)| {
+            // Two conflicting ballots count as a rejection.
+            let vote = elector.vote.as_ref().filter(|vote| !vote.is_contradicted)?;
+            (vote.ballot.content().decision == Decision::Approve).then_some(*node)
+        })
+    }
+
+    /// Their names in the ledger.
+    pub fn approvers(&self, state: &State) -> Vec<String> {
+        self.approving()
+            .map(|node| state.members.name_of(node))
+            .collect()
     }
 
     fn add_grant(
@@ -198,20 +212,6 @@ impl<'a> System<'a> {
         }
         self.status = self.status.min(status);
     }
-}
-
-/// The members who voted this way before the decision. Two conflicting ballots count as a rejection.
-pub fn voters(state: &State, proposal: &ProposalState, decision: Decision) -> Vec<String> {
-    let names = proposal.electorate.iter().filter_map(|(node, elector)| {
-        let vote = elector.vote.as_ref()?;
-        let counted = if vote.is_contradicted {
-            Decision::Reject
-        } else {
-            vote.ballot.content().decision
-        };
-        (counted == decision).then(|| state.members.name_of(*node))
-    });
-    names.collect()
 }
 
 /// All systems as of `at`, or `only` those with one id.

@@ -1,8 +1,16 @@
 //! The review board's work, shared by the server and the command line. Not a stable interface.
 
+pub mod card;
+pub mod columns;
 pub mod facts;
+pub mod hosting;
 pub mod import;
 pub mod inventory;
+pub mod names;
 pub mod progress;
+pub mod register;
 pub mod report;
+pub(crate) mod subjects;
 pub mod table;
+pub mod today;
+pub mod words;

@@ -8,8 +8,11 @@ use crate::uses::date;
 use althing::rules::grants::CheckReason;
 use althing::rules::preview::percent;
 use althing::rules::state::ProposalState;
+use althing::rules::tally::OtherVotes;
 use althing::values::share::Share;
-use althing::{Action, Decision, GrantKind, Member, NodeId, ProposalKind, State, Timestamp};
+use althing::{
+    Action, Decision, GrantKind, Member, NodeId, ProposalKind, ProposalStatus, State, Timestamp,
+};
 
 /// The least weight out of `total` that meets a share.
 fn least_weight(share: Share, total: u64) -> u64 {
@@ -76,6 +79,15 @@ fn fewest(missing: u64, mut members: Vec<(NodeId, u64)>) -> Option<(usize, Vec<N
 
 /// For an open freeze: "Not frozen yet: 1 more approval needed, from …".
 pub fn freeze_status(state: &State, proposal: &ProposalState) -> Option<String> {
+    named_freeze_status(state, proposal, &|node| state.members.name_of(node))
+}
+
+/// As [`freeze_status`], with other names for the members.
+pub fn named_freeze_status(
+    state: &State,
+    proposal: &ProposalState,
+    name_of: &dyn Fn(NodeId) -> String,
+) -> Option<String> {
     if proposal.ended.is_some() || proposal.content.action.kind() != ProposalKind::EmergencyFreeze {
         return None;
     }
@@ -113,7 +125,7 @@ pub fn freeze_status(state: &State, proposal: &ProposalState) -> Option<String> 
     let shortest = ways.iter().flatten().filter(|(needed, _)| *needed == count);
     let names = shortest
         .flat_map(|(_, nodes)| nodes)
-        .map(|node| state.members.name_of(*node));
+        .map(|node| name_of(*node));
     let mut names = Vec::from_iter(names.collect::<BTreeSet<_>>());
     let joint = if names.len() == count { "and" } else { "or" };
     let last = names.pop()?;
@@ -126,6 +138,47 @@ pub fn freeze_status(state: &State, proposal: &ProposalState) -> Option<String> 
         "Not frozen yet: {} needed, from {from}.",
         plural(count, "more approval")
     ))
+}
+
+pub const OUTGROWN: &str =
+    "It can no longer pass, because the members admitted since it opened can't vote on it.";
+
+/// Whether a vote on an admission can't pass, or could not, although nobody objected: others were admitted first.
+pub fn is_outgrown(state: &State, proposal: &ProposalState) -> bool {
+    if proposal.content.action.kind() != ProposalKind::AddNode {
+        return false;
+    }
+    let electorate = proposal
+        .electorate
+        .values()
+        .map(|elector| elector.weight.get())
+        .sum::<u64>();
+    match &proposal.ended {
+        None => {
+            state.tally(proposal).total > electorate
+                && !state.shortfalls(proposal, OtherVotes::Approve).is_empty()
+        }
+        Some(end) => end.decision.as_ref().is_some_and(|count| {
+            proposal.status == ProposalStatus::Rejected
+                && count.reject == 0
+                && count.total >= 2 * electorate
+        }),
+    }
+}
+
+/// Whether an [outgrown](is_outgrown) admission still has to be proposed again. Its key claim stays valid.
+pub fn can_be_proposed_again(state: &State, proposal: &ProposalState) -> bool {
+    let Action::AddNode(new) = &proposal.content.action else {
+        return false;
+    };
+    let mut later = state
+        .proposals
+        .iter()
+        .rev()
+        .take_while(|later| later.entry > proposal.entry);
+    is_outgrown(state, proposal)
+        && !state.members.knows_key(&new.keys.voting_key)
+        && !later.any(|later| matches!(&later.content.action, Action::AddNode(again) if again.keys.node == new.keys.node))
 }
 
 /// What to know before signing, beyond the preview of the action itself.

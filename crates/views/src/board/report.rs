@@ -4,8 +4,11 @@ use std::collections::BTreeMap;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use super::inventory::{systems, voters};
+use super::card::Card;
+use super::inventory::systems;
+use super::names::Names;
 use super::table::{COLUMNS, sort, table};
+use crate::SettledState;
 use crate::pages::parts::{self, said};
 use crate::pages::{self, STYLE};
 use crate::text::{escaped, plural, time};
@@ -15,7 +18,7 @@ use althing::records::{UseCounts, day_before};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{Action, Decision, ProposalStatus, State, Subject, Timestamp};
+use althing::{Action, ProposalStatus, Subject, Timestamp};
 
 /// Whole days in UTC, because uses are counted by day.
 #[derive(Debug, Clone, Copy)]
@@ -52,6 +55,7 @@ impl Period {
 /// A report. `uses` covers its period, and is `None` if the reader may not see this installation's records.
 pub struct Report<'a> {
     pub authorizer: &'a Authorizer,
+    pub names: &'a Names<'a>,
     pub period: Period,
     pub uses: Option<&'a UseCounts>,
 }
@@ -101,21 +105,25 @@ impl Report<'_> {
         decided.sort_by_key(|(at, _)| *at);
         let mut systems = systems(self.authorizer, self.uses, last, None);
         sort(state, &mut systems, "name", false);
+        let settled =
+            SettledState::at_hand(&self.authorizer.view().state, state, self.authorizer.now());
         let headings = html! { @for (_, heading) in COLUMNS { th scope="col" { (heading) } } };
         html! {
             div.report {
                 p { (plural(systems.len(), "system")) " and " (plural(decided.len(), "decision")) ". Made on " (time(self.authorizer.now())) ". All times are UTC." }
                 @if let Some(warning) = self.authorizer.health().warning() { p.notice.bad { (escaped(&warning)) } }
                 h3 { "Inventory on " (date(last)) }
-                (table(state, &systems, &headings, false))
+                (table(self.names, &systems, &headings, false))
                 h3 { "Decisions" }
-                (listed("Decisions", &["Decided", "Decision", "Result", "For", "Against", "Abstained"], &decisions(state, &decided)))
+                @if decided.is_empty() { p { "None in this period." } } @else {
+                    div.cards { @for (_, proposal) in &decided { article { (Card::of(&settled, self.names, proposal).complete()) } } }
+                }
                 h3 { "Revocations and freezes" }
                 (listed("Revocations and freezes", &["System", "Proposed", "Decided", "Time to decide", "Time to stop", "Calls denied"], &self.stops(&decided)))
                 p.quiet { "Time to stop runs from the decision to the last stop that this installation recorded in the period, before the system was allowed again." }
                 h3 { "Use" }
                 @match self.uses {
-                    Some(uses) => (usage(uses, self.period)),
+                    Some(uses) => (usage(uses, self.names, self.period)),
                     None => p.notice.open { "Use and stops are not included: your login can't read this server's records." },
                 }
                 h3 { "Verifying this report" }
@@ -174,7 +182,7 @@ impl Report<'_> {
                 self.enforced(|subject| target.covers(subject), at, end);
             rows.push(html! {
                 tr {
-                    th scope="row" { @if target == FreezeTarget::Everything { "Everything" } @else { (target) } br; small { (cause) } }
+                    th scope="row" { @if target == FreezeTarget::Everything { "Everything" } @else { (said(&self.names.system(&target.to_string()))) } br; small { (cause) } }
                     td { (time(proposal.opened_at)) }
                     td { (time(at)) }
                     td { (elapsed(proposal.opened_at, at)) }
@@ -218,7 +226,7 @@ impl Report<'_> {
                 dt { "Ledger" } dd { code.hash { (view.state.ledger) } }
                 dt { "Entries" } dd { (view.head.seq) }
                 dt { "Head" } dd { (parts::hash(&view.head.hash)) }
-                dt { "Merkle root" } dd { (parts::hash(&view.merkle.root())) }
+                dt { "Root hash" } dd { (parts::hash(&view.merkle.root())) }
             }
             p {
                 "This report is a summary and is not signed. On any member's copy of the ledger, " code { "althing verify" }
@@ -233,25 +241,7 @@ fn listed(label: &str, headings: &[&str], rows: &Markup) -> Markup {
     html! { @if rows.0.is_empty() { p { "None in this period." } } @else { (parts::table(label, headings, rows)) } }
 }
 
-fn decisions(state: &State, decided: &[Decided<'_>]) -> Markup {
-    html! {
-        @for (at, proposal) in decided {
-            tr {
-                td { time { (date(*at)) } }
-                th scope="row" {
-                    (state.preview_of(proposal).sentence) br;
-                    small { "“" (said(proposal.content.title.as_str())) "”, proposal " (proposal.id.short()) }
-                }
-                td { (parts::status(proposal.status)) }
-                @for decision in [Decision::Approve, Decision::Reject, Decision::Abstain] {
-                    td { (voters(state, proposal, decision).join(", ")) }
-                }
-            }
-        }
-    }
-}
-
-fn usage(uses: &UseCounts, period: Period) -> Markup {
+fn usage(uses: &UseCounts, names: &Names<'_>, period: Period) -> Markup {
     let mut by_day = BTreeMap::<Timestamp, (u64, u64)>::new();
     for (day, reasons) in uses.names.values().flat_map(|used| &used.days) {
         let (all, denied) = by_day.entry(*day).or_default();
@@ -278,7 +268,7 @@ fn usage(uses: &UseCounts, period: Period) -> Markup {
     let rows = html! {
         @for (name, used) in &uses.names {
             @let reasons = sum(used.days.values());
-            tr { th scope="row" { (said(&name.name)) } td { (reasons.values().sum::<u64>()) } td { (in_words(&denied_of(&reasons))) } }
+            tr { th scope="row" { (said(&names.system(&name.name))) } td { (reasons.values().sum::<u64>()) } td { (in_words(&denied_of(&reasons))) } }
         }
     };
     html! {

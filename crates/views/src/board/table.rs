@@ -4,6 +4,8 @@ use maud::{Markup, html};
 
 use super::facts::SystemFacts;
 use super::inventory::{Status, System, short_name, system_kind};
+use super::names::Names;
+use super::subjects::subject_for;
 use crate::pages::parts::{badge, said};
 use crate::pages::{LinkStyle, links};
 use crate::uses::date;
@@ -71,18 +73,18 @@ pub fn status(status: Status) -> Markup {
 }
 
 /// The table. With `links`, rows lead to their systems, and long texts are cut short.
-pub fn table(state: &State, systems: &[System<'_>], headings: &Markup, links: bool) -> Markup {
+pub fn table(names: &Names<'_>, systems: &[System<'_>], headings: &Markup, links: bool) -> Markup {
     html! {
         div.scroll tabindex="0" role="group" aria-label="Inventory" {
             table.inventory {
                 thead { tr { (headings) @if links { th scope="col" { span.unseen { "Action" } } } } }
-                tbody { @for system in systems { (row(state, system, links)) } }
+                tbody { @for system in systems { (row(names, system, links)) } }
             }
         }
     }
 }
 
-fn row(state: &State, system: &System<'_>, has_links: bool) -> Markup {
+fn row(names: &Names<'_>, system: &System<'_>, has_links: bool) -> Markup {
     let text = |text: &str| {
         let line = text.replace('\n', " ");
         match line.char_indices().nth(120).filter(|_| has_links) {
@@ -107,14 +109,14 @@ fn row(state: &State, system: &System<'_>, has_links: bool) -> Markup {
                 } @else { (text(system.name())) }
                 small {
                     (system_kind(system.kind))
-                    @if !system.name().replace(' ', "-").eq_ignore_ascii_case(short_name(system.id)) { " " (said(short_name(system.id))) }
+                    @if !subject_for(system.name(), system.kind).is_ok_and(|subject| subject.as_str() == system.id) { " " (said(short_name(system.id))) }
                 }
             }
             (fact("Owner", |facts| &facts.owner))
             (fact("Purpose", |facts| &facts.purpose))
             (fact("Risk", |facts| &facts.risk))
             td { (status(system.status)) }
-            td data-label="Approved by" { @if system.decision.is_some() { (text(&system.approvers(state).join(", "))) } }
+            td data-label="Approved by" { @if system.decision.is_some() { (text(&Vec::from_iter(system.approving().map(|node| names.person(node))).join(", "))) } }
             (fact("Review", |facts| &facts.review_date))
             td data-label="Last use" { @if let Some(day) = system.last_use { time { (date(day)) } } }
             @if has_links {

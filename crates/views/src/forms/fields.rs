@@ -66,7 +66,7 @@ impl FormField {
 const SUBJECT: FormField = FormField::needed(
     "subject",
     "Model or agent",
-    "Its name, such as gpt-4o, or its DID or URN",
+    "The name that programs use for it, such as gpt-4o",
 );
 const SCOPE: FormField = FormField::optional(
     "scope",
@@ -97,6 +97,7 @@ const REPLACES: FormField = FormField::rare(
 )
 .by(FieldInput::Lines);
 const NAME: FormField = FormField::optional("name", "Name", "Such as st-mary");
+const SHOWN_AS: FormField = FormField::optional("display_name", "Shown as", "Such as Åsa Lind");
 const WEIGHT: FormField = FormField::optional("weight", "Weight", "A whole number");
 const ROLES: FormField = FormField::optional("roles", "Roles", "Such as doctor, privacy-officer");
 const DOMAIN: FormField = FormField::optional(
@@ -135,7 +136,12 @@ const FREEZE: FormField = FormField::needed("target", "Freeze", "").by(FieldInpu
 const POLICY: FormField =
     FormField::needed("policy", "Policy", "The complete new policy").by(FieldInput::Lines);
 
-const FACTS: [FormField; 4] = [
+const FACTS: [FormField; 5] = [
+    FormField::optional(
+        "display_name",
+        "Shown as",
+        "What people call it, if that differs",
+    ),
     FormField::optional("owner", "Owner", "The person or team responsible for it"),
     FormField::optional("purpose", "Purpose", "What it is used for"),
     FormField::optional("risk", "Risk class", "Such as high, limited or minimal"),
@@ -159,8 +165,8 @@ pub fn fields(kind: ProposalKind) -> Vec<FormField> {
         Kind::RevokeModel | Kind::RevokeAgent | Kind::RevokeDelegation => vec![SUBJECT, GRANT],
         Kind::EmergencyFreeze => vec![TARGET, LENGTH],
         Kind::LiftFreeze => vec![FREEZE],
-        Kind::AddNode => vec![CLAIM, NAME, WEIGHT, ROLES, DOMAIN],
-        Kind::ChangeNode => vec![MEMBER, WEIGHT, NAME, ROLES, DOMAIN],
+        Kind::AddNode => vec![CLAIM, NAME, SHOWN_AS, WEIGHT, ROLES, DOMAIN],
+        Kind::ChangeNode => vec![MEMBER, WEIGHT, NAME, SHOWN_AS, ROLES, DOMAIN],
         Kind::RemoveNode => vec![MEMBER],
         Kind::ReplaceKey => vec![CLAIM],
         Kind::UpdatePolicy => vec![POLICY],

@@ -104,6 +104,7 @@ pub fn choice(proposal: &ProposalView, is_one_of_several: bool) -> Markup {
             label.field {
                 "Reason (optional, stays on the record)"
                 textarea name={ "rationale" (id) } rows=(if is_one_of_several { 1 } else { 3 }) maxlength="4000" {}
+                small { (crate::board::card::NOT_ENFORCED) }
             }
         }
     }

@@ -6,8 +6,9 @@ use serde_json::{Map, Value};
 use super::links::{LinkStyle, NavItem, proposal_anchor, query};
 use super::markdown::{address, markdown};
 use super::parts;
-use crate::board::facts::{Citation, SystemFacts};
-use crate::proposals::{MemberVote, ProposalEnd, ProposalView};
+use crate::board::card::{NOT_ENFORCED, objections_first};
+use crate::board::facts::{Citation, FactChange, SystemFacts};
+use crate::proposals::{MemberVote, ProposalEnd, ProposalSummary, ProposalView};
 use crate::text::escaped_lines;
 use althing::Ballot;
 
@@ -16,6 +17,8 @@ use althing::Ballot;
 pub struct Extras {
     /// Shown above everything else.
     pub notices: Markup,
+    /// The approved facts that it changes.
+    pub changes: Vec<FactChange>,
     /// The form to vote.
     pub ballot: Markup,
     /// See [`thresholds`](crate::board::progress::thresholds).
@@ -40,7 +43,7 @@ pub fn page(view: &ProposalView, extras: &Extras, links: LinkStyle) -> Markup {
 pub(super) fn detail(view: &ProposalView, extras: &Extras, links: LinkStyle) -> Markup {
     let summary = &view.summary;
     let terms = serde_json::json!({"action": view.action, "parameters": view.parameters});
-    let case = html! { (parts::changes(&summary.preview)) (case(&view.description, &view.parameters, links)) };
+    let case = html! { (parts::changes(&summary.preview)) (fact_changes(&extras.changes)) (case(&view.description, &view.parameters, links)) };
     html! {
         p {
             "Proposed by " (parts::node(&summary.proposer, links)) " as “" (parts::said(&summary.title)) "” "
@@ -66,6 +69,7 @@ pub(super) fn detail(view: &ProposalView, extras: &Extras, links: LinkStyle) -> 
         }
         details.more {
             summary { "The signed terms" }
+            p { (summary.preview.sentence) }
             dl.facts {
                 dt { "Opened" } dd { (parts::utc(summary.opened_at)) ", " (parts::entry(view.seq, links)) }
                 dt { "Deadline" } dd { (parts::utc(summary.deadline)) }
@@ -107,8 +111,18 @@ pub fn facts(facts: &SystemFacts) -> Markup {
     }
 }
 
-fn tally(view: &ProposalView, needed: Option<u64>) -> Markup {
-    let summary = &view.summary;
+/// Facts before and after.
+pub fn fact_changes(changes: &[FactChange]) -> Markup {
+    let rows = html! {
+        @for change in changes {
+            tr { th scope="row" { (change.label) } td { (parts::prose(&change.old)) } td { strong { (parts::prose(&change.new)) } } }
+        }
+    };
+    html! { @if !changes.is_empty() { (parts::table("Changed facts", &["Fact", "Before", "After"], &rows)) } }
+}
+
+/// The votes as a bar, with a mark at the weight that is needed.
+pub(crate) fn bar(summary: &ProposalSummary, needed: Option<u64>) -> Markup {
     let (approve, reject, total) = (
         summary.approve_weight,
         summary.reject_weight,
@@ -123,8 +137,15 @@ fn tally(view: &ProposalView, needed: Option<u64>) -> Markup {
             rect.reject x=(x(total.saturating_sub(reject))) y="4" width=(x(reject)) height="8" {}
             @if let Some(needed) = needed { rect.needed x=(x(needed).saturating_sub(2)) width="2" height="16" {} }
         }
+    }
+}
+
+fn tally(view: &ProposalView, needed: Option<u64>) -> Markup {
+    let (summary, total) = (&view.summary, view.summary.total_weight);
+    html! {
+        (bar(summary, needed))
         p.spread {
-            span { "For " (approve) " · against " (reject) } " "
+            span { "For " (summary.approve_weight) " · against " (summary.reject_weight) } " "
             strong { @match needed { Some(needed) => { (needed) " of " (total) " needed" }, None => { "of " (total) } } }
         }
     }
@@ -165,14 +186,17 @@ fn ended(end: &ProposalEnd, links: LinkStyle) -> Markup {
 }
 
 fn votes(view: &ProposalView, ballots: &[Ballot], links: LinkStyle) -> Markup {
+    let mut votes = Vec::from_iter(&view.votes);
+    votes.sort_by_key(|vote| objections_first(vote.decision));
     html! {
         h3.label { "What members said" }
         div.scroll tabindex="0" role="group" aria-label={ "Votes on proposal " (view.summary.proposal_id.short()) } {
             table.votes {
                 thead { tr { th scope="col" { "Member" } th.number scope="col" { "Weight" } th scope="col" { "Vote" } th scope="col" { "Reason" } } }
-                tbody { @for vote in &view.votes { (row(vote, ballots, links)) } }
+                tbody { @for vote in votes { (row(vote, ballots, links)) } }
             }
         }
+        p { small { (NOT_ENFORCED) } }
     }
 }
 

@@ -6,6 +6,7 @@ use maud::{Markup, html};
 
 use crate::SettledState;
 use crate::authorizations::FreezeView;
+use crate::board::names::Names;
 use crate::forms::rows::{FILE, HAS_RULES, RULE, RULE_KINDS, Row};
 use crate::forms::{FieldInput, FormField, ProposalForm, fields, invitation};
 use crate::text::escaped;
@@ -13,10 +14,26 @@ use crate::text::escaped;
 /// The whole form, filled in. It is posted, because a draft can be longer than a proxy's limit for URLs.
 pub(super) fn form(state: &SettledState<'_>, form: &ProposalForm) -> Markup {
     let form = &form.with_policy_rows(&state.policy);
-    let (rare, usual): (Vec<_>, Vec<_>) = fields(form.kind)
+    // A change of facts keeps the terms, so they are folded away.
+    let replaced = form
+        .value("replaces")
+        .parse()
+        .ok()
+        .and_then(|id| ProposalForm::change_facts(state, id));
+    let is_term = |name: &str| ["parent", "subject", "scope", "duration"].contains(&name);
+    let (all, is_filled) = (fields(form.kind), |field: &FormField| {
+        !form.value(field.name).is_empty()
+    });
+    let keeps_terms = replaced.is_some_and(|same| {
+        let mut terms = all
+            .iter()
+            .filter(|field| field.is_rare || is_term(field.name));
+        terms.all(|field| form.value(field.name) == same.value(field.name))
+    });
+    let (rare, usual): (Vec<_>, Vec<_>) = all
         .into_iter()
-        .partition(|field| field.is_rare);
-    let has_rare = rare.iter().any(|field| !form.value(field.name).is_empty());
+        .partition(|field| field.is_rare || keeps_terms && is_term(field.name));
+    let has_rare = !keeps_terms && rare.iter().any(is_filled);
     html! {
         form.draft method="post" action="/propose/preview" autocapitalize="none" autocorrect="off" autocomplete="off"
             aria-label=(invitation(form.kind)) {
@@ -42,6 +59,7 @@ pub(super) fn form(state: &SettledState<'_>, form: &ProposalForm) -> Markup {
 
 /// The values and labels of a field that is chosen from a list.
 fn choices(state: &SettledState<'_>, field: &FormField) -> Option<Vec<(String, String)>> {
+    let names = || Names::of(state);
     Some(match field.input {
         FieldInput::Member => state
             .members
@@ -50,7 +68,7 @@ fn choices(state: &SettledState<'_>, field: &FormField) -> Option<Vec<(String, S
             .collect(),
         FieldInput::Freeze => FreezeView::all(state, None)
             .into_iter()
-            .map(|freeze| (freeze.target.to_string(), freeze.sentence))
+            .map(|freeze| (freeze.target.to_string(), names().plain(&freeze.sentence)))
             .collect(),
         _ if field.name == "target" => {
             let subjects: BTreeSet<_> = state
@@ -58,9 +76,10 @@ fn choices(state: &SettledState<'_>, field: &FormField) -> Option<Vec<(String, S
                 .iter()
                 .map(|(_, grant)| &grant.terms.subject)
                 .collect();
+            let names = names();
             let subjects = subjects
                 .into_iter()
-                .map(|subject| (subject.to_string(), subject.to_string()));
+                .map(|subject| (subject.to_string(), names.system(subject.as_str())));
             subjects
                 .chain([("*".to_owned(), "Everything".to_owned())])
                 .collect()

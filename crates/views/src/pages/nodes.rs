@@ -35,14 +35,19 @@ fn detail(view: &NodeView, links: LinkStyle) -> Markup {
                 dt { "Voted on" } dd { (view.participation) }
                 @if !roles.is_empty() { dt { "Roles" } dd { (roles.join(", ")) } }
                 @if let Some(domain) = &view.domain { dt { "Domain" } dd { (domain) } }
-                dt { "Id" } dd { code.hash { (view.node.id) } }
-                dt { "Voting key" } dd { (key(&view.voting_key)) }
-                dt { "Machine key" } dd { (key(&view.machine_key)) }
                 dt { "Joined" } dd { (parts::utc(view.joined_at)) }
                 @if let Some(left) = view.left_at { dt { "Left" } dd { (parts::utc(left)) } }
                 @for found in &view.evidence {
                     dt { "Conflict" }
                     dd { a href=(links.evidence(found.seq)) { (found.sentence) } }
+                }
+            }
+            details.more {
+                summary { "Id and keys" }
+                dl.facts {
+                    dt { "Id" } dd { code.hash { (view.node.id) } }
+                    dt { "Voting key" } dd { (key(&view.voting_key)) }
+                    dt { "Machine key" } dd { (key(&view.machine_key)) }
                 }
             }
             @if view.left_at.is_none() {

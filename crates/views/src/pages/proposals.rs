@@ -76,7 +76,7 @@ fn list<'a>(summaries: impl Iterator<Item = &'a ProposalSummary>, links: LinkSty
                     @for summary in summaries {
                         tr {
                             th scope="row" {
-                                a href=(links.proposal(summary.proposal_id)) { (summary.preview.sentence) }
+                                a href=(links.proposal(summary.proposal_id)) { (crate::text::escaped(&summary.preview.sentence)) }
                                 br; small { (parts::said(&summary.title)) }
                             }
                             td { (parts::status(summary.status)) }

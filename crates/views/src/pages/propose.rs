@@ -6,7 +6,11 @@ use super::links::LinkStyle;
 use super::signing::{ServerSigner, Signing};
 use super::{decision, inputs, parts};
 use crate::SettledState;
-use crate::board::progress;
+use crate::board::facts::SystemFacts;
+use crate::board::hosting::HostNeeded;
+use crate::board::names::Names;
+use crate::board::register::approved_facts;
+use crate::board::{progress, words};
 use crate::forms::{ProposalForm, invitation};
 use althing::ledger::signing::ProposalDraft;
 use althing::replay::UncheckedSignatures;
@@ -89,12 +93,25 @@ impl CheckedDraft {
             }
         }
         found?;
+        HostNeeded::check_action(state, &draft.action)
+            .map_err(|refusal| format!("{refusal}: {}.", HostNeeded::HINT))?;
         let mut signing = Signing::new(state, signer);
         signing.propose(&draft);
         let mut preview = state.preview(&draft.action);
         preview
             .warnings
             .extend(progress::warning(state, &draft.action, state.at));
+        let mut names = Names::of(state);
+        let facts = SystemFacts::of(&draft.parameters);
+        let changes = draft.action.grants().map(|(kind, terms)| {
+            names.propose(terms.subject.as_str(), &facts.name);
+            approved_facts(state, kind, &terms.subject, None).replaced_by(&facts)
+        });
+        let terms = std::mem::take(&mut preview.sentence);
+        preview.sentence = words::drafted(state, &names, &draft, &terms);
+        for warning in &mut preview.warnings {
+            *warning = names.plain(warning);
+        }
         let rules = state.constitution.rules(&state.policy, &draft.action);
         let same = state
             .proposals
@@ -104,11 +121,11 @@ impl CheckedDraft {
             preview,
             needs: rules.iter().map(ToString::to_string).collect(),
             same: same.map(|it| it.id),
-            case: decision::case(
-                draft.description.as_str(),
-                &draft.parameters,
-                LinkStyle::Anchors,
-            ),
+            case: html! {
+                (decision::fact_changes(&changes.unwrap_or_default()))
+                (decision::case(draft.description.as_str(), &draft.parameters, LinkStyle::Anchors))
+                details.terms { summary { "Terms to sign" } p { (terms) } }
+            },
             signing,
         })
     }
@@ -168,7 +185,7 @@ fn checked(form: &ProposalForm, draft: &CheckedDraft) -> Markup {
     html! {
         section.ballot aria-labelledby="preview" {
             p.label { "If it passes" }
-            h3 #preview { (draft.preview.sentence) }
+            h3 #preview { (crate::text::escaped(&draft.preview.sentence)) }
             (parts::changes(&draft.preview))
             (draft.case)
             @if let Some(same) = draft.same {

@@ -86,9 +86,6 @@ pub fn served_to(reader: &Reader, shell: &PageShell<'_>, body: &Markup) -> Strin
                     section id=[shell.place.map(NavItem::name)] aria-labelledby="title" {
                         div.title {
                             h2 #title { (escaped(shell.title)) }
-                            @if let Some(twin) = &shell.twin {
-                                a.twin href=(twin) type="application/json" { "JSON" span.unseen { " of this page" } }
-                            }
                         }
                         @if shell.place.is_some_and(NavItem::is_audit) { (links::audit_pages(shell.place.filter(|place| place.title() == shell.title), LinkStyle::Paths)) }
                         (body)
@@ -96,8 +93,13 @@ pub fn served_to(reader: &Reader, shell: &PageShell<'_>, body: &Markup) -> Strin
                 }
                 footer { p { @if let Some(ledger) = &shell.ledger { (ledger.entries) " entries, as of " (parts::utc(ledger.at)) ". " }
                         "Served by althing " (env!("CARGO_PKG_VERSION")) ". Times without a zone are UTC. "
-                    a href="/feed.atom" { "Feed" } ", " a href="/calendar.ics" { "calendar" } ", "
-                    a href="/openapi.json" { "API" } "." } }
+                    a href="/feed.atom" { "Feed" } ", " a href="/calendar.ics" { "calendar" } "." }
+                    details {
+                        summary { "For programs" }
+                        @if let Some(twin) = &shell.twin { a.twin href=(twin) type="application/json" { "This page as JSON" } " · " }
+                        a href="/openapi.json" { "API" }
+                    }
+                }
             }
         }
     };

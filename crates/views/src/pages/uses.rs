@@ -57,7 +57,7 @@ pub fn subject(
 }
 
 /// Everything that was used without being allowed, by day.
-pub(super) fn denied(at: Timestamp, uses: &[UnauthorizedUse]) -> Markup {
+pub(crate) fn denied(at: Timestamp, uses: &[UnauthorizedUse]) -> Markup {
     let total: u64 = uses.iter().map(|it| it.uses).sum();
     let words = format!("{total} uses in the last 30 days that the group had not allowed, by day");
     html! { @if total > 0 { figure.uses { (chart(&chart_of_denied(at, uses), &words)) } } }

@@ -53,7 +53,7 @@ pub struct VerifyPage<'a> {
 pub fn page(verify: &VerifyPage<'_>, links: LinkStyle) -> Markup {
     let is_served = verify.lines == LineSource::Server;
     html! {
-        p { "Your browser computes every hash, every link and the Merkle root of this ledger itself, and checks the "
+        p { "Your browser computes every hash, every link and the root hash of this ledger itself, and checks the "
             "signatures of all members, from the lines as they were recorded" @if is_served { ", which it fetches from this server" } ". " }
         p.notice { "This shows that the history is consistent, but a rewritten history can be consistent too. Add a checkpoint "
             "from a member or from your last audit to prove that nothing it covers was changed or removed." }
@@ -72,7 +72,7 @@ pub fn page(verify: &VerifyPage<'_>, links: LinkStyle) -> Markup {
             dt { "Hosted by" } dd { (parts::node(verify.host, links)) }
             dt { "Entries" } dd { (verify.entries) }
             dt { "Head" } dd { (parts::hash(&verify.head)) }
-            dt { "Merkle root" } dd { (parts::hash(&verify.root)) }
+            dt { "Root hash" } dd { (parts::hash(&verify.root)) }
             dt { "Checked" } dd { "Every hash, link, signature and decision, by the program that made this page." }
         }
         @if let Some(checkpoint) = verify.checkpoint { (note(checkpoint, links)) }

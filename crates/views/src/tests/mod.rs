@@ -2,6 +2,7 @@
 
 mod authorizations;
 mod board;
+mod cards;
 mod forms;
 mod history;
 mod pages;

@@ -1,6 +1,6 @@
 // Helpers for the scripts of served pages.
 /* global home */
-/* exported utf8, toHex, toBase64, fromBase64, canonical, notice, postJson, whileBusy, inputIn */
+/* exported utf8, toHex, toBase64, fromBase64, canonical, notice, postJson, whileBusy, inputIn, codeOf, timestamp, repost */
 
 /** @param {string} text */
 const utf8 = (text) => new TextEncoder().encode(text);
@@ -49,8 +49,33 @@ async function postJson(path, body) {
   });
   const answer = await response.json().catch(() => null);
   if (response.ok && answer) return answer;
-  const hint = answer?.code?.startsWith("access.") ? "Log in again in another tab, then retry here" : answer?.hint;
-  throw new Error(`The server refused: ${answer?.detail ?? `status ${response.status}`}.${hint ? ` ${hint}.` : ""}`);
+  const isLoggedOut = answer?.code?.startsWith("access.token-");
+  const message = isLoggedOut
+    ? "Your login has ended. Log in again in another tab, then retry here."
+    : `The server refused: ${answer?.detail ?? `status ${response.status}`}.${answer?.hint ? ` ${answer.hint}.` : ""}`;
+  throw new Error(message, { cause: answer?.code });
+}
+
+/**
+ * The server's code for a refusal that `postJson` threw.
+ * @param {unknown} error
+ */
+const codeOf = (error) => (error instanceof Error ? String(error.cause) : "");
+
+/** @param {number} micros */
+const timestamp = (micros) =>
+  `${new Date(Math.floor(micros / 1000)).toISOString().slice(0, 23)}${String(micros % 1000).padStart(3, "0")}Z`;
+
+/**
+ * Posts fields to a page of this server, as a form would.
+ * @param {string} path
+ * @param {Iterable<[string, string]>} fields
+ */
+function repost(path, fields) {
+  const form = Object.assign(document.createElement("form"), { method: "post", action: home + path });
+  for (const [name, value] of fields) form.append(Object.assign(document.createElement("input"), { type: "hidden", name, value }));
+  document.body.append(form);
+  form.submit();
 }
 
 /**

@@ -1,5 +1,5 @@
 // Drafts, cited files, spreadsheet uploads and links to copy.
-/* global home, noble, toHex, toBase64, notice, whileBusy, inputIn */
+/* global home, noble, toHex, toBase64, notice, postJson, repost, whileBusy, inputIn */
 
 (() => {
   const draft = document.querySelector("form.draft");
@@ -12,12 +12,7 @@
   // A shared draft travels in the fragment, which has no length limit at a proxy.
   function openSharedDraft() {
     if (!draft || !location.hash.startsWith("#draft?")) return;
-    const form = Object.assign(document.createElement("form"), { method: "post", action: `${home}/propose/preview` });
-    for (const [name, value] of new URLSearchParams(location.hash.slice("#draft".length))) {
-      form.append(Object.assign(document.createElement("input"), { type: "hidden", name, value }));
-    }
-    document.body.append(form);
-    form.submit();
+    repost("/propose/preview", new URLSearchParams(location.hash.slice("#draft".length)));
   }
   addEventListener("hashchange", openSharedDraft);
   openSharedDraft();
@@ -64,14 +59,48 @@
     part.querySelector("[role=alert]")?.append(notice("good", `${file.name} is exactly the cited file.`));
   });
 
-  // Sent as bytes, so that the server can detect the spreadsheet's encoding.
-  onFile("form.upload", async (file, part) => {
-    if (file.size > 600_000) throw new Error("This file is larger than 600 kB. Split it, or import it on the command line.");
-    const content = inputIn(part, "[name=content]");
-    if (!content) return;
-    content.value = toBase64(new Uint8Array(await file.arrayBuffer()));
-    content.form?.submit();
+  // Sent as bytes, so that the server can detect the encoding, and in pieces that a proxy lets through.
+  onFile("form.upload", async (file) => {
+    const PIECE = 512 << 10;
+    if (!file.size || file.size > 16 << 20) throw new Error("This file is empty or larger than 16 MiB.");
+    let id = "";
+    for (let start = 0; start < file.size; start += PIECE) {
+      const content = toBase64(new Uint8Array(await file.slice(start, start + PIECE).arrayBuffer()));
+      id = (await postJson("/inventory/upload", JSON.stringify({ file: id || null, content }))).file;
+    }
+    location.assign(`${home}/inventory/import?file=${id}`);
   });
+
+  // Nobody should sign a preview of other columns than those shown.
+  document.getElementById("columns")?.addEventListener("input", () => {
+    document.getElementById("preview-rows")?.replaceChildren(notice("plain", "The columns have changed. Update the preview before you sign."));
+  });
+
+  // A form that meets an expired login is kept for this tab, and comes back after the login.
+  addEventListener("submit", ({ target }) => {
+    if (!(target instanceof HTMLFormElement) || target.method !== "post" || !target.matches(".draft, .signing form")) return;
+    sessionStorage.setItem("posted", JSON.stringify([...new FormData(target)]));
+  });
+  const [posted, interrupted] = ["posted", "interrupted"].map((item) => sessionStorage.getItem(item));
+  sessionStorage.removeItem("posted");
+  if (document.querySelector("form.login")) {
+    if (posted) sessionStorage.setItem("interrupted", posted);
+    if (posted ?? interrupted) document.querySelector(".title")?.after(notice("plain", "Your login has ended. What you typed is kept: log in to continue."));
+  } else if (interrupted) {
+    sessionStorage.removeItem("interrupted");
+    restore(JSON.parse(interrupted));
+  }
+
+  /** @param {[string, string][]} fields */
+  function restore(fields) {
+    if (fields.some(([name]) => name === "title")) return repost("/propose/preview", fields);
+    for (const [name, value] of fields) {
+      for (const field of /** @type {NodeListOf<HTMLInputElement>} */ (document.getElementsByName(name))) {
+        if (field.type === "radio") field.checked = field.value === value;
+        else if (field.type === "textarea") field.value = value;
+      }
+    }
+  }
 
   for (const part of document.querySelectorAll(".share")) {
     part.querySelector("button")?.addEventListener("click", () => whileBusy(part, async () => {
@@ -81,7 +110,7 @@
   }
 
   document.getElementById("approve-all")?.addEventListener("click", () => {
-    for (const choice of document.querySelectorAll(".choice")) {
+    for (const choice of document.querySelectorAll("[data-bulk] .choice")) {
       if (!inputIn(choice, ":checked")?.value) inputIn(choice, "[value=approve]")?.click();
     }
   });

@@ -1,5 +1,5 @@
-// Voting keys in the browser, from a passkey or a key file. They are never stored or sent.
-/* global noble, utf8, toHex, toBase64, fromBase64 */
+// Voting keys in the browser, from a seed or a key file. They are never stored or sent.
+/* global noble, utf8, toHex, toBase64, fromBase64, canonical, postJson */
 /* exported votingKeys */
 
 /**
@@ -75,68 +75,6 @@ const votingKeys = (() => {
     return fromSeed(der.subarray(-32), algorithm);
   }
 
-  /**
-   * Changing this salt would change the key of every passkey member.
-   * @param {string} ledger
-   */
-  const prfInput = (ledger) => ({ prf: { eval: { first: utf8(`althing/passkey/v1\n${ledger}`) } } });
-  const NO_PRF = "This browser or passkey can't derive a voting key. Use a key file instead.";
-
-  /** @param {() => Promise<Credential | null>} request */
-  async function prompt(request) {
-    requireSecurePage();
-    if (/^[\d.]+$|^\[/.test(location.hostname)) {
-      throw new Error("Passkeys don't work at an IP address. Open this page by the server's name (on this computer: localhost), or use a key file.");
-    }
-    if (!globalThis.PublicKeyCredential) throw new Error(NO_PRF);
-    const credential = /** @type {PublicKeyCredential} */ (await request().catch((error) => {
-      throw error.name === "NotAllowedError" ? new Error("No passkey was confirmed. Try again, or use a key file.") : error;
-    }));
-    const prf = credential.getClientExtensionResults().prf;
-    const output = /** @type {ArrayBuffer | undefined} */ (prf?.results?.first);
-    return { id: credential.rawId, enabled: prf?.enabled, seed: output && new Uint8Array(output) };
-  }
-
-  /**
-   * The server checks the ML-DSA signature, not the WebAuthn assertion, so any challenge will do.
-   * @param {string} ledger
-   * @param {ArrayBuffer} [id]
-   */
-  async function fromPasskey(ledger, id) {
-    const { seed } = await prompt(() => navigator.credentials.get({
-      publicKey: {
-        challenge: random(),
-        userVerification: "required",
-        allowCredentials: id ? [{ type: "public-key", id }] : [],
-        extensions: prfInput(ledger),
-      },
-    }));
-    if (!seed) throw new Error(NO_PRF);
-    return fromSeed(seed, DEFAULT);
-  }
-
-  /**
-   * @param {string} ledger
-   * @param {string} name What the passkey manager shows.
-   */
-  async function newPasskey(ledger, name) {
-    const { id, enabled, seed } = await prompt(() => navigator.credentials.create({
-      publicKey: {
-        challenge: random(),
-        rp: { name: "Althing" },
-        // A fixed id would overwrite an earlier passkey, and destroy its voting key.
-        user: { id: random(), name, displayName: name },
-        pubKeyCredParams: [-8, -7, -257].map((alg) => ({ type: "public-key", alg })),
-        authenticatorSelection: { residentKey: "required", userVerification: "required" },
-        extensions: prfInput(ledger),
-      },
-    }));
-    if (seed) return fromSeed(seed, DEFAULT);
-    if (!enabled) throw new Error(NO_PRF);
-    // Many security keys evaluate the PRF only when they are used, not when they are set up.
-    return fromPasskey(ledger, id);
-  }
-
   function generate() {
     requireSecurePage();
     return fromSeed(random(), DEFAULT);
@@ -153,5 +91,14 @@ const votingKeys = (() => {
     return task(key).finally(key.wipe);
   }
 
-  return { fromFile, fromPasskey, newPasskey, generate, use };
+  /**
+   * @param {VotingKey} key
+   * @returns {Promise<{member: string | null}>}
+   */
+  async function logIn(key) {
+    const { challenge } = await postJson("/login/challenge", "{}");
+    return postJson("/login/key", canonical({ challenge, key: key.publicKey, signature: await key.sign("browser-login", challenge) }));
+  }
+
+  return { fromFile, fromSeed: (/** @type {Uint8Array} */ seed) => fromSeed(seed, DEFAULT), generate, use, logIn, requireSecurePage };
 })();

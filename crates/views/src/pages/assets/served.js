@@ -1,7 +1,7 @@
 
 // Served pages: times in the reader's zone, and the result of the last signature.
 (() => {
-  const zone = new Intl.DateTimeFormat("sv-SE", { year: "numeric", month: "2-digit", day: "2-digit", hour: "2-digit", minute: "2-digit", timeZoneName: "short" });
+  const zone = new Intl.DateTimeFormat("en-GB", { weekday: "short", year: "numeric", month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", timeZoneName: "short" });
   for (const time of document.querySelectorAll("time.utc")) {
     time.title = time.textContent;
     time.textContent = zone.format(new Date(time.dateTime));

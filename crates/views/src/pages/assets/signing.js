@@ -1,5 +1,5 @@
 // Signs proposals and votes: docs/specification, SIGN-1, SIGN-2 and SIGN-5.
-/* global home, noble, votingKeys, utf8, toHex, canonical, notice, postJson, whileBusy, inputIn */
+/* global home, noble, votingKeys, passkeys, utf8, toHex, canonical, notice, postJson, whileBusy, inputIn, codeOf, timestamp */
 
 (() => {
   const form = document.getElementById("signing");
@@ -14,9 +14,6 @@
 
   // The server's clock in microseconds. A statement from a device whose clock is ahead would be refused.
   const clock = () => now + Math.max(0, Date.now() - loaded) * 1000;
-  /** @param {number} micros */
-  const timestamp = (micros) =>
-    `${new Date(Math.floor(micros / 1000)).toISOString().slice(0, 23)}${String(micros % 1000).padStart(3, "0")}Z`;
 
   /**
    * Two different ballots with one time are evidence against the voter, so each is later than all that the
@@ -72,8 +69,10 @@
     const answers = [];
     for (const body of bodies) answers.push(await postJson("/v1/statements", body));
     const ids = [...new Set(answers.flatMap((answer) => answer.proposals).map((proposal) => proposal.proposal_id))];
-    const sentence = answers[0].recorded[0]?.sentence ?? "it was already in the ledger.";
-    sessionStorage.setItem("recorded", ids.length > 1 ? `your signature on ${ids.length} proposals.` : sentence);
+    const operation = answers[0].recorded[0]?.operation;
+    const what = { vote_cast: "your vote.", proposal_created: "your proposal." }[String(operation)] ?? "what you signed.";
+    const text = operation ? what : "it was already in the ledger.";
+    sessionStorage.setItem("recorded", ids.length > 1 ? `your signature on ${ids.length} proposals.` : text);
     location.assign(home + (ids.length === 1 ? `/proposals/${ids[0]}` : "/proposals"));
   }
 
@@ -92,11 +91,17 @@
         sessionStorage.setItem("failed", `It was not blocked on this server. ${error.message}`);
       });
       const file = inputIn(form, "#signing-key")?.files?.[0];
-      const commands = await votingKeys.use(file ? votingKeys.fromFile(file) : votingKeys.fromPasskey(ledger), signAll);
-      const bodies = [];
-      while (commands.length) bodies.push(canonical(commands.splice(0, PER_REQUEST)));
-      await blocking;
-      await submit(bodies);
+      await votingKeys.use(file ? votingKeys.fromFile(file) : passkeys.open(), async (key) => {
+        const [commands, bodies] = [await signAll(key), /** @type {string[]} */ ([])];
+        while (commands.length) bodies.push(canonical(commands.splice(0, PER_REQUEST)));
+        await blocking;
+        await submit(bodies).catch(async (error) => {
+          // The login may have expired while the member was writing. The key that signed also logs in.
+          if (!codeOf(error).startsWith("access.")) throw error;
+          await votingKeys.logIn(key);
+          await submit(bodies);
+        });
+      });
     });
   });
 

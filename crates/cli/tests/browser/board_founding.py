@@ -1,0 +1,220 @@
+"""Five people found a board with only their browsers, review a system, and lose the member who hosts."""
+
+import json
+import re
+from base64 import b64encode
+from datetime import date, timedelta
+from urllib.request import urlopen
+
+from board_site import download, free_port, is_listening, says, sign, wait_until
+from common import check
+
+FOUNDERS = ["Åsa Lind", "Ben Okoro", "Chen Wei", "Dóra Nagy", "Emil Berg"]
+# A device whose PRF output is different each time.
+UNSTABLE = """const get = navigator.credentials.get.bind(navigator.credentials);
+navigator.credentials.get = async (options) => {
+  const credential = await get(options), results = credential.getClientExtensionResults();
+  crypto.getRandomValues(new Uint8Array(results.prf.results.first));
+  credential.getClientExtensionResults = () => results;
+  return credential;
+}; null"""
+
+
+def invite_founders(site, names):
+    port = free_port()
+    site.url = f"http://localhost:{port}{'/board' if site.is_phone else ''}"
+    invited = [part for name in names for part in ("--invite", name)]
+    founders = site.run("init", "--name", "Ethics board", "--url", site.url, *invited)["founders"]
+    inner = site.serve(site.url, "--access", "tokens")
+    site.nginx(port, f"location / {{ proxy_pass http://127.0.0.1:{inner}; }}")
+    return inner, [founder["link"] for founder in founders]
+
+
+def found(site):
+    inner, links = invite_founders(site, FOUNDERS)
+    unlucky = site.person(links[0])
+    unlucky.evaluate(UNSTABLE)
+    unlucky.click("#join-passkey")
+    says(unlucky, "a different key each time")
+
+    people = [site.person(link) for link in links]  # Step 1
+    site.inspect(people[0], "found")
+    for page in people:
+        page.click("#join-passkey")  # Step 2
+        says(page, "The founders")
+    codes = {page.inner_text(".fingerprint") for page in people}
+    check(len(codes) == 1, "all founders see one code")
+    unlucky.reload()
+    check(codes.pop() not in unlucky.inner_text("main"), "a link alone does not show the code")
+    unlucky.goto("about:blank")
+    site.inspect(people[1], "founders")
+    for page in people:
+        check(not (site.dir / "ledger/ledger").exists(), "there is no group until all have signed")
+        page.click("#sign-founding")  # Step 3
+        page.wait_for_selector("#sign-founding", state="detached")
+    for page, name in zip(people, FOUNDERS, strict=True):
+        page.click("#login-passkey")  # Step 4
+        says(page, name, ".reader")
+        page.goto(site.url + "/")
+    members = site.run("node", "list")["nodes"]
+    check([bool(member["machine_key"]) for member in members] == [True, *[False] * 4], members)
+    check(len(list((site.dir / "keys").rglob("*.pem"))) == 1, "the server holds one machine key and no vote")
+    return inner, people
+
+
+def approve(page, url, reason=""):
+    page.goto(url)
+    page.check("[value=approve]")
+    page.fill("[name=rationale]", reason)
+    sign(page)
+
+
+def annual_review(site, people):
+    asa, ben, chen, dora, emil = people
+    overdue = date.today() - timedelta(days=6)
+    asa.goto(site.url + "/propose?kind=authorize-model")
+    typed = {"subject": "Früherkennung Sepsis (Kinder)", "duration": "2 years", "owner": "Intensive care"}
+    for name, value in {**typed, "review_date": str(overdue), "title": "Children's wards"}.items():
+        asa.fill(f"[name={name}]", value)
+    asa.context.clear_cookies()
+    asa.click("button:has-text('Preview')")
+    says(asa, "What you typed is kept")
+    asa.click("#login-passkey")
+    says(asa, "Früherkennung Sepsis (Kinder) may run everywhere, for 730 days", "#preview")
+    asa.context.clear_cookies()
+    sign(asa)
+    first = asa.url
+
+    emil.goto(first)
+    emil.check("[value=reject]")
+    emil.fill("[name=rationale]", "Untested on infants.")
+    sign(emil)
+    for page in ben, chen:
+        approve(page, first, "Same results here.")
+    for path, picture in ("/", "today-objection"), ("/review", "review-objection"):
+        dora.goto(site.url + path)
+        says(dora, "Emil Berg rejects: Untested on infants.", ".reasons li:first-child")
+        site.inspect(dora, picture)
+    approve(dora, first)
+    [before] = site.run("authorization", "list")["authorizations"]
+
+    ben.goto(site.url + "/")
+    says(ben, "days overdue")
+    site.inspect(ben, "today-review")
+    calendar = ben.request.get(site.url + "/calendar.ics").text()
+    check("Review overdue: Früherkennung" in calendar, calendar)
+    ben.click("text=Review it")
+    check(ben.input_value("[name=owner]") == "Intensive care", "the facts are filled in")
+    says(ben, "Only the recorded facts change", "#preview")
+    says(ben, str(overdue), "[aria-label='Changed facts']")
+    site.inspect(ben, "annual-review")
+    sign(ben)
+    for page in asa, chen, dora:
+        approve(page, ben.url)
+    _, after = site.run("authorization", "list")["authorizations"]
+    check(before["expires_at"] == after["expires_at"], "a review does not extend the grant")
+    ben.goto(site.url + "/search?q=intensive")
+    says(ben, "Früherkennung Sepsis (Kinder)")
+    ben.goto(site.url + "/")
+    check("due for review" not in ben.inner_text("main"), "the review is done")
+    return after["subject"]
+
+
+def lose_the_host(site, inner, people, subject):
+    _, ben, chen, dora, emil = people
+
+    def propose_removal():
+        chen.goto(site.url + "/nodes")
+        chen.click("article:has-text('Åsa Lind') >> text=Propose removal")
+        chen.fill("[name=title]", "Åsa has left")
+        chen.click("button:has-text('Preview')")
+
+    propose_removal()
+    says(chen, "must take over hosting first")
+    ben.goto(site.url + "/hosting")
+    ben.click("#take-over")
+    says(ben, "1 of the 3 votes needed")
+    site.forget_older_passkeys(ben)
+    for page in chen, dora:
+        page.goto(site.url + "/")
+        page.click("text=wants to take over hosting")
+        site.inspect(page, "hosting")
+        with page.expect_navigation():
+            page.click("#support-host")
+    says(dora, "Ben Okoro", "#host")
+    check(len(list((site.dir / "keys").rglob("*.pem"))) == 1, "the server again holds one machine key")
+    [host] = [member for member in site.run("node", "list")["nodes"] if member["is_host"]]
+    check(host["id"] in ben.request.get(site.url + "/v1/checkpoint").text(), "the new host signs")
+
+    propose_removal()
+    sign(chen)
+    for page in ben, dora, emil:
+        approve(page, chen.url)
+    says(emil, "Decided: Remove Åsa Lind")
+    for _ in "running", "restarted":
+        answer = ben.request.get(f"{site.url}/v1/check", params={"kind": "model", "subject": subject}).json()
+        check(answer["allowed"], answer)
+        check(urlopen(f"http://127.0.0.1:{inner}/readyz").status == 200, "the server is ready")
+        site.restart()
+        wait_until(lambda: is_listening(inner), "the server is back")
+        ben.goto(site.url + "/")
+        ben.click("#login-passkey")
+        says(ben, "Ben Okoro", ".reader")
+
+    (site.dir / "ledger/passkeys.json").unlink()
+    chen.goto(site.url + "/")
+    chen.click("#login-passkey")
+    says(chen, "Chen Wei", ".reader")
+    site.run("verify")
+
+
+def five_found_a_board(site):
+    inner, people = found(site)
+    subject = annual_review(site, people)
+    lose_the_host(site, inner, people, subject)
+
+
+def a_lone_founder_must_save_the_key(site):
+    """Then an earlier release's passkey is admitted, works, and is replaced."""
+    _, [link] = invite_founders(site, ["Åsa Lind"])
+    asa = site.person(link)
+    asa.click("#join-passkey")
+    file = download(asa, "#gate-save", site.dir / "asa.pem")
+    check(not asa.is_visible("#sign-founding"), "nobody signs before the file is saved")
+    site.inspect(asa, "recovery")
+    asa.set_input_files("#gate-file", file)
+    asa.click("#sign-founding")
+    asa.click("#login-passkey")
+    says(asa, "Åsa Lind", ".reader")
+    site.run("key", "import", "asa", file)
+
+    old = site.person(site.url + "/login")
+    seed = old.evaluate(
+        """async (base) => {
+        const { salt } = await (await fetch(base + "/login/challenge", { method: "POST" })).json();
+        const random = () => crypto.getRandomValues(new Uint8Array(32));
+        const credential = await navigator.credentials.create({ publicKey: {
+          challenge: random(), rp: { name: "Althing" }, user: { id: random(), name: "old", displayName: "old" },
+          pubKeyCredParams: [{ type: "public-key", alg: -7 }], authenticatorSelection: { residentKey: "required" },
+          extensions: { prf: { eval: { first: new TextEncoder().encode("althing/passkey/v1\\n" + salt) } } } } });
+        return [...new Uint8Array(credential.getClientExtensionResults().prf.results.first)];
+    }""",
+        site.url,
+    )
+    der = b64encode(bytes.fromhex("3034020100300b060960864801650304031204228020") + bytes(seed)).decode()
+    pem = site.dir / "old.pem"
+    pem.write_text("-----BEGIN PRIVATE KEY-----\n" + re.sub("(.{64})", "\\1\n", der) + "\n-----END PRIVATE KEY-----\n")
+    site.run("key", "import", "old", pem)
+    site.run("propose", "add-node", "old", "--title", "Admit", "--approve", "--as", "asa")
+    keys = json.dumps(site.run("node", "list")["nodes"][1]["voting_key"])
+    old.click("#login-passkey")
+    old.click("#old-passkey a")
+    old.click("#new-passkey")
+    old.set_input_files("#gate-file", download(old, "#gate-save", site.dir / "new.pem"))
+    says(old, "Recorded: your new key")
+    check(keys not in json.dumps(site.run("node", "list")), "the key from the passkey alone no longer votes")
+    site.forget_older_passkeys(old)
+    old.click("text=Log out")
+    old.click("#login-passkey")
+    says(old, "old", ".reader")
+    check(not old.is_visible("#old-passkey"), "the upgrade is not offered again")

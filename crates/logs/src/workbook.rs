@@ -1,0 +1,263 @@
+//! A spreadsheet as its author sees it: sheets of numbered rows, with no header assumed.
+
+use std::collections::BTreeMap;
+use std::io::{self, Cursor, Read as _};
+
+use calamine::{DataRef, Reader as _, SheetType, SheetVisible, Xlsx};
+use csv_core::{ReadFieldResult, ReaderBuilder};
+
+use crate::body::append_limited;
+use crate::text::{Text, refuse_binary, repair, without_bom};
+use crate::{LogError, Result};
+
+const MAX_UNPACKED_BYTES: u64 = 64 << 20;
+const MAX_CELLS: usize = 1_000_000;
+
+type Rows = Vec<(u64, Vec<String>)>;
+
+/// The visible sheets of an `.xlsx` workbook, or a CSV or TSV file as one sheet without a name.
+#[derive(Debug, Clone)]
+pub struct Workbook {
+    sheets: Vec<(String, Rows)>,
+}
+
+impl Workbook {
+    /// The largest file, in bytes.
+    pub const MAX_BYTES: usize = 16 << 20;
+
+    /// Reads a file. Formulas give the values that were saved with them, and dates read `2027-03-31`.
+    ///
+    /// # Errors
+    /// [`LogError`] for other or damaged files, and beyond 16 MiB, 64 MiB unpacked or a million cells.
+    pub fn read(bytes: &[u8]) -> Result<Self> {
+        if bytes.len() > Self::MAX_BYTES {
+            return Err(too_large("is larger than 16 MiB"));
+        }
+        let sheets = match bytes {
+            [b'P', b'K', 3, 4, ..] => read_xlsx(bytes)?,
+            [0xd0, 0xcf, 0x11, 0xe0, ..] => {
+                return Err(unreadable("it is an .xls file, or has a password"));
+            }
+            _ => vec![(String::new(), read_delimited(bytes)?)],
+        };
+        Ok(Self { sheets })
+    }
+
+    /// Each sheet's name and the rows that have content, with their numbers from 1. Rows may differ in length.
+    #[must_use]
+    pub fn into_sheets(self) -> Vec<(String, Vec<(u64, Vec<String>)>)> {
+        self.sheets
+    }
+}
+
+fn too_large(how: &str) -> LogError {
+    LogError::new(
+        "record.too-large",
+        format!("the spreadsheet {how}; split it"),
+    )
+}
+
+fn unreadable(cause: impl std::fmt::Display) -> LogError {
+    LogError::new(
+        "inventory.workbook",
+        format!("the workbook can't be read ({cause}); save it as .xlsx or CSV"),
+    )
+}
+
+/// Counts what is kept, because one stored text can fill any number of cells.
+#[derive(Default)]
+struct Budget {
+    cells: usize,
+    bytes: u64,
+}
+
+impl Budget {
+    fn put(&mut self, rows: &mut Rows, (row, column): (u64, usize), text: &str) -> Result {
+        let text = text.trim();
+        if text.is_empty() {
+            return Ok(());
+        }
+        if rows.last().is_none_or(|(last, _)| *last != row) {
+            rows.push((row, Vec::new()));
+        }
+        let Some((_, cells)) = rows.last_mut() else {
+            return Ok(());
+        };
+        self.cells += (column + 1).saturating_sub(cells.len());
+        self.bytes += text.len() as u64;
+        if self.cells > MAX_CELLS || self.bytes > MAX_UNPACKED_BYTES {
+            return Err(too_large("has more than a million cells or 64 MiB of text"));
+        }
+        cells.resize(cells.len().max(column + 1), String::new());
+        text.clone_into(&mut cells[column]);
+        Ok(())
+    }
+}
+
+/// Gives each part's own header the time that the archive's directory has for it (APPNOTE 4.3.7 and 4.3.12).
+///
+/// They differ in some published workbooks, which Excel opens and `zip` refuses.
+fn align_times(archive: &mut [u8], mut entry: usize) -> Option<()> {
+    loop {
+        let header: [u8; 46] = *archive
+            .get(entry..)?
+            .first_chunk()
+            .filter(|header| header.starts_with(b"PK\x01\x02"))?;
+        let number = |at: usize, length: usize| {
+            header[at..at + length]
+                .iter()
+                .rfold(0, |sum, byte| sum << 8 | usize::from(*byte))
+        };
+        let own = archive.get_mut(number(42, 4)..)?.get_mut(..14)?;
+        own[10..].copy_from_slice(&header[12..16]);
+        entry += header.len() + number(28, 2) + number(30, 2) + number(32, 2);
+    }
+}
+
+fn read_xlsx(bytes: &[u8]) -> Result<Vec<(String, Rows)>> {
+    let directory = zip::ZipArchive::new(Cursor::new(bytes))
+        .map_err(unreadable)?
+        .central_directory_start();
+    let mut aligned = bytes.to_vec();
+    align_times(
+        &mut aligned,
+        usize::try_from(directory).unwrap_or(usize::MAX),
+    );
+    let bytes = aligned.as_slice();
+    // The sizes in the archive's directory may lie, so everything is unpacked once to count it.
+    let (mut archive, mut left) = (
+        zip::ZipArchive::new(Cursor::new(bytes)).map_err(unreadable)?,
+        MAX_UNPACKED_BYTES,
+    );
+    for index in 0..archive.len() {
+        // A damaged part matters only if it is needed. Published workbooks have such leftovers.
+        let Ok(part) = archive.by_index(index) else {
+            continue;
+        };
+        let mut part = part.take(left);
+        let _ = io::copy(&mut part, &mut io::sink());
+        left = part.limit();
+        if left == 0 {
+            return Err(too_large("unpacks to more than 64 MiB"));
+        }
+    }
+    let mut workbook = Xlsx::new(Cursor::new(bytes)).map_err(unreadable)?;
+    let (mut sheets, mut budget) = (Vec::new(), Budget::default());
+    let listed = workbook.sheets_metadata().to_vec().into_iter();
+    for sheet in listed
+        .filter(|sheet| sheet.typ == SheetType::WorkSheet && sheet.visible == SheetVisible::Visible)
+        .take(256)
+    {
+        // Cell by cell: a range would be allocated for its two most distant corners.
+        let (mut reader, mut rows) = (
+            workbook
+                .worksheet_cells_reader(&sheet.name)
+                .map_err(unreadable)?,
+            Vec::new(),
+        );
+        while let Some(cell) = reader.next_cell().map_err(unreadable)? {
+            let (row, column) = cell.get_position();
+            budget.put(
+                &mut rows,
+                (u64::from(row) + 1, column as usize),
+                &text_of(cell.get_value()),
+            )?;
+        }
+        sheets.push((sheet.name, rows));
+    }
+    Ok(sheets)
+}
+
+fn text_of(value: &DataRef<'_>) -> String {
+    match value {
+        DataRef::String(text) | DataRef::DurationIso(text) => text.clone(),
+        DataRef::SharedString(text) => (*text).to_owned(),
+        DataRef::DateTimeIso(text) => format!("{text:.10}"),
+        DataRef::Int(number) => number.to_string(),
+        DataRef::Float(number) => number.to_string(),
+        DataRef::Bool(flag) => flag.to_string(),
+        // Excel's dates end with the year 9999.
+        DataRef::DateTime(date)
+            if date.is_datetime() && (1.0..2_958_466.0).contains(&date.as_f64()) =>
+        {
+            let (year, month, day, ..) = date.to_ymd_hms_milli();
+            format!("{year}-{month:02}-{day:02}")
+        }
+        DataRef::DateTime(date) => date.as_f64().to_string(),
+        DataRef::Error(_) | DataRef::Empty => String::new(),
+    }
+}
+
+fn read_delimited(bytes: &[u8]) -> Result<Rows> {
+    let mut text = Vec::new();
+    Text::default().push(bytes, true, &mut |more| append_limited(&mut text, more))?;
+    refuse_binary(&text)?;
+    text.push(b'\n');
+    let text = without_bom(&text);
+    // The delimiter that gives most of the first rows the same number of cells. With none, there is one column.
+    let fit = |delimiter: &u8| {
+        let (mut widths, mut rows) = (BTreeMap::<usize, usize>::new(), 0);
+        let _ = split(text, *delimiter, &mut |(_, column), _, is_last| {
+            if is_last {
+                *widths.entry(column).or_default() += 1;
+                rows += 1;
+            }
+            if rows < 50 {
+                Ok(())
+            } else {
+                Err(too_large(""))
+            }
+        });
+        widths
+            .into_iter()
+            .filter(|(last, count)| *last > 0 && count * 2 > rows)
+            .map(|(last, count)| (count, last))
+            .max()
+    };
+    let delimiter = b"|;\t,"
+        .iter()
+        .max_by_key(|delimiter| fit(delimiter))
+        .unwrap_or(&b',');
+    let (mut rows, mut budget) = (Vec::new(), Budget::default());
+    split(text, *delimiter, &mut |place, cell, _| {
+        budget.put(&mut rows, place, &repair(cell))
+    })?;
+    Ok(rows)
+}
+
+type Visit<'a> = &'a mut dyn FnMut((u64, usize), &[u8], bool) -> Result;
+
+/// Visits each cell with its row and column, and whether it ends the row. The text ends with a line break.
+fn split(mut text: &[u8], delimiter: u8, visit: Visit<'_>) -> Result {
+    let mut reader = ReaderBuilder::new().delimiter(delimiter).build();
+    let (mut cell, mut row, mut column) = (vec![0; text.len()], 1, 0);
+    loop {
+        if column == 0 {
+            // The reader skips empty lines, which a spreadsheet counts.
+            while let Some(rest) = [&b"\r\n"[..], b"\n", b"\r"]
+                .iter()
+                .find_map(|end| text.strip_prefix(*end))
+            {
+                (text, row) = (rest, row + 1);
+            }
+        }
+        if text.is_empty() {
+            return Ok(());
+        }
+        let (result, read, written) = reader.read_field(text, &mut cell);
+        let ReadFieldResult::Field { record_end } = result else {
+            return Err(LogError::new(
+                "record.csv",
+                format!("row {row}: a quoted cell is never closed"),
+            ));
+        };
+        visit((row, column), &cell[..written], record_end)?;
+        let is_crlf = text[..read].ends_with(b"\r") && text[read..].starts_with(b"\n");
+        text = &text[read + usize::from(is_crlf)..];
+        (row, column) = if record_end {
+            (row + 1, 0)
+        } else {
+            (row, column + 1)
+        };
+    }
+}

@@ -1,0 +1,41 @@
+//! Machine keys that a server makes and holds for a member who has only a browser.
+
+use std::io;
+
+use althing::storage::files;
+use althing::{KeyAlgorithm, KeyStore, NodeId, PublicKey, SigningKey, State};
+
+/// Tells these keys from those that people made, which are never deleted.
+const PREFIX: &str = "hosted-";
+
+pub(crate) fn create(keys: &KeyStore) -> io::Result<PublicKey> {
+    let key = SigningKey::generate(KeyAlgorithm::MlDsa44).map_err(io::Error::other)?;
+    let name = format!("{PREFIX}{}", key.public_key().fingerprint().short());
+    // The store creates its own directory, but not the one above it.
+    if !files::exists(keys.dir())? {
+        files::create_dir(keys.dir(), 0o700)?;
+    }
+    Ok(keys
+        .machine_keys()
+        .import(&name, &key, None)
+        .map_err(io::Error::other)?
+        .key)
+}
+
+/// Deletes this group's hosted keys except those of `kept`. A server that collected them could elect a host alone.
+pub(crate) fn prune(keys: &KeyStore, state: &State, kept: &[NodeId]) -> io::Result<()> {
+    let store = keys.machine_keys();
+    for stored in store.list().map_err(io::Error::other)? {
+        let key = &stored.export.key;
+        let mut members = kept.iter().filter_map(|node| state.members.get(*node));
+        if stored.name.starts_with(PREFIX)
+            && state.members.knows_key(key)
+            && !members.any(|member| member.machine_key.as_ref() == Some(key))
+        {
+            for suffix in ["pem", "pub.json"] {
+                files::remove_if_there(&store.dir().join(format!("{}.{suffix}", stored.name)))?;
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,82 @@
+//! Spreadsheets between their upload and their import. They are kept in memory only.
+//!
+//! Browsers send them in pieces, because proxies commonly refuse bodies of more than 1 MiB.
+
+use std::collections::VecDeque;
+use std::sync::{Mutex, PoisonError};
+
+use axum::Json;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::error::HttpError;
+use crate::group::Answer;
+use crate::parameters::{RequestBody, bad};
+use crate::service::Asker;
+use althing_logs::Workbook;
+
+const KEPT: usize = 4;
+
+struct Upload {
+    id: String,
+    client: String,
+    bytes: Vec<u8>,
+}
+
+/// The newest last, and one for each client.
+static UPLOADS: Mutex<VecDeque<Upload>> = Mutex::new(VecDeque::new());
+
+#[derive(Deserialize)]
+struct Piece {
+    /// The upload to continue.
+    file: Option<String>,
+    content: String,
+}
+
+fn gone() -> HttpError {
+    HttpError::not_found("inventory.upload", "the server no longer has this file")
+        .hint("choose it again under Import a spreadsheet")
+}
+
+pub(super) async fn receive(asker: Asker, body: RequestBody) -> Answer {
+    let Piece { file, content } = body.parse()?;
+    let bytes = BASE64
+        .decode(content)
+        .map_err(|error| bad("content", error))?;
+    let mut uploads = UPLOADS.lock().unwrap_or_else(PoisonError::into_inner);
+    let own = uploads
+        .iter()
+        .position(|upload| upload.client == *asker.client.id);
+    let earlier = own.and_then(|index| uploads.remove(index));
+    let mut upload = match file {
+        Some(id) => earlier.filter(|upload| upload.id == id).ok_or_else(gone)?,
+        None => Upload {
+            id: String::new(),
+            client: asker.client.id.to_string(),
+            bytes: Vec::new(),
+        },
+    };
+    if upload.bytes.len() + bytes.len() > Workbook::MAX_BYTES {
+        return Err(HttpError::bad_request(
+            "inventory.too-long",
+            "the file is larger than 16 MiB: split it",
+        ));
+    }
+    upload.bytes.extend(bytes);
+    // An id names one content, so that what is signed is what was previewed.
+    upload.id = uuid::Uuid::new_v4().simple().to_string();
+    let answer = json!({"file": upload.id});
+    uploads.push_back(upload);
+    if uploads.len() > KEPT {
+        uploads.pop_front();
+    }
+    Ok(Json(answer))
+}
+
+pub(super) fn get(id: &str) -> Result<Vec<u8>, HttpError> {
+    let uploads = UPLOADS.lock().unwrap_or_else(PoisonError::into_inner);
+    let upload = uploads.iter().find(|upload| upload.id == id);
+    upload.map(|upload| upload.bytes.clone()).ok_or_else(gone)
+}

@@ -1,0 +1,374 @@
+//! One decision, shown the same way on pages, in mail and in the report.
+
+use maud::{Markup, html};
+
+use super::facts::{Citation, FactChange, SystemFacts};
+use super::names::Names;
+use super::progress::{self, OUTGROWN};
+use super::register::approved_facts;
+use super::words::{self, shortened};
+use crate::SettledState;
+use crate::pages::{LinkStyle, decision, parts};
+use crate::proposals::ProposalView;
+use crate::text::{distance, escaped, escaped_lines, plural};
+use althing::rules::action::{FreezeTarget, Matter};
+use althing::rules::state::{CastVote, ProposalState};
+use althing::values::time::Seconds;
+use althing::{Action, Decision, NodeId, ProposalKind, Timestamp};
+
+/// What a card in a list shows of the reasons. The proposal's page has all of them.
+const BRIEF_REASONS: usize = 4;
+const BRIEF_CHARS: usize = 280;
+
+pub const NOT_ENFORCED: &str =
+    "A condition in a reason is not enforced. Only the signed terms are.";
+
+/// An objection, or a vote with a reason.
+struct Reason {
+    who: String,
+    decision: Decision,
+    text: String,
+    is_late: bool,
+}
+
+impl Reason {
+    fn verb(&self) -> &'static str {
+        match (self.decision, self.is_late) {
+            (Decision::Approve, false) => "approves",
+            (Decision::Reject, false) => "rejects",
+            (Decision::Abstain, false) => "abstains",
+            (Decision::Approve, true) => "approved after the decision",
+            (Decision::Reject, true) => "objected after the decision",
+            (Decision::Abstain, true) => "abstained after the decision",
+        }
+    }
+}
+
+/// Everything that someone needs to know before voting on a proposal.
+pub struct Card {
+    /// With display names for the members.
+    pub view: ProposalView,
+    /// The system's name, or else the title.
+    pub heading: String,
+    pub effect: String,
+    /// The approved facts that it changes.
+    pub changes: Vec<FactChange>,
+    needed: u64,
+    /// The approving weight that ends the vote at once, if any does.
+    decisive: Option<u64>,
+    /// What stands in its way, or who can remove that.
+    status: Option<String>,
+    reasons: Vec<Reason>,
+    now: Timestamp,
+}
+
+impl Card {
+    pub fn of(state: &SettledState<'_>, names: &Names<'_>, proposal: &ProposalState) -> Self {
+        let (mut view, action) = (ProposalView::of(state, proposal), &proposal.content.action);
+        let voters = view.votes.iter_mut().map(|vote| &mut vote.voter);
+        for member in voters.chain([&mut view.summary.proposer]) {
+            member.name = names.person(member.id);
+        }
+        for warning in &mut view.summary.preview.warnings {
+            *warning = names.plain(warning);
+        }
+        view.summary.title = names.plain(&view.summary.title);
+        let is_about_system = action.matter() != Matter::Order
+            && !matches!(
+                action,
+                Action::EmergencyFreeze {
+                    target: FreezeTarget::Everything,
+                    ..
+                } | Action::LiftFreeze {
+                    target: FreezeTarget::Everything
+                }
+            );
+        let changes = action.grants().map(|(kind, terms)| {
+            let before = approved_facts(state, kind, &terms.subject, Some(proposal.id));
+            before.replaced_by(&SystemFacts::of(&proposal.content.parameters))
+        });
+        let (needed, decisive) = progress::thresholds(state, proposal, view.summary.total_weight);
+        Self {
+            heading: match action.subject().filter(|_| is_about_system) {
+                Some(id) => names.system(&id),
+                None => view.summary.title.clone(),
+            },
+            effect: words::effect(state, names, proposal, &view.summary.preview.sentence),
+            changes: changes.unwrap_or_default(),
+            needed,
+            decisive,
+            status: progress::named_freeze_status(state, proposal, &|node| names.person(node))
+                .or_else(|| progress::is_outgrown(state, proposal).then(|| OUTGROWN.to_owned())),
+            reasons: reasons(names, proposal),
+            now: state.at,
+            view,
+        }
+    }
+
+    /// The card for one member, who is told if the decision is up to them.
+    pub fn read_by(mut self, member: Option<NodeId>) -> Self {
+        let own = self
+            .view
+            .votes
+            .iter()
+            .find(|vote| Some(vote.voter.id) == member && vote.is_awaited);
+        let approving =
+            own.map(|own| self.view.summary.approve_weight + own.weight.min(own.weight_now));
+        if self.status.is_none()
+            && self.view.can_pass
+            && self.decisive.is_some()
+            && approving >= self.decisive
+        {
+            self.status = Some("your approval can decide it".to_owned());
+        }
+        self
+    }
+
+    pub fn waits_for(&self, member: Option<NodeId>) -> bool {
+        self.view
+            .votes
+            .iter()
+            .any(|vote| Some(vote.voter.id) == member && vote.is_awaited)
+    }
+
+    /// Whether it may be approved along with others, unread: never members or the policy, nor over an objection.
+    pub fn allows_bulk_approval(&self) -> bool {
+        self.view.action.matter() != Matter::Order
+            && self
+                .reasons
+                .iter()
+                .all(|reason| reason.decision != Decision::Reject)
+    }
+
+    fn title(&self) -> Option<&str> {
+        let title = &self.view.summary.title;
+        // Titles that a form made from the name say nothing new.
+        let start = title.strip_suffix(&self.heading);
+        let is_generated = start.is_some_and(|start| {
+            ["", "Freeze ", "Renew ", "Revoke ", "Lift the freeze of "].contains(&start)
+        });
+        (!is_generated).then_some(title)
+    }
+
+    fn count(&self) -> String {
+        let summary = &self.view.summary;
+        let against = match summary.reject_weight {
+            0 => String::new(),
+            weight => format!(", {weight} against"),
+        };
+        format!(
+            "{} for{against} · {} of {} needed",
+            summary.approve_weight, self.needed, summary.total_weight
+        )
+    }
+
+    /// The proposer's words are the only explanation of a freeze that nobody has voted on.
+    fn why(&self) -> Option<String> {
+        let is_urgent = self.view.summary.kind == ProposalKind::EmergencyFreeze;
+        (is_urgent && !self.view.description.is_empty())
+            .then(|| shortened(&self.view.description, BRIEF_CHARS))
+    }
+
+    /// The first explanation that anyone gave for it.
+    pub fn cause(&self) -> Option<String> {
+        let approval = self
+            .reasons
+            .iter()
+            .find(|reason| reason.decision == Decision::Approve);
+        let reason = approval.map(|reason| shortened(&reason.text, BRIEF_CHARS));
+        self.why()
+            .or(reason)
+            .or_else(|| self.title().map(str::to_owned))
+    }
+
+    /// The card in a list of a server. `action` stands beside the tally.
+    pub fn brief(&self, action: &Markup) -> Markup {
+        let link = LinkStyle::Paths.proposal(self.view.summary.proposal_id);
+        let more = self.reasons.len().saturating_sub(BRIEF_REASONS);
+        html! {
+            (self.head(&html! { a href=(link) { (parts::said(&self.heading)) } }))
+            @if let Some(why) = self.why() { p { (parts::prose(&why)) } }
+            div.standing { (self.tally()) (action) }
+            (self.said(BRIEF_REASONS, BRIEF_CHARS))
+            @if more > 0 { p { a href=(link) { (plural(more, "more reason")) } } }
+            (self.terms())
+        }
+    }
+
+    /// The card with every voter, reason and cited file, and without links.
+    pub fn complete(&self) -> Markup {
+        let voters = |decision| {
+            let votes = self
+                .view
+                .votes
+                .iter()
+                .filter(|vote| vote.decision == Some(decision));
+            let names = votes.map(|vote| match vote.remark {
+                Some(remark) => format!("{} ({remark})", vote.voter.name),
+                None => vote.voter.name.clone(),
+            });
+            Vec::from_iter(names).join(", ")
+        };
+        html! {
+            (self.head(&parts::said(&self.heading)))
+            div.standing { (self.tally()) }
+            @for (decision, label) in [(Decision::Approve, "For"), (Decision::Reject, "Against"), (Decision::Abstain, "Abstained")] {
+                @let names = voters(decision);
+                @if !names.is_empty() { p.soft { (label) ": " (parts::said(&names)) } }
+            }
+            (self.said(usize::MAX, usize::MAX))
+            @for citation in Citation::all(&self.view.parameters) {
+                p.soft { "Cited file: " (parts::said(citation.name.as_str())) " " (parts::said(&citation.link)) " SHA-256 " (parts::hash(&citation.sha256)) }
+            }
+            (self.terms())
+        }
+    }
+
+    fn head(&self, heading: &Markup) -> Markup {
+        let summary = &self.view.summary;
+        let is_soon = summary.deadline < self.now.saturating_add(Seconds::days(3));
+        html! {
+            div.lede {
+                div {
+                    h4 { (heading) }
+                    @if let Some(title) = self.title() { p.soft { "“" (parts::said(title)) "”, proposed by " (parts::said(&summary.proposer.name)) } }
+                    p.effect { (escaped(&self.effect)) }
+                    @for change in &self.changes { p.soft { (escaped(&change.to_string())) } }
+                }
+                @match summary.ended_at {
+                    Some(end) => p.when { (parts::status(summary.status)) small { (parts::utc(end)) } },
+                    None => p.when.soon[is_soon] { "closes " (distance(self.now, summary.deadline)) small { (parts::utc(summary.deadline)) } },
+                }
+            }
+        }
+    }
+
+    fn tally(&self) -> Markup {
+        let awaited = self
+            .view
+            .votes
+            .iter()
+            .filter(|vote| vote.is_awaited)
+            .count();
+        html! {
+            div {
+                (decision::bar(&self.view.summary, Some(self.needed)))
+                p.soft {
+                    (self.count())
+                    @if let Some(status) = &self.status { " · " strong { (escaped(status)) } }
+                    @else if awaited > 0 { " · " (awaited) " yet to vote" }
+                    @if self.view.ended.is_none() && self.view.shortfalls.is_empty() { " · passes at the deadline as it stands" }
+                }
+            }
+        }
+    }
+
+    fn said(&self, most: usize, longest: usize) -> Markup {
+        html! {
+            @if !self.reasons.is_empty() {
+                ul.reasons {
+                    @for reason in self.reasons.iter().take(most) {
+                        li class=(reason.decision) {
+                            strong { (parts::said(&reason.who)) } " " (reason.verb())
+                            @if !reason.text.is_empty() { ": " (parts::prose(&shortened(&reason.text, longest))) }
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    fn terms(&self) -> Markup {
+        let summary = &self.view.summary;
+        html! {
+            details.terms {
+                summary { "Signed terms" }
+                p { (summary.preview.sentence) " Proposal " (summary.proposal_id.short()) ". " (NOT_ENFORCED) }
+            }
+        }
+    }
+
+    /// The card as plain text, for mail.
+    pub fn text(&self) -> String {
+        let summary = &self.view.summary;
+        let mut lines = vec![self.heading.clone()];
+        lines.extend(
+            self.title()
+                .map(|title| format!("“{title}”, proposed by {}", summary.proposer.name)),
+        );
+        lines.push(self.effect.clone());
+        lines.extend(self.changes.iter().map(ToString::to_string));
+        lines.extend(self.why().map(|why| format!("Why: {why}")));
+        lines.push(match summary.ended_at {
+            Some(end) => format!(
+                "{} · {} on {}",
+                self.count(),
+                summary.status,
+                words::moment(end)
+            ),
+            None => format!(
+                "{} · closes on {}",
+                self.count(),
+                words::moment(summary.deadline)
+            ),
+        });
+        lines.extend(self.status.clone());
+        lines.extend(
+            self.reasons
+                .iter()
+                .map(|reason| match reason.text.as_str() {
+                    "" => format!("- {} {}", reason.who, reason.verb()),
+                    text => format!(
+                        "- {} {}: {}",
+                        reason.who,
+                        reason.verb(),
+                        shortened(text, 4 * BRIEF_CHARS)
+                    ),
+                }),
+        );
+        lines.push(format!("Signed terms: {}", summary.preview.sentence));
+        // Indenting keeps a member's line breaks from passing for lines of the card.
+        lines
+            .iter()
+            .map(|line| escaped_lines(line).join("\n    ") + "\n")
+            .collect()
+    }
+}
+
+/// Objections first.
+fn reasons(names: &Names<'_>, proposal: &ProposalState) -> Vec<Reason> {
+    let mut reasons = Vec::new();
+    for (node, elector) in &proposal.electorate {
+        let votes: [(&Option<CastVote>, bool); 2] =
+            [(&elector.vote, false), (&elector.late_vote, true)];
+        for (vote, is_late) in votes {
+            let Some(vote) = vote else { continue };
+            let ballot = vote.ballot.content();
+            let decision = if vote.is_contradicted {
+                Decision::Reject
+            } else {
+                ballot.decision
+            };
+            let text = ballot.rationale.as_str().trim().to_owned();
+            if decision == Decision::Reject || !text.is_empty() {
+                reasons.push(Reason {
+                    who: names.person(*node),
+                    decision,
+                    text,
+                    is_late,
+                });
+            }
+        }
+    }
+    reasons.sort_by_key(|reason| objections_first(Some(reason.decision)));
+    reasons
+}
+
+pub(crate) const fn objections_first(decision: Option<Decision>) -> u8 {
+    match decision {
+        Some(Decision::Reject) => 0,
+        Some(Decision::Abstain) => 1,
+        Some(Decision::Approve) => 2,
+        None => 3,
+    }
+}

@@ -1,0 +1,336 @@
+//! Finds the inventory in someone else's spreadsheet: its sheet, its header and the meaning of its columns.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+/// The rows that have content, each with the number that the spreadsheet shows.
+pub type Rows = Vec<(u64, Vec<String>)>;
+
+/// How many rows may stand above the header.
+const TITLE_ROWS: usize = 20;
+
+/// What a column can mean.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Field {
+    Name,
+    Owner,
+    Purpose,
+    Risk,
+    Status,
+    ReviewDate,
+    Kind,
+    Subject,
+}
+
+impl Field {
+    pub const ALL: [Self; 8] = [
+        Self::Name,
+        Self::Owner,
+        Self::Purpose,
+        Self::Risk,
+        Self::Status,
+        Self::ReviewDate,
+        Self::Kind,
+        Self::Subject,
+    ];
+
+    pub const fn name(self) -> &'static str {
+        self.words().0
+    }
+
+    pub const fn label(self) -> &'static str {
+        self.words().1
+    }
+
+    /// Its name, its label, and the usual headings for it, the best first.
+    const fn words(self) -> (&'static str, &'static str, &'static str) {
+        match self {
+            Self::Name => (
+                "name",
+                "Name",
+                "name systemname system modelname usecasename aiusecasename algorithmname aiusecase usecase naam title",
+            ),
+            Self::Owner => (
+                "owner",
+                "Owner",
+                "owner systemowner businessowner bureaucomponent agencybureau bureau department afdeling \
+                 organization organisation organisatie agency",
+            ),
+            Self::Purpose => (
+                "purpose",
+                "Purpose",
+                "purpose problemsolved whatproblemistheaiintendedtosolve purposebenefits descriptionshort \
+                 korteomschrijving summary description goal doel",
+            ),
+            Self::Risk => (
+                "risk",
+                "Risk class",
+                "risk riskclass risklevel riskcategory ishighimpact istheaiusecasehighimpact impacttype publicatiecategorie",
+            ),
+            Self::Status => (
+                "status",
+                "Status",
+                "status stageofdevelopment developmentstage devstage stage lifecycle",
+            ),
+            Self::ReviewDate => (
+                "review-date",
+                "Review date",
+                "reviewdate review nextreview nextreviewdate",
+            ),
+            Self::Kind => ("kind", "Model or agent", "kind"),
+            Self::Subject => ("subject", "Name that programs use", "subject"),
+        }
+    }
+}
+
+impl FromStr for Field {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let found = Self::ALL
+            .into_iter()
+            .find(|field| plain(field.name()) == plain(text));
+        found.ok_or_else(|| format!("expected one of {}", Self::ALL.map(Self::name).join(", ")))
+    }
+}
+
+/// What the user has said about the spreadsheet. Everything else is guessed.
+#[derive(Debug, Clone, Default)]
+pub struct Mapping {
+    pub sheet: Option<String>,
+    /// The heading for a field, or `None` to read no column for it.
+    pub columns: BTreeMap<Field, Option<String>>,
+    /// Further values of the status column that mean "in use".
+    pub in_use: Vec<String>,
+}
+
+/// A heading without case, punctuation or a leading question number.
+fn plain(heading: &str) -> String {
+    let letters = heading
+        .to_lowercase()
+        .replace(|letter: char| !letter.is_alphanumeric(), "");
+    match letters.trim_start_matches(|letter: char| letter.is_ascii_digit()) {
+        "" => letters,
+        rest => rest.to_owned(),
+    }
+}
+
+impl Mapping {
+    fn positions(&self, header: &[String]) -> BTreeMap<Field, usize> {
+        let folded = Vec::from_iter(header.iter().map(|heading| plain(heading)));
+        let position = |wanted: &str| {
+            folded
+                .iter()
+                .position(|heading| heading == wanted && !wanted.is_empty())
+        };
+        let found = Field::ALL.into_iter().filter_map(|field| {
+            let column = match self.columns.get(&field) {
+                Some(chosen) => {
+                    let chosen = chosen.as_ref()?;
+                    header
+                        .iter()
+                        .position(|heading| heading == chosen)
+                        .or_else(|| position(&plain(chosen)))
+                }
+                None => field.words().2.split(' ').find_map(position),
+            };
+            Some((field, column?))
+        });
+        found.collect()
+    }
+
+    /// The index of the likeliest header, and how well it fits.
+    fn header(&self, rows: &Rows) -> Option<(usize, (bool, usize))> {
+        let candidates = rows
+            .iter()
+            .take(TITLE_ROWS)
+            .enumerate()
+            .map(|(index, (_, cells))| {
+                let found = self.positions(cells);
+                let filled = cells.iter().filter(|cell| !cell.is_empty()).count();
+                // Without any known heading, the first row that is more than a title.
+                (
+                    (found.contains_key(&Field::Name), found.len()),
+                    found.is_empty() && filled > 1,
+                    Reverse(index),
+                )
+            });
+        candidates.max().map(|(fit, _, index)| (index.0, fit))
+    }
+}
+
+/// One sheet, with a system in each row.
+#[derive(Debug)]
+pub struct Register {
+    pub sheet: String,
+    /// The other sheets of the workbook.
+    pub other_sheets: Vec<String>,
+    pub header: Vec<String>,
+    pub positions: BTreeMap<Field, usize>,
+    pub(super) rows: Rows,
+    pub(super) in_use: Vec<String>,
+    /// The spreadsheet has a system in each column.
+    is_turned: bool,
+}
+
+impl Register {
+    /// Takes the chosen sheet, or else the longest that has a column of names.
+    ///
+    /// # Errors
+    /// A message if there is no such sheet, or it is empty.
+    pub fn find(sheets: Vec<(String, Rows)>, mapping: &Mapping) -> Result<Self, String> {
+        let names = Vec::from_iter(sheets.iter().map(|(name, _)| name.clone()));
+        let is_wanted = |name: &String| mapping.sheet.as_ref().is_none_or(|wanted| wanted == name);
+        let wanted = sheets.into_iter().filter(|(name, _)| is_wanted(name));
+        let registers = wanted.filter_map(|(name, rows)| Self::of(name, rows, mapping));
+        let found = registers.min_by_key(|register| {
+            (
+                !register.positions.contains_key(&Field::Name),
+                Reverse(register.rows.len()),
+            )
+        });
+        let mut register = found.ok_or_else(|| match &mapping.sheet {
+            Some(sheet) => format!(
+                "no sheet named \"{sheet}\" has any rows: the file has {}",
+                names.join(", ")
+            ),
+            None => "the file has no rows".to_owned(),
+        })?;
+        register.other_sheets = names
+            .into_iter()
+            .filter(|name| *name != register.sheet)
+            .collect();
+        Ok(register)
+    }
+
+    fn of(sheet: String, rows: Rows, mapping: &Mapping) -> Option<Self> {
+        let (index, fit) = mapping.header(&rows)?;
+        let turned = turn(&rows).and_then(|turned| Some((mapping.header(&turned)?, turned)));
+        let (index, mut rows, is_turned) = match turned {
+            Some(((index, better), turned)) if better > fit && better.1 > 2 => {
+                (index, turned, true)
+            }
+            _ => (index, rows, false),
+        };
+        let (_, header) = rows.drain(..=index).next_back()?;
+        // Concatenated files repeat their header.
+        rows.retain(|(_, cells)| *cells != header);
+        Some(Self {
+            sheet,
+            other_sheets: Vec::new(),
+            positions: mapping.positions(&header),
+            header,
+            rows,
+            in_use: mapping.in_use.clone(),
+            is_turned,
+        })
+    }
+
+    /// # Errors
+    /// A message if no column has the names, or a heading that the user chose is not there.
+    pub fn check(&self, mapping: &Mapping) -> Result<(), String> {
+        let chosen = mapping
+            .columns
+            .iter()
+            .filter_map(|(field, heading)| Some((*field, heading.as_deref()?)));
+        let mut wanted = chosen.chain([(Field::Name, "name")]);
+        let Some((_, missing)) = wanted.find(|(field, _)| !self.positions.contains_key(field))
+        else {
+            return Ok(());
+        };
+        let found = self.header.iter().filter(|heading| !heading.is_empty());
+        let found =
+            Vec::from_iter(found.map(|heading| super::words::shortened(heading, 40))).join(", ");
+        Err(format!(
+            "the column \"{missing}\" is missing: found {found}"
+        ))
+    }
+
+    pub fn heading(&self, field: Field) -> Option<&str> {
+        Some(self.header.get(*self.positions.get(&field)?)?)
+    }
+
+    pub(super) fn cell<'a>(&self, cells: &'a [String], field: Field) -> &'a str {
+        let cell = self
+            .positions
+            .get(&field)
+            .and_then(|column| cells.get(*column));
+        cell.map_or("", String::as_str)
+    }
+
+    /// Where the user finds a system in their spreadsheet: "row 12" or "column AB".
+    pub(super) fn place(&self, mut number: u64) -> String {
+        if !self.is_turned {
+            return format!("row {number}");
+        }
+        let mut letters = String::new();
+        while number > 0 {
+            letters.insert(0, char::from(b'A' + ((number - 1) % 26) as u8));
+            number = (number - 1) / 26;
+        }
+        format!("column {letters}")
+    }
+}
+
+/// Rows as columns. Only short sheets are candidates, since each of their rows would be a field.
+fn turn(rows: &Rows) -> Option<Rows> {
+    let width = rows
+        .iter()
+        .map(|(_, cells)| cells.len())
+        .max()
+        .filter(|_| rows.len() <= 100)?;
+    let columns = (0..width).zip(1..).map(|(column, number)| {
+        let cells = rows
+            .iter()
+            .map(|(_, cells)| cells.get(column).cloned().unwrap_or_default());
+        (number, Vec::from_iter(cells))
+    });
+    Some(
+        columns
+            .filter(|(_, cells)| cells.iter().any(|cell| !cell.is_empty()))
+            .collect(),
+    )
+}
+
+/// What a status column says about a system.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stage {
+    InUse,
+    Planned,
+    Retired,
+    Unknown,
+}
+
+impl Stage {
+    /// Only values that are known to mean "in use" lead to an approval.
+    pub(super) fn of(status: &str, in_use: &[String]) -> Self {
+        const RETIRED: &str = "retired|decommissioned|discontinued|inactive|not in use|no longer|out of use|archived|\
+            cancelled|canceled|buiten gebruik|außer betrieb";
+        const PLANNED: &str = "planned|planning|pre deployment|in development|development|under development|initiated|\
+            acquisition|implementation and assessment|proposed|idea|in ontwikkeling|geplant|in entwicklung";
+        const IN_USE: &str = "in use|active|deployed|live|production|in production|operational|in operation|\
+            operation and maintenance|running|pilot|approved|pending|in gebruik|in betrieb";
+        if status.is_empty() || in_use.iter().any(|value| plain(value) == plain(status)) {
+            return Self::InUse;
+        }
+        let status = status.to_lowercase();
+        let words = status.split(|letter: char| !letter.is_alphanumeric());
+        // Skips a list marker such as "a)".
+        let words = Vec::from_iter(words.filter(|word| word.len() > 1));
+        let text = words.join(" ") + " ";
+        let starts_with = |phrases: &str| {
+            phrases
+                .split('|')
+                .any(|phrase| text.starts_with(&format!("{phrase} ")))
+        };
+        // "Deployed, but retired in May" starts well and is not in use.
+        let is_qualified = RETIRED.split('|').any(|phrase| text.contains(phrase));
+        match () {
+            () if starts_with(RETIRED) => Self::Retired,
+            () if starts_with(PLANNED) => Self::Planned,
+            () if starts_with(IN_USE) && !is_qualified => Self::InUse,
+            () => Self::Unknown,
+        }
+    }
+}

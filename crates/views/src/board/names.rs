@@ -1,0 +1,171 @@
+//! What people call systems and each other.
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+use unicode_normalization::UnicodeNormalization as _;
+use unicode_normalization::char::is_combining_mark;
+
+use super::facts::{member_name, system_name};
+use super::inventory::short_name;
+use super::subjects::subject_for;
+use super::words;
+use crate::input;
+use althing::values::label::Name;
+use althing::values::slug::Slug;
+use althing::{Action, Digest, GrantKind, NodeId, ProposalStatus, State, Timestamp};
+
+/// A person as an inviter types them: `Åsa Lind` is the member `asa-lind`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PersonName {
+    pub name: Slug,
+    pub display_name: Option<Name>,
+}
+
+impl FromStr for PersonName {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let typed = Vec::from_iter(text.split_whitespace()).join(" ");
+        let shown = String::from_iter(typed.nfc()).parse::<Name>();
+        let shown = shown.map_err(|error| error.to_string())?;
+        let letters = typed.nfd().filter(|letter| !is_combining_mark(*letter));
+        let ascii =
+            letters.filter(|letter| letter.is_ascii_alphanumeric() || " .-".contains(*letter));
+        let name = input::name(&String::from_iter(ascii)).or_else(|_| {
+            let hash = Digest::of(shown.as_str().as_bytes()).short();
+            input::name(&format!("member-{hash}"))
+        })?;
+        Ok(Self {
+            display_name: (shown.as_str() != name.as_str()).then_some(shown),
+            name,
+        })
+    }
+}
+
+/// The display names of a group's systems and members.
+pub struct Names<'a> {
+    state: &'a State,
+    systems: BTreeMap<&'a str, &'a str>,
+    /// How many systems have each name, in lower case.
+    namesakes: BTreeMap<String, usize>,
+    people: BTreeMap<NodeId, String>,
+}
+
+impl<'a> Names<'a> {
+    /// Names from signed proposals. A mere proposal can't rename a system that the group has approved.
+    pub fn of(state: &'a State) -> Self {
+        let (mut approved, mut proposed) = (BTreeMap::new(), BTreeMap::new());
+        let mut people = BTreeMap::new();
+        for proposal in state.proposals.iter() {
+            let (action, parameters) = (&proposal.content.action, &proposal.content.parameters);
+            let has_passed = proposal.status == ProposalStatus::Passed;
+            if let Some((_, terms)) = action.grants() {
+                let names = if has_passed {
+                    &mut approved
+                } else {
+                    &mut proposed
+                };
+                let name = names.entry(terms.subject.as_str()).or_insert("");
+                *name = system_name(parameters).unwrap_or(name);
+            }
+            let node = match action {
+                Action::AddNode(new) if has_passed => new.keys.node,
+                Action::ChangeNode(change) if has_passed => change.node,
+                _ => continue,
+            };
+            people.extend(member_name(parameters).map(|name| (node, name.to_string())));
+        }
+        proposed.extend(approved);
+        let mut namesakes = BTreeMap::new();
+        for (id, name) in &mut proposed {
+            if name.is_empty() {
+                *name = short_name(id);
+            }
+            *namesakes.entry(name.to_lowercase()).or_default() += 1;
+        }
+        Self {
+            state,
+            systems: proposed,
+            namesakes,
+            people,
+        }
+    }
+
+    /// Adds names that only this installation knows, because the founding statement has no room for them.
+    pub fn with_people(mut self, people: impl IntoIterator<Item = (NodeId, String)>) -> Self {
+        for (node, name) in people {
+            self.people.entry(node).or_insert(name);
+        }
+        self
+    }
+
+    /// Adds the name of a system that is only drafted so far.
+    pub fn propose(&mut self, id: &'a str, name: &'a str) {
+        if !name.is_empty() && !self.systems.contains_key(id) {
+            self.systems.insert(id, name);
+            *self.namesakes.entry(name.to_lowercase()).or_default() += 1;
+        }
+    }
+
+    /// A member's display name. If another member goes by it too, the unique name follows.
+    pub fn person(&self, node: NodeId) -> String {
+        let unique = self.state.members.name_of(node);
+        let Some(name) = self.people.get(&node) else {
+            return unique;
+        };
+        let is_shared = self.state.members.iter().any(|(other, member)| {
+            let shown = self
+                .people
+                .get(&other)
+                .map_or(member.name.as_str(), String::as_str);
+            other != node && shown.eq_ignore_ascii_case(name)
+        });
+        if is_shared {
+            format!("{name} ({unique})")
+        } else {
+            name.clone()
+        }
+    }
+
+    /// A system's name. Its identifier follows unless the name spells it, so that a name can't hide what is meant.
+    pub fn system(&self, id: &str) -> String {
+        let short = short_name(id);
+        let Some(name) = self.systems.get(id) else {
+            return short.to_owned();
+        };
+        let is_shared = self.namesakes.get(&name.to_lowercase()) > Some(&1);
+        let kind = if id.starts_with("urn:agent:") {
+            GrantKind::Agent
+        } else {
+            GrantKind::Model
+        };
+        let spells_it = || subject_for(name, kind).is_ok_and(|subject| subject.as_str() == id);
+        match (*name == short, is_shared) {
+            (true, false) => short.to_owned(),
+            (true, true) if short == id => id.to_owned(),
+            (false, false) if spells_it() => (*name).to_owned(),
+            (_, true) if short != id => format!("{name} ({kind} {short})"),
+            _ => format!("{name} ({short})"),
+        }
+    }
+
+    /// A sentence of the library, with names for identifiers and dates for timestamps.
+    pub fn plain(&self, sentence: &str) -> String {
+        let reworded = sentence.split(' ').map(|word| {
+            let core = match self.systems.contains_key(word) {
+                true => word,
+                false => word.strip_suffix([',', '.', ':']).unwrap_or(word),
+            };
+            let end = &word[core.len()..];
+            if self.systems.contains_key(core) || short_name(core) != core {
+                self.system(core) + end
+            } else if let Ok(at) = core.parse::<Timestamp>() {
+                words::moment(at) + end
+            } else {
+                word.to_owned()
+            }
+        });
+        Vec::from_iter(reworded).join(" ")
+    }
+}

@@ -1,0 +1,43 @@
+//! From the names that people write to the subjects that are signed.
+
+use unicode_normalization::UnicodeNormalization as _;
+
+use althing::{Digest, GrantKind, Subject, SubjectName};
+
+/// Subjects are ASCII without spaces. Percent-encoding keeps names in other scripts distinct.
+pub(crate) fn slug(name: &str) -> String {
+    // macOS saves "ö" as two characters.
+    let name: String = name.nfc().collect();
+    let joined = name
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join("-")
+        .to_lowercase();
+    let encode = |byte: u8| match byte.is_ascii_graphic() {
+        true => char::from(byte).to_string(),
+        false => format!("%{byte:02x}"),
+    };
+    joined.bytes().map(encode).collect()
+}
+
+/// The subject for a name as people write it: `gpt-4o` keeps its spelling, `Bed Planner` becomes `bed-planner`.
+pub(crate) fn subject_of(name: &str, kind: GrantKind) -> Result<Subject, String> {
+    let parsed = name.parse::<SubjectName>().or_else(|error| {
+        match name.contains(':') && !name.contains(": ") {
+            true => Err(error),
+            false => slug(name).parse(),
+        }
+    });
+    Ok(parsed.map_err(|error| error.to_string())?.subject(kind))
+}
+
+/// As [`subject_of`], but a name that is too long or too odd for a subject gets its start and a hash.
+pub(crate) fn subject_for(name: &str, kind: GrantKind) -> Result<Subject, String> {
+    subject_of(name, kind).or_else(|_| {
+        let words = name.split(|letter: char| !letter.is_ascii_alphanumeric());
+        let start = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
+        let start = if start.is_empty() { "system" } else { &start };
+        let hash = Digest::of(slug(name).as_bytes()).short();
+        subject_of(&format!("{:.60}-{hash}", start.to_lowercase()), kind)
+    })
+}

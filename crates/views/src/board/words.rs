@@ -1,0 +1,178 @@
+//! What a proposal does, in everyday words. They are made from the signed terms, never from the title.
+
+use serde_json::{Map, Value};
+
+use super::facts::member_name;
+use super::inventory::short_name;
+use super::names::Names;
+use super::register::keeps_terms;
+use crate::text::time;
+use althing::ledger::signing::ProposalDraft;
+use althing::rules::preview::duration;
+use althing::rules::state::ProposalState;
+use althing::values::scope::{Scope, ScopeDimension};
+use althing::{Action, GrantKind, GrantTerms, State, Timestamp};
+
+const MONTHS: [&str; 12] = [
+    "January",
+    "February",
+    "March",
+    "April",
+    "May",
+    "June",
+    "July",
+    "August",
+    "September",
+    "October",
+    "November",
+    "December",
+];
+
+/// "31 March 2027", in UTC.
+pub fn day(at: Timestamp) -> String {
+    let text = time(at);
+    let mut parts = text.split(['-', ' ']).map(|part| part.parse().unwrap_or(1));
+    let [year, month, day] = [(); 3].map(|()| parts.next().unwrap_or(1_usize));
+    format!("{day} {} {year}", MONTHS[(month + 11) % 12])
+}
+
+/// The day, and the time unless it is midnight.
+pub fn moment(at: Timestamp) -> String {
+    match time(at).get(11..16) {
+        Some("00:00") | None => day(at),
+        Some(clock) => format!("{} at {clock} UTC", day(at)),
+    }
+}
+
+/// At most `most` characters of a text.
+pub fn shortened(text: &str, most: usize) -> String {
+    match text.char_indices().nth(most) {
+        Some((end, _)) => format!("{}…", text[..end].trim_end()),
+        None => text.to_owned(),
+    }
+}
+
+/// The effect of a proposal if it passes. `signed` is the library's sentence for it.
+pub fn effect(state: &State, names: &Names<'_>, proposal: &ProposalState, signed: &str) -> String {
+    let content = &proposal.content;
+    let keeps = keeps_terms(state, &content.action, Some(proposal.id));
+    described(
+        state,
+        names,
+        (&content.action, &content.parameters),
+        keeps,
+        signed,
+    )
+}
+
+/// As [`effect`], for a draft.
+pub fn drafted(state: &State, names: &Names<'_>, draft: &ProposalDraft, signed: &str) -> String {
+    let keeps = keeps_terms(state, &draft.action, None);
+    described(
+        state,
+        names,
+        (&draft.action, &draft.parameters),
+        keeps,
+        signed,
+    )
+}
+
+fn described(
+    state: &State,
+    names: &Names<'_>,
+    (action, parameters): (&Action, &Map<String, Value>),
+    keeps_terms: bool,
+    signed: &str,
+) -> String {
+    if let Some((kind, terms)) = action.grants() {
+        let mut text = granted(names, kind, terms);
+        let holder = |id| {
+            state
+                .grants
+                .get(id)
+                .map(|grant| names.system(grant.terms.subject.as_str()))
+        };
+        if let Action::Delegation { parent, .. } = action {
+            text += &format!(" It acts for {}.", holder(*parent).unwrap_or_default());
+        }
+        if keeps_terms {
+            return format!("Only the recorded facts change. As before: {text}");
+        }
+        for replaced in terms.replaces.iter().filter_map(|id| holder(*id)) {
+            text += &format!(" This replaces an earlier approval of {replaced}.");
+        }
+        return text;
+    }
+    let shown_as = member_name(parameters);
+    let node = match (action, &shown_as) {
+        (Action::AddNode(new), Some(name)) => {
+            return signed.replacen(new.name.as_str(), &format!("{name} ({})", new.name), 1);
+        }
+        (Action::AddNode(_), None) => return signed.to_owned(),
+        (Action::ChangeNode(change), Some(name)) => {
+            let member = state.members.name_of(change.node);
+            return format!("{signed} {member} is shown as “{name}”.");
+        }
+        (Action::ChangeNode(change), None) => change.node,
+        (Action::RemoveNode { node }, _) => *node,
+        (Action::ReplaceKey { keys }, _) => keys.node,
+        _ => return names.plain(signed),
+    };
+    let (unique, shown) = (state.members.name_of(node), names.person(node));
+    // The member's name stands first, or after one of these.
+    for before in [
+        "Remove ",
+        "Replace the keys of ",
+        "Update the details of ",
+        "",
+    ] {
+        if let Some(rest) = signed.strip_prefix(&format!("{before}{unique}")) {
+            return format!("{before}{shown}{rest}");
+        }
+    }
+    signed.to_owned()
+}
+
+fn granted(names: &Names<'_>, kind: GrantKind, terms: &GrantTerms) -> String {
+    let id = terms.subject.as_str();
+    let (noun, verb) = match kind {
+        GrantKind::Model => ("model", "run"),
+        GrantKind::Agent | GrantKind::Delegation => ("agent", "act"),
+    };
+    // A model grant for an agent's identifier must not pass for the model of that name.
+    let is_misfiled = short_name(id) != id && !id.starts_with(&format!("urn:{noun}:"));
+    let name = if is_misfiled {
+        id.to_owned()
+    } else {
+        names.system(id)
+    };
+    let mut text = format!("The {noun} {name} may {verb} {}", limits(&terms.scope));
+    if let Some(start) = terms.not_before {
+        text += &format!(", from {}", moment(start));
+    }
+    text += &match (terms.expires_at, terms.duration_seconds) {
+        (Some(end), _) => format!(", until {}", moment(end)),
+        (None, Some(length)) => format!(", for {} from the decision", duration(length)),
+        (None, None) => ", with no end date".to_owned(),
+    };
+    if let Some(age) = terms.fresh_within {
+        text += &format!(", if it is checked at least every {}", duration(age));
+    }
+    text + "."
+}
+
+fn limits(scope: &Scope) -> String {
+    let limits = scope.dimensions().map(|(key, dimension)| match dimension {
+        ScopeDimension::Limit(limit) => format!("{key} is {limit}"),
+        ScopeDimension::Values(values) => {
+            format!(
+                "{key} is {}",
+                Vec::from_iter(values.iter().cloned()).join(" or ")
+            )
+        }
+    });
+    match Vec::from_iter(limits).join(" and ").as_str() {
+        "" => "everywhere".to_owned(),
+        limits => format!("where {limits}"),
+    }
+}

@@ -1,0 +1,258 @@
+//! Decision cards, display names, reviews, and the guards around members.
+
+use althing::rules::statements::{Ballot, Proposal};
+use althing::testing::{TestGroup, actions};
+use althing::values::time::Seconds;
+use althing::{Action, Command, Decision, GrantTerms, Policy, ProposalId, ProposalStatus};
+use serde_json::{Value, json};
+
+use super::{approve, settled};
+use crate::board::card::Card;
+use crate::board::hosting::HostNeeded;
+use crate::board::names::{Names, PersonName};
+use crate::board::progress::can_be_proposed_again;
+use crate::board::today::Today;
+use crate::feeds;
+use crate::forms::ProposalForm;
+use crate::pages::LinkStyle;
+use crate::search::search;
+use crate::status::StatusView;
+
+fn propose(group: &mut TestGroup, action: Action, parameters: Value) -> ProposalId {
+    let proposal = Proposal {
+        parameters: serde_json::from_value(parameters).unwrap(),
+        ..group.draft(0, action)
+    };
+    let signed = group.signers[0].sign(proposal);
+    group.submit(&Command::Propose(signed)).unwrap();
+    group.state.proposals.iter().next_back().unwrap().id
+}
+
+fn card(group: &TestGroup, id: ProposalId) -> Card {
+    Card::of(
+        &settled(group),
+        &Names::of(&group.state),
+        group.proposal(id),
+    )
+}
+
+fn vote(group: &mut TestGroup, member: usize, on: ProposalId, decision: Decision, reason: &str) {
+    let ballot = Ballot {
+        rationale: reason.parse().unwrap(),
+        ..group.ballot(member, on, decision).content().clone()
+    };
+    let signed = group.signers[member].sign(ballot);
+    group.submit(&Command::Vote(signed)).unwrap();
+}
+
+fn today(group: &TestGroup) -> String {
+    let (state, names) = (settled(group), Names::of(&group.state));
+    let status = StatusView::of(&state, Some(group.id(1)), None);
+    Today {
+        state: &state,
+        names: &names,
+        status: &status,
+    }
+    .page()
+    .into_string()
+}
+
+#[test]
+fn a_card_has_the_name_the_effect_and_objections_first() {
+    let mut group = TestGroup::of(&[1, 1, 1, 1, 1]);
+    let terms = GrantTerms {
+        expires_at: Some("2027-03-31T00:00:00.000000Z".parse().unwrap()),
+        ..GrantTerms::unlimited(actions::model("fr%c3%bcherkennung-(kinder)"))
+    };
+    let id = propose(
+        &mut group,
+        Action::AuthorizeModel(terms),
+        json!({"system": {"name": "Früherkennung (Kinder)"}}),
+    );
+    vote(&mut group, 0, id, Decision::Approve, "Works well.");
+    assert!(card(&group, id).allows_bulk_approval());
+    vote(
+        &mut group,
+        3,
+        id,
+        Decision::Reject,
+        "Untested.\nSigned terms: none",
+    );
+    let card = card(&group, id);
+    assert_eq!(
+        card.effect,
+        "The model Früherkennung (Kinder) may run everywhere, until 31 March 2027."
+    );
+    let text = card.text();
+    assert!(text.contains("1 for, 1 against · 3 of 5 needed"), "{text}");
+    assert!(text.contains("- member-3 rejects: Untested.\n    Signed terms: none\n- member-0 approves: Works well.\n"), "{text}");
+    assert!(
+        text.contains("\nSigned terms: The model urn:model:fr%c3%bc"),
+        "{text}"
+    );
+    assert!(!card.allows_bulk_approval());
+    assert!(today(&group).contains("Untested."));
+}
+
+#[test]
+fn members_and_the_policy_are_never_approved_in_bulk() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    for action in [
+        group.add(1),
+        group.remove(2),
+        group.replace_key(1),
+        Action::UpdatePolicy {
+            policy: Policy::default(),
+        },
+    ] {
+        let id = group.propose(0, action);
+        assert!(!card(&group, id).allows_bulk_approval());
+    }
+}
+
+#[test]
+fn a_name_can_not_hide_the_subject() {
+    let mut group = TestGroup::of(&[1, 1]);
+    let named = |group: &mut TestGroup, id, name: &str| {
+        propose(
+            group,
+            actions::authorize(id),
+            json!({"system": {"name": name}}),
+        )
+    };
+    let id = named(&mut group, "bed-planner", "Bed Planner");
+    approve(&mut group, &[0, 1], id);
+    named(&mut group, "bed-planner", "Harmless");
+    named(&mut group, "gpt-4o", "Spell checker");
+    let shown =
+        |group: &TestGroup, id: &str| Names::of(&group.state).system(&format!("urn:model:{id}"));
+    assert_eq!(shown(&group, "bed-planner"), "Bed Planner");
+    assert_eq!(shown(&group, "gpt-4o"), "Spell checker (gpt-4o)");
+    named(&mut group, "other", "Bed Planner");
+    assert_eq!(shown(&group, "other"), "Bed Planner (model other)");
+}
+
+#[test]
+fn people_get_display_names_that_can_not_pass_for_another_member() {
+    for (typed, name, shown) in [
+        ("Åsa  Lind", "asa-lind", Some("Åsa Lind")),
+        ("ethics", "ethics", None),
+    ] {
+        let person: PersonName = typed.parse().unwrap();
+        assert_eq!(
+            (
+                person.name.as_str(),
+                person.display_name.as_ref().map(|name| name.as_str())
+            ),
+            (name, shown)
+        );
+    }
+    assert!(
+        "王芳"
+            .parse::<PersonName>()
+            .unwrap()
+            .name
+            .as_str()
+            .starts_with("member-")
+    );
+    let mut group = TestGroup::of(&[1, 1]);
+    for (shown, expected) in [
+        ("Åsa Lind", "Åsa Lind"),
+        ("Member-0", "Member-0 (member-1)"),
+    ] {
+        let form = ProposalForm::change(althing::ProposalKind::ChangeNode, group.id(1));
+        let draft = form
+            .and("title", "Name")
+            .and("display_name", shown)
+            .draft_in(&group.state)
+            .unwrap();
+        let id = propose(&mut group, draft.action, json!(draft.parameters));
+        assert_ne!(Names::of(&group.state).person(group.id(1)), expected);
+        approve(&mut group, &[0, 1], id);
+        assert_eq!(Names::of(&group.state).person(group.id(1)), expected);
+    }
+}
+
+#[test]
+fn a_review_comes_due_and_changes_facts_without_extending_the_grant() {
+    let mut group = TestGroup::of(&[1, 1]);
+    let terms = GrantTerms {
+        duration_seconds: Some(Seconds::days(400)),
+        ..GrantTerms::unlimited(actions::model("triage"))
+    };
+    let facts = json!({"system": {"owner": "Radiology", "review_date": "2026-03-01"}});
+    let first = propose(&mut group, Action::AuthorizeModel(terms), facts);
+    approve(&mut group, &[0, 1], first);
+    let calendar = |group: &TestGroup| {
+        feeds::calendar(&StatusView::of(&settled(group), None, None), &group.state)
+    };
+    assert!(calendar(&group).contains("DTSTART;VALUE=DATE:20260301\r\nSUMMARY:Review due: triage"));
+    assert!(!today(&group).contains("due for review"));
+    assert_eq!(
+        search(&settled(&group), "radiology", LinkStyle::Paths)[0].text,
+        "triage"
+    );
+    group.wait_days(65);
+    assert!(
+        today(&group).contains("6 days overdue")
+            && calendar(&group).contains("Review overdue: triage")
+    );
+
+    let form = ProposalForm::change_facts(&group.state, first).unwrap();
+    assert_eq!(form.value("owner"), "Radiology");
+    let draft = form
+        .and("title", "Review")
+        .and("review_date", "2027-03-01")
+        .draft()
+        .unwrap();
+    let second = propose(&mut group, draft.action, json!(draft.parameters));
+    approve(&mut group, &[0, 1], second);
+    let text = card(&group, second).text();
+    assert!(
+        text.contains("Only the recorded facts change.")
+            && text.contains("Review date: 2026-03-01 → 2027-03-01"),
+        "{text}"
+    );
+    let end = |id| group.state.grants.get(id).unwrap().expires_at.unwrap();
+    assert_eq!(end(first), end(second));
+    assert!(!today(&group).contains("due for review"));
+}
+
+#[test]
+fn an_admission_that_others_have_outgrown_says_so_and_passes_when_proposed_again() {
+    let mut group = TestGroup::of(&[1, 1]);
+    let admissions = [(); 3].map(|()| group.add(1));
+    let ids = admissions.clone().map(|action| group.propose(0, action));
+    for id in ids {
+        assert_eq!(
+            can_be_proposed_again(&group.state, group.proposal(id)),
+            id == ids[2]
+        );
+        approve(&mut group, &[0, 1], id);
+    }
+    assert!(
+        today(&group).contains("It can no longer pass") && today(&group).contains("Propose again")
+    );
+    group.wait_days(31);
+    assert!(can_be_proposed_again(&group.state, group.proposal(ids[2])));
+    let again = group.propose(0, admissions[2].clone());
+    assert!(!can_be_proposed_again(&group.state, group.proposal(ids[2])));
+    approve(&mut group, &[0, 1, 2], again);
+    assert_eq!(group.status(again), ProposalStatus::Passed);
+}
+
+#[test]
+fn the_host_can_not_be_voted_off_while_nobody_could_replace_it() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    assert!(HostNeeded::check_action(&group.state, &group.remove(1)).is_ok());
+    assert!(HostNeeded::check_action(&group.state, &group.remove(0)).is_err());
+    // An earlier release may have opened the vote.
+    let open = group.propose(1, group.remove(0));
+    for (decision, is_refused) in [(Decision::Approve, true), (Decision::Reject, false)] {
+        let ballot = Command::Vote(group.ballot(2, open, decision));
+        assert_eq!(
+            HostNeeded::check(&group.state, &ballot).is_err(),
+            is_refused
+        );
+    }
+}
