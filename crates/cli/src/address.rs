@@ -1,7 +1,7 @@
 //! Network addresses as people type them.
 
 use std::fmt::Display;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
 /// Parses a URL whose scheme may be missing: `localhost:8460` means HTTP, and any other host HTTPS.
@@ -22,6 +22,15 @@ pub fn url<T: FromStr<Err: Display>>(text: &str) -> Result<T, String> {
     parsed.map_err(|error| error.to_string())
 }
 
+/// Parses an address to listen on. Other host names are refused, since DNS would decide who can connect.
+pub fn listen(text: &str) -> Result<SocketAddr, &'static str> {
+    let address = match text.trim().strip_prefix("localhost:") {
+        Some(port) => format!("127.0.0.1:{port}").parse(),
+        None => text.trim().parse(),
+    };
+    address.map_err(|_| "expected an address and a port, such as localhost:8460 or 0.0.0.0:443")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -38,5 +47,7 @@ mod tests {
         ] {
             assert_eq!(url::<String>(typed).unwrap(), expected);
         }
+        assert_eq!(listen("localhost:8460"), listen("127.0.0.1:8460"));
+        assert!(listen("localhost:8460").is_ok() && listen("ledger.example:443").is_err());
     }
 }

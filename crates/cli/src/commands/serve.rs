@@ -31,7 +31,7 @@ behind a proxy that terminates TLS. Other commands keep working while the server
 ))]
 pub struct ServeArgs {
     /// The address and port to listen on; port 0 picks a free one.
-    #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:8460")]
+    #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:8460", value_parser = crate::address::listen)]
     listen: SocketAddr,
     /// The TLS certificate chain, as PEM.
     #[arg(long, value_name = "FILE", requires = "tls_key")]
@@ -49,7 +49,7 @@ pub struct ServeArgs {
     #[arg(long, value_name = "KEY")]
     sign_as: Option<String>,
     /// The public URL, including any path prefix, if the server is behind a proxy.
-    #[arg(long, value_name = "URL")]
+    #[arg(long, value_name = "URL", value_parser = crate::address::url::<PublicUrl>)]
     url: Option<PublicUrl>,
     /// Post every entry to this URL, signed with the secret in LEDGER/webhook-secret.
     #[arg(long, value_name = "URL")]
