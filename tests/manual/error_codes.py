@@ -17,7 +17,7 @@ Every error has a stable code: in brackets on the command line, as `code` in JSO
 the code, because messages may change. [Exit codes](command-line.md#output) are listed separately.
 
 `python3 tests/manual/error_codes.py` generates this page from the source, and each code links to where it is raised.
-Text in quotes is the message, with … for its values. Other descriptions are edited here, and the generator keeps them.
+Text in quotes is the message, with … for its values. Everything else is edited here, and the generator keeps it.
 """
 
 

@@ -80,20 +80,20 @@ impl RenewalArgs {
         let (code, message, hint) = match candidates[..] {
             [only] => return Ok(only),
             [] => (
-                "unknown",
+                "grant.unknown",
                 format!("{subject} has no such grant, or it was revoked or replaced"),
                 "`althing grants` lists them; `althing propose authorize-model` or `authorize-agent` makes a new one",
             ),
             _ => {
                 let ids: Vec<String> = candidates.iter().map(|(id, _)| id.short()).collect();
                 (
-                    "ambiguous",
+                    "grant.ambiguous",
                     format!("{subject} has several grants: {}", ids.join(", ")),
                     "choose one with --grant; `althing grants` shows their terms",
                 )
             }
         };
-        Err(CliError::new(ExitReason::Refused, format!("grant.{code}"), message).hint(hint))
+        Err(CliError::new(ExitReason::Refused, code, message).hint(hint))
     }
 }
 
