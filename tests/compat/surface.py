@@ -16,8 +16,10 @@ def of(program, source, transcript):
 
 def passkey_salts(source: Path) -> set[str]:
     """A member's voting key is derived from this input, so it is stored data although no file holds it."""
-    script = (source / "crates/views/src/pages/assets/keys.js").read_text()
-    return {f"passkey salt {salt}" for salt in re.findall(r"`(althing/passkey/[^`]*)`", script)}
+    scripts = "".join(path.read_text() for path in source.glob("crates/views/src/pages/assets/*.js"))
+    # The server supplies `salt`. test_local_files.py checks that it is the id of a released ledger.
+    salts = re.findall(r"`(althing/passkey/[^`]*)`", scripts)
+    return {"passkey salt " + salt.replace("${salt}", "${ledger}") for salt in salts}
 
 
 def features(source):

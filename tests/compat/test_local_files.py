@@ -53,6 +53,13 @@ def test_an_invitation_and_the_signing_log_are_read(restored):
         assert "chair" in server.ask(f"/proposals/{secrets(host)['proposal']}")
 
 
+def test_passkeys_are_still_salted_with_the_ledger_id(restored):
+    host = restored("operator")
+    with host.serve() as server:
+        answer = server.ask("/login/challenge", {})
+    assert answer["salt"] == answer["ledger"]
+
+
 def test_erasable_records_are_decrypted_counted_and_continued(restored):
     host = restored("operator")
     with host.serve() as server:
