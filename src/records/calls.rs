@@ -116,14 +116,13 @@ impl CallReader<'_> {
             return Some(call);
         }
         report.note(Problem::OtherKind, "", || {
-            let (calls, actor) = match call.kind {
-                RecordKind::Action => ("tool calls", "agent"),
-                _ => ("model calls", "model"),
+            let (calls, actor, command) = match call.kind {
+                RecordKind::Action => ("tool calls", "agent", "`althing record action`"),
+                _ => ("model calls", "model", "`althing record prediction`"),
             };
             format!(
-                "{calls} were skipped; to judge them, run `althing record {}` on this log, \
-                 with --subject or --subjects if the group has another name for the {actor}",
-                call.kind
+                "{calls} were skipped; to judge them, run {command} on this log, \
+                 with --subject or --subjects if the group has another name for the {actor}"
             )
         });
         None

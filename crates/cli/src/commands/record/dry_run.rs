@@ -1,4 +1,4 @@
-//! `althing record --dry-run`: how a log would be read and judged.
+//! `--dry-run` of `althing record`: how a log would be read and judged.
 
 use std::fs::File;
 use std::io;
