@@ -249,7 +249,7 @@ fn a_spelling_counts_until_its_last_grant_is_revoked() {
 }
 
 #[test]
-fn a_list_written_as_one_value_is_flagged_if_it_escapes_a_requirement() {
+fn a_list_written_as_one_value_is_flagged_with_the_requirement_that_it_escapes() {
     let policy = r#"[{"kinds":["authorize-model"],"name":"doctors","roles":{"doctor":1},"scope":{"environment":["prod"]}}]"#;
     let mut group = TestGroup::of(&[1]);
     std::sync::Arc::make_mut(&mut group.state).policy = serde_json::from_str(policy).unwrap();
@@ -266,6 +266,15 @@ fn a_list_written_as_one_value_is_flagged_if_it_escapes_a_requirement() {
              If you meant a list, write: environment=prod, environment=test"
         ]
     );
-    assert!(warnings("environment", "dev, test").is_empty());
-    assert!(warnings("site", "prod, test").is_empty());
+    // Other lists are flagged too, but no requirement is named.
+    assert_eq!(
+        warnings("environment", "dev, test"),
+        ["The environment \"dev, test\" is one value. \
+             If you meant a list, write: environment=dev, environment=test"]
+    );
+    assert_eq!(
+        warnings("site", "prod, test"),
+        ["The site \"prod, test\" is one value. If you meant a list, write: site=prod, site=test"]
+    );
+    assert!(warnings("site", "cn=a,ou=b").is_empty());
 }

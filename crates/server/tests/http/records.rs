@@ -63,7 +63,8 @@ fn what_a_member_used_is_for_its_own_people_to_see() {
     for (path, shown) in [
         ("/v1/status", said),
         ("/feed.atom", said),
-        ("/", said),
+        // Today shows names, not ids.
+        ("/", said.trim_start_matches("urn:model:")),
         ("/authorizations", "urn:model:shadow"),
         (
             subject,
