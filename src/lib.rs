@@ -5,7 +5,10 @@
 //! the chain rebuilds the registry and the authorizations, byte for byte the same on every machine: every signature is
 //! checked and every decision is taken again.
 //!
-//! # A service that asks and follows
+//! To run an installation, as the host or as a replica, use `Node` in the `althing-hosting` crate. It adds replication,
+//! failover and stops that need no host. This crate has the ledger underneath.
+//!
+//! # Check grants and follow events
 //!
 //! ```no_run
 //! use althing::{Context, GrantKind, Head, Ledger, Subject};
@@ -14,7 +17,7 @@
 //! // Reads the history and checks every entry.
 //! let ledger = Ledger::open("governance")?;
 //!
-//! // Ask before each run: a recall counts from the next answer on, whoever recorded it.
+//! // Check before each run: a revocation counts from the next answer on, whoever recorded it.
 //! let model: Subject = "did:example:triage".parse()?;
 //! let context = Context::default();
 //! if ledger.check(GrantKind::Model, &model, &context)?.is_allowed() {
@@ -53,10 +56,11 @@
 //!
 //! # Where the rest is
 //!
-//! [`rules`] holds commands, events and the state, [`chain`] the bytes of a line and checkpoints, [`receipts`] proofs for
-//! those without the ledger, [`analysis`] questions to a history or a policy, [`testing`] fixtures and strategies
-//! (feature `testing`). Rules, chain and replay are pure: no clock, no chance, no files, no threads, no floating-point
-//! numbers, no unordered maps.
+//! [`Ledger::authorize`] gives the full answer, with blocks, pending stops and this installation's health; see
+//! [`authorization`]. [`rules`] holds commands, events and the state, [`chain`] the line format and checkpoints,
+//! [`receipts`] offline proofs, [`analysis`] fork detection and counterfactual replay, and [`testing`] fixtures and
+//! strategies (feature `testing`). Rules, chain and replay are pure: no clock, randomness, files, threads,
+//! floating-point numbers or unordered maps.
 
 #[cfg(not(unix))]
 compile_error!("Althing needs Linux or macOS. On Windows, build and run it inside WSL 2.");
@@ -72,9 +76,12 @@ pub mod keys;
 pub mod ledger;
 pub mod names;
 pub mod receipts;
+mod recorded;
 pub mod records;
 pub mod replay;
 pub mod rules;
+#[doc(hidden)]
+pub mod side_files;
 pub mod storage;
 #[cfg(test)]
 mod test_support;

@@ -96,6 +96,28 @@ impl SubjectName {
         }
     }
 
+    /// The kind and subject that a question without a kind is about: a model or an agent, whichever has ever had a
+    /// grant under this name. Ask it [with delegations](crate::authorization::Question::with_delegations).
+    ///
+    /// # Errors
+    /// [`NameError`] if both have had one.
+    pub fn actor(&self, state: &State) -> Result<(GrantKind, Subject), NameError> {
+        let has_grant = |kind| !state.grants.of(kind, &self.subject(kind)).is_empty();
+        let is_agent = has_grant(GrantKind::Agent) || has_grant(GrantKind::Delegation);
+        let kind = match (has_grant(GrantKind::Model), is_agent) {
+            (true, true) => {
+                return Err(NameError {
+                    code: "subject.ambiguous",
+                    message: format!("{self} is both a model and an agent: name the kind"),
+                });
+            }
+            (false, true) => GrantKind::Agent,
+            (false, false) if self.as_model.as_str().starts_with("urn:agent:") => GrantKind::Agent,
+            (_, false) => GrantKind::Model,
+        };
+        Ok((kind, self.subject(kind)))
+    }
+
     /// Like [`subject`](Self::subject), for a revocation: one with a mistyped name would pass and stop nothing.
     ///
     /// # Errors

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::ledger::LedgerError;
+use crate::recorded::LedgerError;
 use crate::rules::grants::Verdict;
 use crate::rules::kind::GrantKind;
 use crate::values::id::Subject;
@@ -20,24 +20,35 @@ pub struct Question<'a> {
     pub subject: &'a Subject,
     /// The context, which is trusted as the caller supplies it.
     pub context: &'a Context,
+    /// True if an agent's delegations count too.
+    pub(super) is_shared: bool,
 }
 
 impl<'a> Question<'a> {
-    /// Creates a question.
+    /// Creates a question about the grants of exactly this kind.
     #[must_use]
     pub const fn new(kind: GrantKind, subject: &'a Subject, context: &'a Context) -> Self {
         Self {
             kind,
             subject,
             context,
+            is_shared: false,
         }
+    }
+
+    /// The question as wrappers and record verdicts ask it. An agent may then also act under a delegation, unless the
+    /// group has since revoked the agent as a whole. Questions of other kinds are unchanged.
+    #[must_use]
+    pub const fn with_delegations(mut self) -> Self {
+        self.is_shared = matches!(self.kind, GrantKind::Agent);
+        self
     }
 }
 
 named_enum! {
     /// Why this installation denies a subject that has a grant in its ledger.
     #[non_exhaustive]
-    LocalDenial, "blocked, dropped or unconfirmed",
+    LocalDenial, "blocked, dropped, unconfirmed or pending",
     {
         /// The operator blocked the subject, or one that delegated to it.
         Blocked = "blocked",
@@ -45,6 +56,8 @@ named_enum! {
         Dropped = "dropped",
         /// The grant, or the end of a freeze, depends on a time that is in doubt.
         Unconfirmed = "unconfirmed",
+        /// Enough members have signed a freeze or revocation that is not recorded yet.
+        Pending = "pending",
     }
 }
 
@@ -52,6 +65,7 @@ named_enum! {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use = "an answer may be a denial"]
 pub struct Answer {
+    pub(super) kind: GrantKind,
     pub(super) verdict: Verdict,
     pub(super) local_denial: Option<LocalDenial>,
     pub(super) entry: u64,
@@ -65,6 +79,12 @@ impl Answer {
     #[must_use]
     pub const fn is_allowed(&self) -> bool {
         self.verdict.is_allowed()
+    }
+
+    /// The kind of grant that the answer is about: `Delegation` if that is how an agent may act.
+    #[must_use]
+    pub const fn kind(&self) -> GrantKind {
+        self.kind
     }
 
     /// The grant, its obligations and the reason. A block appears here as a freeze.

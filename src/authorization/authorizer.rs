@@ -1,17 +1,18 @@
 //! The function that answers every authorization question.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::delegations::{RevokedAgents, lineage, verdict_unless};
 use super::installation::digest_of;
 use super::{
     Answer, Block, CLOCK_TOLERANCE, DroppedDecision, Fault, LocalDenial, Question, Role, Snapshot,
     Unavailable, before, elapsed,
 };
-use crate::ledger::{LedgerError, LedgerView};
+use crate::recorded::{LedgerError, LedgerView};
 use crate::rules::State;
 use crate::rules::grants::{CheckReason, Grant, Verdict};
+use crate::rules::kind::GrantKind;
 use crate::values::id::{GrantId, Subject};
 use crate::values::time::{Seconds, Timestamp};
 
@@ -25,6 +26,8 @@ pub struct Authorizer {
     clock: Timestamp,
     /// When the ledger was last known to be complete; `None` if it is written here.
     confirmed: Option<Timestamp>,
+    /// Why the ledger can't be read, if the view is only the last readable one.
+    pub(super) unreadable: Option<Box<Unavailable>>,
 }
 
 /// The times that a question may be about. They differ only while the time is in doubt, and then a grant has to hold
@@ -67,13 +70,33 @@ impl Authorizer {
             Role::Host | Role::ClusterNode => clock,
             Role::Replica | Role::Copy => signed.map_or(last_entry, |signed| signed.min(clock)),
         };
+        let mut state = settle(&view, deadlines_until.max(last_entry));
+        // After an outage the host holds a deadline back until the objections that replicas kept have arrived. So a
+        // grant that follows from one counts only once it is recorded.
+        let newest = |state: &State| state.grants.iter().next_back().map(|(id, _)| id);
+        let may_be_held_back = match local.role {
+            Role::Host => local.facts.has_replicas,
+            role => role == Role::Replica,
+        };
+        if may_be_held_back
+            && !Arc::ptr_eq(&state, &view.state)
+            && newest(&state) != newest(&view.state)
+        {
+            state = Arc::clone(&view.state);
+        }
         Self {
-            state: settle(&view, deadlines_until.max(last_entry)),
+            state,
+            unreadable: None,
             view,
             local,
             clock,
             confirmed,
         }
+    }
+
+    pub(crate) fn unreadable(mut self, cause: Unavailable) -> Self {
+        self.unreadable = Some(Box::new(cause));
+        self
     }
 
     /// Decides whether a subject may act now.
@@ -94,8 +117,42 @@ impl Authorizer {
         question: Question<'_>,
         at: Timestamp,
     ) -> Result<Answer, Unavailable> {
+        let answer = self.best_answer(question, at);
+        let is_stopped_here = |answer: &Answer| {
+            matches!(
+                answer.local_denial,
+                Some(LocalDenial::Blocked | LocalDenial::Pending)
+            )
+        };
+        match &self.unreadable {
+            Some(cause) if !answer.as_ref().is_ok_and(is_stopped_here) => {
+                Err(Unavailable::clone(cause))
+            }
+            _ => answer,
+        }
+    }
+
+    fn best_answer(&self, question: Question<'_>, at: Timestamp) -> Result<Answer, Unavailable> {
+        let own = self.answer(question.kind, question, at);
+        if !question.is_shared || own.as_ref().is_ok_and(Answer::is_allowed) {
+            return own;
+        }
+        // One grant that holds is enough, and one that may hold outranks a denial.
+        let delegated = self.answer(GrantKind::Delegation, question, at);
+        std::cmp::max_by_key(delegated, own, |answer| match answer {
+            Ok(answer) => (answer.is_allowed(), false, answer.verdict.reason),
+            Err(_) => (false, true, CheckReason::Frozen),
+        })
+    }
+
+    fn answer(
+        &self,
+        kind: GrantKind,
+        question: Question<'_>,
+        at: Timestamp,
+    ) -> Result<Answer, Unavailable> {
         let time = self.interval(at);
-        let (verdict, local_denial) = self.verdict(question, time);
+        let (verdict, local_denial) = self.verdict(kind, question, time);
         let host_age = self.host_age_at(at);
         let is_overridden = if verdict.is_allowed() {
             self.check_available(&verdict, at)
@@ -108,6 +165,7 @@ impl Authorizer {
             unavailable
         })?;
         Ok(Answer {
+            kind,
             verdict,
             local_denial,
             entry: self.view.head.seq,
@@ -115,6 +173,12 @@ impl Authorizer {
             host_age,
             is_overridden,
         })
+    }
+
+    /// The local fact that keeps a grant from allowing anything now, and the reason that answers then give.
+    #[must_use]
+    pub fn local_denial(&self, grant: GrantId) -> Option<(CheckReason, LocalDenial)> {
+        self.objection(grant, false, self.interval(self.clock))
     }
 
     /// The ledger as it is recorded.
@@ -144,20 +208,41 @@ impl Authorizer {
     /// The revocations and freezes that a failover dropped and that still deny here.
     #[must_use]
     pub fn dropped(&self) -> Vec<DroppedDecision> {
-        self.dropped_in(self.interval(self.clock))
+        self.unrecorded(LocalDenial::Dropped)
+    }
+
+    /// The revocations and freezes that enough members have signed, and that deny here although they are not recorded.
+    #[must_use]
+    pub fn pending(&self) -> Vec<DroppedDecision> {
+        self.unrecorded(LocalDenial::Pending)
+    }
+
+    fn unrecorded(&self, denial: LocalDenial) -> Vec<DroppedDecision> {
+        let all = self.dropped_in(self.interval(self.clock));
+        all.filter(|decision| decision.denial() == denial)
             .cloned()
             .collect()
     }
 
     /// A period around `at` in which [`authorize_at`](Self::authorize_at) has the same outcome.
     pub(crate) fn stable_period(&self, question: Question<'_>, at: Timestamp) -> Range<Timestamp> {
-        let (verdict, _) = self.verdict(question, self.interval(at));
-        let local = &self.local;
-        let limits = [verdict.fresh_within, local.max_staleness];
-        let stale = limits.map(|limit| Some(self.confirmed?.saturating_add(limit?).next()));
-        let changes = (self.state.grants.changes(question.kind, question.subject))
+        let (local, time) = (&self.local, self.interval(at));
+        let limits = question
+            .kinds()
+            .map(|kind| self.verdict(kind, question, time).0.fresh_within);
+        let stale = (limits.chain([local.max_staleness]))
+            .map(|limit| Some(self.confirmed?.saturating_add(limit?).next()));
+        let changes = (question.kinds())
+            .flat_map(|kind| self.state.grants.changes(kind, question.subject))
+            .chain(
+                question
+                    .is_shared
+                    .then(|| self.revoked_agents().times())
+                    .into_iter()
+                    .flatten(),
+            )
             .chain([self.present_from(), self.clock, self.view.state.now])
-            .chain(stale.into_iter().flatten())
+            .chain(stale.flatten())
             .chain(local.blocks.iter().filter_map(|block| block.since))
             .chain(
                 local
@@ -215,53 +300,45 @@ impl Authorizer {
     }
 
     /// The group's verdict, less the grants that local facts rule out.
-    fn verdict(&self, question: Question<'_>, time: Interval) -> (Verdict, Option<LocalDenial>) {
-        let Question {
-            kind,
-            subject,
-            context,
-        } = question;
-        let grants = &self.state.grants;
-        let verdict = grants.check(kind, subject, context, time.latest);
-        let allowing = verdict.grant.filter(|_| verdict.is_allowed());
-        let Some((reason, denial)) = allowing.and_then(|id| self.objection(id, time)) else {
-            return (verdict, None);
-        };
-        // Another grant may be unaffected, such as a delegation from a different agent.
-        let is_live = |grant: &Grant| {
-            grant.granted_at <= time.latest && grant.state(time.latest) == CheckReason::Granted
-        };
-        let other = (grants.of(kind, subject).iter().rev())
-            .filter(|id| {
-                grants.get(**id).is_some_and(is_live) && self.objection(**id, time).is_none()
-            })
-            .map(|id| grants.verdict(*id, context, time.latest))
-            .find(Verdict::is_allowed);
-        let denied = Verdict {
-            reason,
-            grant: verdict.grant,
-            outside: BTreeSet::new(),
-            obligations: BTreeMap::new(),
-            fresh_within: None,
-        };
-        other.map_or((denied, Some(denial)), |other| (other, None))
+    fn verdict(
+        &self,
+        kind: GrantKind,
+        question: Question<'_>,
+        time: Interval,
+    ) -> (Verdict, Option<LocalDenial>) {
+        let is_delegated = question.is_shared && kind == GrantKind::Delegation;
+        verdict_unless(&self.state.grants, kind, question, time.latest, |id| {
+            if is_delegated && self.revoked_agents().ends(id, &self.state, time.latest) {
+                return Some((CheckReason::Revoked, None));
+            }
+            let (reason, denial) = self.objection(id, question.is_shared, time)?;
+            Some((reason, Some(denial)))
+        })
+    }
+
+    /// A revocation is decided by a ballot and never by a deadline, so the recorded state has them all.
+    fn revoked_agents(&self) -> &RevokedAgents {
+        self.local
+            .revoked_agents
+            .get_or_init(|| RevokedAgents::of(&self.view.state))
     }
 
     /// The local fact that rules out a grant, or one that it was delegated from.
-    fn objection(&self, id: GrantId, time: Interval) -> Option<(CheckReason, LocalDenial)> {
-        let grants = &self.state.grants;
-        let ids = std::iter::successors(Some(id), |id| grants.get(*id)?.parent);
-        let objections = ids.filter_map(|id| {
-            let grant = grants.get(id)?;
-            let subject = &grant.terms.subject;
-            if self.is_blocked(subject, time) {
+    fn objection(
+        &self,
+        id: GrantId,
+        is_shared: bool,
+        time: Interval,
+    ) -> Option<(CheckReason, LocalDenial)> {
+        let objections = lineage(&self.state.grants, id).filter_map(|(id, grant)| {
+            if self.is_blocked(&grant.terms.subject, time) {
                 return Some((CheckReason::Frozen, LocalDenial::Blocked));
             }
-            if let Some(dropped) = self
-                .dropped_in(time)
-                .find(|dropped| dropped.covers(id, subject))
+            let mut unrecorded = self.dropped_in(time);
+            if let Some(stop) =
+                unrecorded.find(|stop| stop.covers(id, grant, is_shared, &self.state))
             {
-                return Some((dropped.reason, LocalDenial::Dropped));
+                return Some((stop.reason, stop.denial()));
             }
             let unsigned = || {
                 self.follows_unsigned_deadline(id)
@@ -272,7 +349,7 @@ impl Authorizer {
                 LocalDenial::Unconfirmed,
             ))
         });
-        objections.min_by_key(|(_, denial)| *denial)
+        objections.min_by_key(|(_, denial)| (*denial == LocalDenial::Unconfirmed, *denial))
     }
 
     fn is_blocked(&self, subject: &Subject, time: Interval) -> bool {

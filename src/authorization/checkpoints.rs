@@ -2,8 +2,8 @@
 
 use crate::chain::checkpoint::Checkpoint;
 use crate::keys::MlDsaVerifier;
-use crate::ledger::LedgerView;
-use crate::ledger::proofs::root_at;
+use crate::recorded::LedgerView;
+use crate::recorded::proofs::root_at;
 use crate::rules::State;
 use crate::rules::tree_head::{Cosignature, TreeHead};
 use crate::storage::LedgerFiles;
@@ -31,6 +31,15 @@ impl HeadError {
     #[must_use]
     pub fn is_mismatch(&self) -> bool {
         self.code.starts_with("checkpoint.")
+    }
+
+    /// Returns whether it is the right ledger, but lacks the head. Entries from another member can put that right.
+    #[must_use]
+    pub fn is_rollback(&self) -> bool {
+        matches!(
+            self.code,
+            "checkpoint.truncated" | "checkpoint.inconsistent"
+        )
     }
 
     pub(super) fn other_ledger(expected: LedgerId, found: LedgerId) -> Self {

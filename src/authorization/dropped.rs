@@ -2,18 +2,19 @@
 
 use serde::Serialize;
 
+use super::LocalDenial;
 use super::installation::digest_of;
 use super::markers::{Marker, Note};
 use crate::rules::State;
 use crate::rules::action::{Action, FreezeTarget};
-use crate::rules::grants::CheckReason;
+use crate::rules::grants::{CheckReason, Grant};
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::digest::Digest;
-use crate::values::id::{GrantId, ProposalId, Subject};
+use crate::values::id::{GrantId, ProposalId};
 use crate::values::time::Timestamp;
 
-/// A revocation or freeze that this installation verified and the new host's history lacks. It keeps denying here
-/// until the group decides it again, it ends, or the operator dismisses it.
+/// A revocation or freeze that this installation verified and the ledger lacks, because a failover dropped it or it
+/// is not recorded yet. It denies here until the ledger decides it, it ends, or the operator dismisses it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct DroppedDecision {
     /// The proposal that had passed.
@@ -83,10 +84,25 @@ impl DroppedDecision {
         })
     }
 
-    pub(super) fn covers(&self, id: GrantId, subject: &Subject) -> bool {
+    pub(super) const fn denial(&self) -> LocalDenial {
+        match self.marker {
+            Marker::Pending(_) => LocalDenial::Pending,
+            _ => LocalDenial::Dropped,
+        }
+    }
+
+    pub(super) fn covers(
+        &self,
+        id: GrantId,
+        grant: &Grant,
+        is_shared: bool,
+        state: &State,
+    ) -> bool {
+        let is_target = self.target.covers(&grant.terms.subject);
         match self.marker {
             Marker::DroppedRevocation { grant, .. } => grant == id,
-            _ => self.target.covers(subject),
+            Marker::Pending(stop) => is_target && stop.reaches(id, grant.kind, is_shared, state),
+            _ => is_target,
         }
     }
 }
@@ -108,7 +124,7 @@ fn decides_freeze(vote: &ProposalState, frozen: &FreezeTarget, since: Timestamp)
     target == frozen && vote.status == ProposalStatus::Passed && is_later
 }
 
-fn digest_of_target(target: &FreezeTarget) -> Digest {
+pub(super) fn digest_of_target(target: &FreezeTarget) -> Digest {
     Digest::of(target.to_string().as_bytes())
 }
 

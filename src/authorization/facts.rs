@@ -14,9 +14,7 @@ use std::time::{Duration, Instant};
 
 use super::Role;
 use super::markers::{self, Marker, Note};
-use crate::storage::files;
-
-const MAX_CHECKPOINT_BYTES: u64 = 16 << 20;
+use crate::side_files;
 
 /// The cache expires even if the directory looks unchanged, for file systems that don't maintain its times.
 const MAX_AGE: Duration = Duration::from_millis(250);
@@ -25,6 +23,8 @@ const MAX_AGE: Duration = Duration::from_millis(250);
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Facts {
     pub(super) role: Role,
+    /// True if replicas are known, which may hold ballots that this ledger lacks.
+    pub(super) has_replicas: bool,
     pub(super) markers: Vec<(Marker, Note)>,
     /// The name of a marker that this version can't read.
     pub(super) unknown: Option<String>,
@@ -38,10 +38,10 @@ impl Facts {
         let role = Role::of(&names);
         let found = names.iter().filter_map(|name| Marker::parse(name));
         // An unreadable checkpoint proves no freshness, like a missing one.
-        let checkpoint =
-            || files::read_if_there(&dir.join("checkpoint.txt"), MAX_CHECKPOINT_BYTES).ok()?;
+        let checkpoint = || side_files::CHECKPOINT.read(dir).ok()?;
         Ok(Self {
             role,
+            has_replicas: names.iter().any(|name| name == side_files::REPLICAS.name()),
             markers: found.map(|marker| (marker, marker.note(dir))).collect(),
             checkpoint: (role == Role::Replica).then(checkpoint).flatten(),
             unknown: names

@@ -7,7 +7,7 @@ use crate::values::text::named_enum;
 named_enum! {
     /// A fault that replication [reports](super::Installation::report), the most serious first.
     ///
-    /// The last four leave grants usable. The others make them unavailable, so report those only on a verified
+    /// The last five leave grants usable. The others make them unavailable, so report those only on a verified
     /// signature or a local fact: otherwise anyone could halt the group.
     #[non_exhaustive]
     Fault, "the name of a fault",
@@ -32,6 +32,8 @@ named_enum! {
         ClockSkew = "clock-skew",
         /// The last attempt to replicate failed for any other reason.
         Unreachable = "unreachable",
+        /// The host answers, but has not recorded a valid statement for ten seconds.
+        Omitted = "omitted",
     }
 }
 
@@ -39,7 +41,11 @@ impl Fault {
     pub(super) const fn makes_unavailable(self) -> bool {
         !matches!(
             self,
-            Self::MissingKey | Self::LoginRefused | Self::ClockSkew | Self::Unreachable
+            Self::MissingKey
+                | Self::LoginRefused
+                | Self::ClockSkew
+                | Self::Unreachable
+                | Self::Omitted
         )
     }
 
@@ -82,6 +88,10 @@ impl Fault {
                 "replica.login-refused",
                 "the host refuses this replica's login",
             ),
+            Self::Omitted => (
+                "host.omitted",
+                "the host answers, but does not record a valid statement",
+            ),
             Self::ClockSkew => ("host.clock", "the time is in doubt"),
             Self::Unreachable => (
                 "host.unreachable",
@@ -107,6 +117,9 @@ impl Fault {
             Self::CannotStore => "free disk space, or make the ledger directory writable",
             Self::MissingKey => {
                 "copy the new key's two files from `machines` in the key directory where it was created to `machines` in this server's; if they are lost, have another member run `althing host stand`"
+            }
+            Self::Omitted => {
+                "ask the host's operator to check `althing status` there; if it goes on, start a failover with `althing host stand`"
             }
             Self::LoginRefused => "check this replica's machine key or read token",
             Self::ClockSkew => "synchronize the clocks of the host and its replicas",

@@ -37,8 +37,8 @@ impl Health {
         self.role
     }
 
-    /// `ok`, `silent` (unconfirmed for five minutes), `stale` (past the staleness limit), `rolled-back`, or the name
-    /// of the most serious [`Fault`].
+    /// `ok`, `silent` (unconfirmed for five minutes), `stale` (past the staleness limit), `rolled-back`,
+    /// `unreadable`, or the name of the most serious [`Fault`].
     #[must_use]
     pub const fn state(&self) -> &'static str {
         self.state
@@ -88,8 +88,9 @@ impl Authorizer {
         let now = self.now();
         let override_until = self.override_until(now);
         let is_overridden = override_until.is_some();
-        let is_available =
-            self.check_rollback().is_ok() && (is_overridden || self.check_following(now).is_ok());
+        let is_available = self.unreadable.is_none()
+            && self.check_rollback().is_ok()
+            && (is_overridden || self.check_following(now).is_ok());
         let (state, problem) = self.worst_problem().unzip();
         let effect = if !is_available {
             "No model or agent is allowed here"
@@ -123,6 +124,9 @@ impl Authorizer {
     }
 
     fn worst_problem(&self) -> Option<(&'static str, Unavailable)> {
+        if let Some(cause) = &self.unreadable {
+            return Some(("unreadable", Unavailable::clone(cause)));
+        }
         if let Err(problem) = self.check_rollback() {
             return Some(("rolled-back", problem));
         }

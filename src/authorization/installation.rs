@@ -7,14 +7,15 @@ use serde::Serialize;
 
 use super::fault::ReportedFault;
 use super::markers::{self, Marker, Note};
-use super::{DroppedDecision, Fault, dropped};
+use super::{DroppedDecision, Fault, PendingDenial, dropped};
 use crate::keys::{KeyStore, KeyStoreError, StoredKey, StoredSecret};
 use crate::rules::State;
 use crate::rules::action::FreezeTarget;
 use crate::rules::tree_head::TreeHead;
+use crate::side_files;
 use crate::storage::files;
 use crate::values::digest::Digest;
-use crate::values::id::Subject;
+use crate::values::id::{ProposalId, Subject};
 use crate::values::text::named_enum;
 use crate::values::time::{Seconds, Timestamp};
 
@@ -41,9 +42,9 @@ impl Role {
     /// The role of a ledger directory that holds these files.
     pub(super) fn of(names: &[String]) -> Self {
         let has = |wanted: &str| names.iter().any(|name| name == wanted);
-        if has("cluster.toml") {
+        if has(side_files::CLUSTER.name()) {
             Self::ClusterNode
-        } else if has("host.json") {
+        } else if has(side_files::HOST.name()) {
             Self::Replica
         } else if names
             .iter()
@@ -72,6 +73,21 @@ pub struct Block {
     pub by: String,
     /// Why.
     pub reason: String,
+}
+
+impl Block {
+    pub(super) fn of(digest: Digest, target: Option<FreezeTarget>, note: &Note) -> Self {
+        Self {
+            subject: match target {
+                Some(FreezeTarget::Subject(subject)) => Some(subject),
+                _ => None,
+            },
+            digest,
+            since: note.at,
+            by: note.by.clone(),
+            reason: note.text.clone(),
+        }
+    }
 }
 
 pub(super) fn digest_of(subject: &Subject) -> Digest {
@@ -224,6 +240,43 @@ impl Installation {
             ..note(by, reason, Some(now))
         };
         marker.create(&self.dir, &note).map(|()| true)
+    }
+
+    /// The blocks, read without the ledger.
+    pub fn blocks(&self) -> io::Result<Vec<Block>> {
+        let blocks = self
+            .markers()?
+            .into_iter()
+            .filter_map(|marker| match marker {
+                Marker::Block(digest) => {
+                    let note = marker.note(&self.dir);
+                    Some(Block::of(digest, note.target.clone(), &note))
+                }
+                _ => None,
+            });
+        Ok(blocks.collect())
+    }
+
+    /// Enforces `denials`, and ends the other pending stops that `is_judged` names. One that the caller knows nothing
+    /// of stays: another process may have been unable to store its statements.
+    #[doc(hidden)]
+    pub fn set_pending(&self, denials: &[PendingDenial], is_judged: impl Fn(ProposalId) -> bool) {
+        let (wanted, present): (Vec<_>, _) = (
+            denials.iter().map(PendingDenial::marker).collect(),
+            self.markers().unwrap_or_default(),
+        );
+        for (marker, note) in wanted
+            .iter()
+            .filter(|(marker, _)| !present.contains(marker))
+        {
+            if marker.create(&self.dir, note).is_err() {
+                marker.set_in_memory(&self.dir, Some(note.clone()));
+            }
+        }
+        self.discard(|marker| {
+            matches!(marker, Marker::Pending(stop) if is_judged(stop.by))
+                && wanted.iter().all(|(wanted, _)| *wanted != marker)
+        });
     }
 
     /// Removes a block. Returns `false` if there was none.

@@ -12,6 +12,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use serde::{Deserialize, Serialize};
 
 use super::Fault;
+use super::pending::PendingMarker;
 use crate::rules::action::FreezeTarget;
 use crate::storage::files;
 use crate::values::digest::Digest;
@@ -50,6 +51,8 @@ pub(super) enum Marker {
         from: Timestamp,
         until: Timestamp,
     },
+    /// A stop that enough members have signed, and that is not recorded.
+    Pending(PendingMarker),
     /// Copied on a machine without the host's key.
     Copy,
     /// Exported with this many entries: a copy until someone appends to it.
@@ -86,6 +89,7 @@ impl Marker {
             } => {
                 format!("freeze.{by}.{target}.{}.{}", micros(from), micros(until))
             }
+            Self::Pending(stop) => format!("pending.{stop}"),
             Self::Copy => "copy".to_owned(),
             Self::Export(entries) => format!("export.{entries}"),
             Self::Quorum(at) => format!("quorum.{}", micros(at)),
@@ -117,6 +121,13 @@ impl Marker {
                 from: time(from)?,
                 until: time(until)?,
             },
+            ["pending", by, target, scope, from, until] => Self::Pending(PendingMarker {
+                by: by.parse().ok()?,
+                target: target.parse().ok()?,
+                scope: scope.parse().ok()?,
+                from: time(from)?,
+                until: time(until)?,
+            }),
             ["copy"] => Self::Copy,
             ["export", entries] => Self::Export(entries.parse().ok()?),
             ["quorum", at] => Self::Quorum(time(at)?),

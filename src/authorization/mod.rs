@@ -23,6 +23,7 @@
 mod answer;
 mod authorizer;
 mod checkpoints;
+mod delegations;
 mod dropped;
 mod facts;
 mod fault;
@@ -30,6 +31,7 @@ mod health;
 mod installation;
 mod markers;
 mod monitor;
+mod pending;
 mod pinned;
 
 use crate::values::time::{Seconds, Timestamp};
@@ -42,6 +44,7 @@ pub use fault::Fault;
 pub use health::Health;
 pub use installation::{Block, Installation, Role};
 pub(crate) use monitor::{Monitor, Snapshot};
+pub use pending::PendingDenial;
 pub use pinned::{PinnedHead, PinnedHeads};
 
 /// How far two clocks may differ before the time is in doubt.

@@ -2,9 +2,10 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use super::checkpoints::host_signature_with;
+use super::delegations::RevokedAgents;
 use super::dropped::target_with;
 use super::facts::{Facts, FactsCache, Stamp};
 use super::fault::ReportedFault;
@@ -16,9 +17,9 @@ use super::{
 use crate::chain::checkpoint::Checkpoint;
 use crate::chain::line::Head;
 use crate::chain::lines::LineReader;
-use crate::ledger::{LedgerError, LedgerView};
+use crate::recorded::{LedgerError, LedgerView};
 use crate::rules::State;
-use crate::rules::action::FreezeTarget;
+use crate::side_files;
 use crate::storage::backend::Storage;
 use crate::storage::{LedgerFiles, files};
 use crate::values::key::SignatureVerifier;
@@ -41,23 +42,20 @@ pub(crate) struct Snapshot {
     pub(super) dropped: Vec<DroppedDecision>,
     pub(super) override_period: Option<std::ops::Range<Timestamp>>,
     pub(super) max_staleness: Option<Seconds>,
+    /// Worked out for the first question that a delegation would answer.
+    pub(super) revoked_agents: OnceLock<RevokedAgents>,
     head: Head,
-    facts: Arc<Facts>,
+    pub(super) facts: Arc<Facts>,
 }
 
 impl Snapshot {
     fn add(&mut self, marker: Marker, note: &Note, state: &State) {
         match marker {
-            Marker::Block(digest) => self.blocks.push(Block {
-                subject: match target_with(digest, note, state) {
-                    Some(FreezeTarget::Subject(subject)) => Some(subject),
-                    _ => None,
-                },
-                digest,
-                since: note.at,
-                by: note.by.clone(),
-                reason: note.text.clone(),
-            }),
+            Marker::Block(digest) => {
+                let target = target_with(digest, note, state);
+                self.blocks.push(Block::of(digest, target, note));
+            }
+            Marker::Pending(stop) => self.dropped.extend(stop.in_force(note, state)),
             Marker::Fault { fault, term, size } => {
                 let detail = note.text.clone();
                 let reported = ReportedFault {
@@ -68,7 +66,9 @@ impl Snapshot {
                 };
                 let is_relevant = match fault {
                     // A replica that became the host has no connection left to be faulty.
-                    Fault::Unreachable | Fault::LoginRefused => self.role == Role::Replica,
+                    Fault::Unreachable | Fault::LoginRefused | Fault::Omitted => {
+                        self.role == Role::Replica
+                    }
                     // A host that became a replica no longer signs for the group.
                     Fault::MissingKey => self.role != Role::Replica,
                     _ => true,
@@ -229,6 +229,7 @@ impl Monitor {
             dropped: Vec::new(),
             override_period: None,
             max_staleness: known.max_staleness,
+            revoked_agents: OnceLock::new(),
             head: view.head,
             facts: Arc::clone(facts),
         };
@@ -288,7 +289,7 @@ impl Known {
 fn was_dropped(entry: Head, dir: &Path, term: u64) -> bool {
     let children = |dir: &Path| files::list(dir).unwrap_or_default();
     let is_earlier = |name: &String| {
-        let number = name.strip_prefix("ledger-of-term-");
+        let number = name.strip_prefix(side_files::OLD_HISTORY);
         number.is_some_and(|number| number.parse::<u64>().is_ok_and(|number| number < term))
     };
     let holds_entry = |segment: std::fs::File| {

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use super::live::LiveView;
 use super::{Ledger, LedgerError, LedgerView};
 use crate::authorization::{
-    Answer, Authorizer, HeadError, LocalDenial, PinnedHead, PinnedHeads, Question, Snapshot,
-    Unavailable,
+    Answer, Authorizer, HeadError, PinnedHead, PinnedHeads, Question, Snapshot, Unavailable,
 };
 use crate::storage::backend::Storage;
 use crate::values::time::{Seconds, Timestamp};
@@ -19,16 +18,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     /// # Errors
     /// [`Unavailable`] if this installation can't tell. Treat that as a denial.
     pub fn authorize(&self, question: Question<'_>) -> Result<Answer, Unavailable> {
-        let unreadable = match self.authorizer() {
-            Ok(authorizer) => return authorizer.authorize(question),
-            Err(unreadable) => unreadable,
-        };
-        // Callers may ride out an outage, but a block has to stop the subject at once.
-        let last = self
-            .last_authorizer()
-            .and_then(|last| last.authorize(question).ok());
-        let blocked = last.filter(|answer| answer.local_denial() == Some(LocalDenial::Blocked));
-        blocked.ok_or(unreadable)
+        self.authorizer_or_last()?.authorize(question)
     }
 
     /// The ledger and the installation's health as of now, for several consistent answers.
@@ -49,9 +39,30 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         self.live().authorizer(current).ok()
     }
 
-    fn last_authorizer(&self) -> Option<Authorizer> {
-        let last = self.last_view()?;
-        self.live().authorizer(|_| Ok(last)).ok()
+    /// As [`authorizer`](Self::authorizer). While the ledger can't be read, it returns one for the last readable
+    /// state, which denies what is blocked or stopped here and is unavailable for everything else. Callers may ride
+    /// out an outage, but a block has to stop the subject at once.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if not even the ledger directory can be listed.
+    pub fn authorizer_or_last(&self) -> Result<Authorizer, Unavailable> {
+        self.authorizer()
+            .or_else(|cause| self.last_authorizer(cause))
+    }
+
+    /// The fallback of [`authorizer_or_last`](Self::authorizer_or_last), for callers that gave up waiting.
+    #[doc(hidden)]
+    pub fn last_authorizer(&self, cause: Unavailable) -> Result<Authorizer, Unavailable> {
+        let last = self.last_view();
+        match last.and_then(|last| self.live().authorizer(|_| Ok(last)).ok()) {
+            Some(authorizer) => Ok(authorizer.unreadable(cause)),
+            None => Err(cause),
+        }
+    }
+
+    /// An authorizer that can answer for `at`, even if that is in the future.
+    pub(super) fn authorizer_for(&self, at: Timestamp) -> Result<Authorizer, Unavailable> {
+        Ok(self.live().authorizer_at(LiveView::current, Some(at))?)
     }
 
     /// Makes every grant unavailable once the host's last signature is older than `limit`. By default only a grant's
@@ -124,8 +135,17 @@ impl<S: Storage> LiveView<S> {
         &self,
         view: impl FnOnce(&Self) -> Shared<Arc<LedgerView>>,
     ) -> Shared<Authorizer> {
+        self.authorizer_at(view, None)
+    }
+
+    fn authorizer_at(
+        &self,
+        view: impl FnOnce(&Self) -> Shared<Arc<LedgerView>>,
+        earliest: Option<Timestamp>,
+    ) -> Shared<Authorizer> {
         let (view, local) = self.snapshot(view)?;
         let now = (self.options.clock)();
+        let now = earliest.map_or(now, |earliest| earliest.max(now));
         Ok(Authorizer::new(
             view,
             local,

@@ -8,7 +8,7 @@
 
 use std::path::Path;
 use std::sync::mpsc::{Sender, channel};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use super::clock::system_time;
@@ -26,7 +26,7 @@ use crate::rules::kind::GrantKind;
 use crate::rules::statements::Genesis;
 use crate::rules::{Command, State};
 use crate::storage::backend::{Disk, Storage};
-use crate::storage::{FileStore, LedgerFiles, LockTimeout};
+use crate::storage::{FileStore, LedgerFiles, LockTimeout, Upstream};
 use crate::values::id::Subject;
 use crate::values::scope::Context;
 use crate::values::time::{Seconds, Timestamp};
@@ -53,6 +53,7 @@ pub struct Ledger<S: Storage = Disk>(Arc<Shared<S>>);
 struct Shared<S: Storage> {
     live: Arc<LiveView<S>>,
     queue: Mutex<Queue>,
+    database: OnceLock<Arc<dyn Upstream>>,
 }
 
 /// Time that a statement of the future waits at most until it is of the present.
@@ -187,6 +188,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         Self(Arc::new(Shared {
             live: Arc::new(LiveView::new(files, options)),
             queue: Mutex::new(Queue::Unopened),
+            database: OnceLock::new(),
         }))
     }
 
@@ -253,12 +255,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     /// [`LedgerError::Refused`] where the rules say no, and nothing was recorded.
     pub fn submit(&self, command: Command) -> Result<Vec<Entry>, Arc<LedgerError>> {
         self.wait_for(&command);
-        let (answer, answered) = channel();
-        self.submit_then(vec![command], move |results| {
-            // Who has gone does not want it; what was recorded stays.
-            let _ = answer.send(results);
-        })?;
-        let results = answered.recv().map_err(|_| LedgerError::Abandoned)?;
+        let results = self.submit_all(vec![command], None)?;
         let result = results.into_iter().next();
         result.unwrap_or_else(|| Err(LedgerError::Abandoned.into()))
     }
@@ -284,6 +281,38 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         commands: Vec<Command>,
         answer: impl FnOnce(Vec<SharedResult>) + Send + 'static,
     ) -> Result<(), LedgerError> {
+        self.enqueue(commands, None, Box::new(answer))
+    }
+
+    /// Records what is due and then `commands`, in one durable write, and returns a result for each. With `at`, the
+    /// entries get that date whatever the clock says, so the caller has to vouch for it.
+    #[doc(hidden)]
+    pub fn submit_all(
+        &self,
+        commands: Vec<Command>,
+        at: Option<Timestamp>,
+    ) -> Result<Vec<SharedResult>, LedgerError> {
+        let (answer, answered) = channel();
+        self.enqueue(
+            commands,
+            at,
+            Box::new(move |results| drop(answer.send(results))),
+        )?;
+        answered.recv().map_err(|_| LedgerError::Abandoned)
+    }
+
+    /// Sends writes to `database`, of which the files are a cache. Call it before the first submission.
+    #[doc(hidden)]
+    pub fn write_through(&self, database: Arc<dyn Upstream>) {
+        self.0.database.get_or_init(|| database);
+    }
+
+    fn enqueue(
+        &self,
+        commands: Vec<Command>,
+        at: Option<Timestamp>,
+        answer: Box<dyn FnOnce(Vec<SharedResult>) + Send>,
+    ) -> Result<(), LedgerError> {
         // Recording its own election is how a replica becomes the host.
         if commands
             .iter()
@@ -291,8 +320,11 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         {
             self.0.live.check_writable()?;
         }
-        let answer = Box::new(answer);
-        let sent = self.sender()?.send(Job { commands, answer });
+        let sent = self.sender()?.send(Job {
+            commands,
+            at,
+            answer,
+        });
         sent.map_err(|_| LedgerError::Abandoned)
     }
 
@@ -369,7 +401,11 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         }
         let live = &self.0.live;
         let view = live.last().ok_or(LedgerError::Starting)?;
-        let writer = LedgerWriter::open_behind(&view, &live.files, &live.options)?;
+        let (wait, verifier) = (live.options.wait, Arc::clone(&live.options.verifier));
+        let mut writer = LedgerWriter::open_behind(&view, &live.files, wait, verifier)?;
+        if let Some(database) = self.0.database.get() {
+            writer.attach(Arc::clone(database), wait)?;
+        }
         let sender = start_thread(writer, live)?;
         *queue = Queue::Open(sender.clone());
         Ok(sender)

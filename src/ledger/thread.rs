@@ -40,6 +40,8 @@ pub type SharedResult = Result<Vec<Entry>, Arc<LedgerError>>;
 pub(super) struct Job {
     /// Nothing, where somebody only asks whether anything could be written.
     pub(super) commands: Vec<Command>,
+    /// The date of the entries, if it is not to come from the clock.
+    pub(super) at: Option<Timestamp>,
     pub(super) answer: Box<dyn FnOnce(Vec<SharedResult>) + Send>,
 }
 
@@ -81,8 +83,12 @@ impl<S: Storage> WriterThread<S> {
         loop {
             match jobs.recv_timeout(LOOK) {
                 Ok(first) => {
-                    let group = gather(first, jobs);
-                    self.record(group);
+                    let mut group = gather(first, jobs).into_iter().peekable();
+                    while let Some(job) = group.next() {
+                        let at = job.at;
+                        let same = std::iter::from_fn(|| group.next_if(|next| next.at == at));
+                        self.record(std::iter::once(job).chain(same).collect(), at);
+                    }
                 }
                 Err(RecvTimeoutError::Timeout) => self.look(),
                 Err(RecvTimeoutError::Disconnected) => return,
@@ -105,12 +111,14 @@ impl<S: Storage> WriterThread<S> {
             } else {
                 LockTimeout::No
             };
-            match self.reacquire(wait) {
+            match self.reacquire(wait, None) {
                 Ok(()) => {
                     if self.failures.is_due(Instant::now()).is_some() {
                         self.try_out();
                     }
-                    self.settle();
+                    if self.is_something_due() {
+                        self.settle(None);
+                    }
                     return self.end_turn();
                 }
                 // It was noted, and is tried again later.
@@ -129,11 +137,8 @@ impl<S: Storage> WriterThread<S> {
     }
 
     /// Records what is due (CON-13).
-    fn settle(&mut self) {
-        if !self.is_something_due() {
-            return;
-        }
-        let now = WriteTime::Clock(self.now());
+    fn settle(&mut self, at: Option<Timestamp>) {
+        let now = self.write_time(at);
         match self.writer.submit_each(&[], now) {
             Ok(_) => self.has_written(),
             Err(error) => self.note(&error, Instant::now()),
@@ -142,9 +147,9 @@ impl<S: Storage> WriterThread<S> {
 
     /// Takes up the ledger, and notes where that can't be done. That it can be does not mean that it can be
     /// written to.
-    fn reacquire(&mut self, wait: LockTimeout) -> Result<(), LedgerError> {
+    fn reacquire(&mut self, wait: LockTimeout, at: Option<Timestamp>) -> Result<(), LedgerError> {
         let begun = Instant::now();
-        let taken = self.resume(wait);
+        let taken = self.resume(wait, at);
         match &taken {
             Ok(()) => {
                 self.live.begin_turn(&self.writer);
@@ -179,10 +184,10 @@ impl<S: Storage> WriterThread<S> {
         }
     }
 
-    fn resume(&mut self, wait: LockTimeout) -> Result<(), LedgerError> {
+    fn resume(&mut self, wait: LockTimeout, at: Option<Timestamp>) -> Result<(), LedgerError> {
         self.writer.resume(wait)?;
         self.writer.recover()?;
-        self.check_clock()
+        at.map_or_else(|| self.check_clock(), |_| Ok(()))
     }
 
     /// Returns whether new entries could be dated now.
@@ -190,6 +195,10 @@ impl<S: Storage> WriterThread<S> {
         let now = self.now();
         self.writer.timestamp(now)?;
         Ok(())
+    }
+
+    fn write_time(&mut self, at: Option<Timestamp>) -> WriteTime {
+        at.map_or_else(|| WriteTime::Clock(self.now()), WriteTime::At)
     }
 
     fn now(&mut self) -> Timestamp {
@@ -211,14 +220,14 @@ impl<S: Storage> WriterThread<S> {
         self.writer.release();
     }
 
-    fn record(&mut self, group: Vec<Job>) {
+    fn record(&mut self, group: Vec<Job>, at: Option<Timestamp>) {
         let begun = Instant::now();
         let commands: Vec<Command> = group.iter().flat_map(|job| job.commands.clone()).collect();
-        let results = match self.reacquire(self.live.options.wait) {
+        let results = match self.reacquire(self.live.options.wait, at) {
             Ok(()) => {
-                let results = self.submit(&commands);
-                if commands.is_empty() {
-                    self.settle();
+                let results = self.submit(&commands, at);
+                if commands.is_empty() && (at.is_some() || self.is_something_due()) {
+                    self.settle(at);
                 }
                 if commands.is_empty() && self.tried.is_none_or(|tried| tried.elapsed() > TRIAL) {
                     self.try_out();
@@ -241,10 +250,10 @@ impl<S: Storage> WriterThread<S> {
     }
 
     /// Decides and writes commands, as many at once as one write takes.
-    fn submit(&mut self, commands: &[Command]) -> Vec<SharedResult> {
+    fn submit(&mut self, commands: &[Command], at: Option<Timestamp>) -> Vec<SharedResult> {
         let mut results = Vec::with_capacity(commands.len());
         while let Some(rest) = commands.get(results.len()..).filter(|it| !it.is_empty()) {
-            let now = WriteTime::Clock(self.now());
+            let now = self.write_time(at);
             match self.writer.submit_each(rest, now) {
                 Ok(answers) => {
                     self.has_written();
@@ -253,7 +262,7 @@ impl<S: Storage> WriterThread<S> {
                 // What the others left may answer some of it.
                 Err(error) if error.is_overtaken() => {
                     self.release();
-                    if let Err(error) = self.reacquire(self.live.options.wait) {
+                    if let Err(error) = self.reacquire(self.live.options.wait, at) {
                         results.extend(all_failed(rest.len(), error));
                     }
                 }

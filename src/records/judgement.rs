@@ -52,12 +52,12 @@ impl Judgement {
         at: Timestamp,
         marks: Marks,
     ) -> Ruling {
-        let questions = grant_kinds(kind)
-            .iter()
-            .filter_map(|kind| Some(Question::new(*kind, subject?, context)));
-        let periods = questions
-            .clone()
-            .map(|question| authorizer.stable_period(question, at));
+        let kind = match kind {
+            RecordKind::Action => GrantKind::Agent,
+            _ => GrantKind::Model,
+        };
+        let question =
+            subject.map(|subject| Question::new(kind, subject, context).with_delegations());
         let mut ruling = Ruling {
             judgement: Self {
                 entry: authorizer.view().head.seq,
@@ -66,17 +66,11 @@ impl Judgement {
             },
             marks,
             unavailable: None,
-            period: periods.fold(Timestamp::EARLIEST..Timestamp::MAX, |all, next| {
-                all.start.max(next.start)..all.end.min(next.end)
+            period: question.map_or(Timestamp::EARLIEST..Timestamp::MAX, |question| {
+                authorizer.stable_period(question, at)
             }),
         };
-        let answers = questions.map(|question| authorizer.authorize_at(question, at));
-        // One grant that holds is enough, and one that may hold outranks a denial.
-        let best = answers.max_by_key(|answer| match answer {
-            Ok(answer) => (answer.is_allowed(), false, answer.verdict().reason),
-            Err(_) => (false, true, CheckReason::Frozen),
-        });
-        match best {
+        match question.map(|question| authorizer.authorize_at(question, at)) {
             Some(Ok(answer)) => {
                 ruling.judgement.grant = answer.verdict().grant;
                 ruling.judgement.reason = match answer.verdict().reason {

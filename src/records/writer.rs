@@ -311,7 +311,7 @@ impl WriterTurn<'_> {
         self.writer
             .waiting
             .extend(self.writer.submissions.try_iter());
-        let authorizer = ledger.authorizer();
+        let authorizer = ledger.authorizer_or_last();
         let now = authorizer
             .as_ref()
             .map_or_else(|_| ledger.now(), |authorizer| authorizer.now());

@@ -228,11 +228,9 @@ impl State {
     }
 
     /// The rules and the deadline of a proposal that is opened at `at`.
-    pub(super) fn terms_of_vote(
-        &self,
-        proposal: &Proposal,
-        at: Timestamp,
-    ) -> (Vec<Rule>, Timestamp) {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn terms_of_vote(&self, proposal: &Proposal, at: Timestamp) -> (Vec<Rule>, Timestamp) {
         let rules = self.constitution.rules(&self.policy, &proposal.action);
         let voting = rules.iter().map(|rule| rule.voting).max();
         let deadline = at.saturating_add(voting.unwrap_or(Seconds::ZERO));

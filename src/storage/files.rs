@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, RawMode, mkdirat, openat, renameat, unlinkat};
 
 use super::hard_links::open_unshared;
+use super::ownership;
 
 /// The most names that a directory may hold to be listed.
 pub const MAX_NAMES: usize = 100_000;
@@ -79,7 +80,7 @@ pub fn resolve(named: &Path) -> PathBuf {
 }
 
 /// Of what does not exist yet, the part that does is followed.
-fn without_links(path: &Path) -> PathBuf {
+pub(super) fn without_links(path: &Path) -> PathBuf {
     match (fs::canonicalize(path), path.file_name()) {
         (Ok(real), _) => real,
         (Err(_), Some(name)) => without_links(parent_of(path)).join(name),
@@ -172,13 +173,19 @@ pub fn open_lock(path: &Path, mode: u32) -> io::Result<File> {
 }
 
 fn open_to_write(path: &Path, flags: OFlags, mode: u32) -> io::Result<File> {
+    ownership::check_not_protected(path)?;
     open_unshared(path, || open_with(path, OFlags::RDWR | flags, mode))
 }
 
 fn open_with(path: &Path, access: OFlags, mode: u32) -> io::Result<File> {
     // Merely opening a device can do something.
-    if let Ok(found) = fs::symlink_metadata(path) {
-        check(path, &found)?;
+    match fs::symlink_metadata(path) {
+        Ok(found) => check(path, &found)?,
+        Err(_) if access.contains(OFlags::CREATE) => match create_new(path, mode) {
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
+            _ => {}
+        },
+        Err(_) => {}
     }
     let (dir, name) = place(path)?;
     let flags = access | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
@@ -217,7 +224,10 @@ pub fn len(path: &Path) -> io::Result<u64> {
 pub fn create_new(path: &Path, mode: u32) -> io::Result<File> {
     let (dir, name) = place(path)?;
     let flags = OFlags::RDWR | OFlags::APPEND | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
-    Ok(openat(dir, name, flags, permissions(mode))?.into())
+    ownership::check_readable_by_owner(path, mode)?;
+    let file = openat(&dir, name, flags, permissions(mode))?;
+    ownership::hand_over(&file, &dir);
+    Ok(file.into())
 }
 
 /// Returns whether anything exists at `path`, including a dangling link.
@@ -256,7 +266,12 @@ pub fn list(path: &Path) -> io::Result<Vec<String>> {
 /// If anything exists at `path`, or it can't be made.
 pub fn create_dir(path: &Path, mode: u32) -> io::Result<()> {
     let (dir, name) = place(path)?;
-    Ok(mkdirat(dir, name, permissions(mode))?)
+    ownership::check_readable_by_owner(path, mode)?;
+    mkdirat(&dir, name, permissions(mode))?;
+    if ownership::is_root() && ownership::of_ledger_around(path).is_some() {
+        ownership::hand_over(&open_dir(path)?, &dir);
+    }
+    Ok(())
 }
 
 /// Renames a file or directory, replacing the destination.
@@ -264,6 +279,7 @@ pub fn create_dir(path: &Path, mode: u32) -> io::Result<()> {
 /// # Errors
 /// If it can't be renamed.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    ownership::check_not_protected(from)?;
     let ((from_dir, from), (to_dir, to)) = (place(from)?, place(to)?);
     Ok(renameat(from_dir, from, to_dir, to)?)
 }
@@ -290,6 +306,7 @@ pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
 /// # Errors
 /// If it can't be removed.
 pub fn remove(path: &Path) -> io::Result<()> {
+    ownership::check_not_protected(path)?;
     let (dir, name) = place(path)?;
     Ok(unlinkat(dir, name, AtFlags::empty())?)
 }

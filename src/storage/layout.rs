@@ -7,6 +7,9 @@ use super::backend::Storage;
 use super::seals::SegmentHashes;
 use crate::storage::files;
 
+/// The file that a writer locks.
+pub(super) const LOCK: &str = "LOCK";
+
 /// The paths of one ledger (FILE-1).
 #[derive(Debug, Clone)]
 pub(super) struct Layout {
@@ -28,7 +31,7 @@ impl Layout {
             ledger: dir.join("ledger"),
             seals: dir.join("ledger").join(SegmentHashes::NAME),
             quarantine: dir.join("quarantine"),
-            lock: dir.join("LOCK"),
+            lock: dir.join(LOCK),
             dir,
         }
     }

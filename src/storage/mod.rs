@@ -23,7 +23,8 @@ mod layout;
 pub mod lock;
 pub(crate) mod memory;
 mod open;
-pub(crate) mod prefix;
+pub(crate) mod ownership;
+mod prefix;
 pub(crate) mod reader;
 pub(crate) mod recovery;
 mod seals;
@@ -54,6 +55,8 @@ pub use file::{FileStore, KnownPart, OpenOptions};
 pub use lock::LockTimeout;
 pub use memory::MemoryStore;
 pub use open::{OpenError, check_exists};
+#[doc(hidden)]
+pub use ownership::forbid_writes;
 pub use reader::{LedgerReader, UnreadLedger};
 pub use upstream::{Upstream, UpstreamBatch, UpstreamError};
 

@@ -34,6 +34,7 @@ const PARTS: &[(&str, &[&str])] = &[
             "authorization",
             "chain",
             "keys",
+            "recorded",
             "replay",
             "rules",
             "storage",
@@ -42,7 +43,19 @@ const PARTS: &[(&str, &[&str])] = &[
     ),
     (
         "authorization",
-        &["chain", "keys", "ledger", "rules", "storage", "values"],
+        &[
+            "chain",
+            "keys",
+            "recorded",
+            "rules",
+            "side_files",
+            "storage",
+            "values",
+        ],
+    ),
+    (
+        "recorded",
+        &["chain", "keys", "replay", "rules", "storage", "values"],
     ),
 ];
 
@@ -135,6 +148,26 @@ fn each_part_names_only_those_below_it() {
                 let is_allowed = name == *part || below.contains(&name);
                 assert!(is_allowed, "{place}: {part} must not name {name:?}");
             }
+        }
+    }
+}
+
+#[test]
+fn the_command_line_and_the_server_open_and_write_only_through_a_node() {
+    let second_paths = [
+        "Ledger::open",
+        "Ledger::from_view",
+        "Ledger::with_writer",
+        "LedgerWriter::open",
+        "LedgerCopy",
+        "Follower::builder",
+        "set_followed_host",
+        "submit_all",
+    ];
+    for dir in ["crates/cli/src", "crates/server/src"] {
+        for (place, line) in code_below(dir) {
+            let found = second_paths.iter().find(|path| names(&line, path));
+            assert_eq!(found, None, "{place}: use althing_hosting::Node");
         }
     }
 }

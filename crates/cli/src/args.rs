@@ -91,6 +91,12 @@ pub struct GlobalArgs {
         value_name = "DURATION"
     )]
     pub max_staleness: Option<althing::values::time::Seconds>,
+    /// Contact nobody and change nothing in the ledger directory, as for testing a backup.
+    #[arg(long, global = true)]
+    pub offline: bool,
+    /// Allow other members' servers at private addresses.
+    #[arg(long, global = true, env = "ALTHING_PRIVATE_PEERS", value_parser = clap::builder::FalseyValueParser::new())]
+    pub private_peers: bool,
 }
 
 /// When to color text.
@@ -157,6 +163,8 @@ pub enum CliCommand {
     Run(crate::enforcement::run::RunArgs),
     /// Check and record the tool calls to a stdio MCP server.
     Mcp(crate::enforcement::mcp::McpArgs),
+    /// Stop a model or agent for the whole group, even while the host is down.
+    Stop(commands::stop::StopArgs),
     /// Stop a model or agent on this installation at once, without a vote.
     Block(commands::operator::BlockArgs),
     /// Remove a block.

@@ -106,8 +106,28 @@ impl CliError {
     }
 }
 
-impl From<Refusal> for CliError {
-    fn from(refusal: Refusal) -> Self {
+/// A ledger shares its errors between threads, so these convert by reference.
+macro_rules! from_owned {
+    ($($error:ty),*) => {
+        $(impl From<$error> for CliError {
+            fn from(error: $error) -> Self {
+                Self::from(&error)
+            }
+        })*
+    };
+}
+
+from_owned!(
+    Refusal,
+    ReplayError,
+    OpenError,
+    AppendError,
+    LedgerError,
+    ClockError
+);
+
+impl From<&Refusal> for CliError {
+    fn from(refusal: &Refusal) -> Self {
         use Refusal::{
             KeyNotClaimed, NotInElectorate, NotProposer, Signature, Time, UnknownMember,
         };
@@ -150,15 +170,15 @@ impl From<SignError> for CliError {
     }
 }
 
-impl From<ReplayError> for CliError {
-    fn from(error: ReplayError) -> Self {
+impl From<&ReplayError> for CliError {
+    fn from(error: &ReplayError) -> Self {
         let hint = if error.problem.is_of_a_newer_version() {
             "a newer version of althing wrote this ledger: upgrade. This version can still run `log`, \
              `export` and `verify`, and answer for earlier times with --at"
         } else {
             "`althing verify` lists everything that is wrong with the ledger"
         };
-        Self::caused(replay_exit(&error), error.code(), &error)
+        Self::caused(replay_exit(error), error.code(), error)
             .hint(hint)
             .detail("seq", error.seq)
             .detail("offset", error.offset)
@@ -176,9 +196,9 @@ pub fn replay_exit(error: &ReplayError) -> ExitReason {
     }
 }
 
-impl From<OpenError> for CliError {
-    fn from(error: OpenError) -> Self {
-        let (exit, hint) = match &error {
+impl From<&OpenError> for CliError {
+    fn from(error: &OpenError) -> Self {
+        let (exit, hint) = match error {
             OpenError::NotFound { .. } => (
                 ExitReason::Failure,
                 Some(
@@ -204,7 +224,7 @@ impl From<OpenError> for CliError {
             OpenError::Io { .. } => (ExitReason::Failure, hint_of(error.code())),
             OpenError::Upstream(error) => (upstream_exit(error), upstream_hint(error)),
         };
-        let mut failure = Self::caused(exit, error.code(), &error);
+        let mut failure = Self::caused(exit, error.code(), error);
         failure.hint = hint.map(str::to_owned);
         failure
     }
@@ -239,13 +259,13 @@ const fn upstream_hint(error: &UpstreamError) -> Option<&'static str> {
     }
 }
 
-impl From<AppendError> for CliError {
-    fn from(error: AppendError) -> Self {
-        let exit = match &error {
+impl From<&AppendError> for CliError {
+    fn from(error: &AppendError) -> Self {
+        let exit = match error {
             AppendError::HeadMoved { .. } => ExitReason::HeadMoved,
             _ => ExitReason::Failure,
         };
-        let mut failure = Self::caused(exit, error.code(), &error);
+        let mut failure = Self::caused(exit, error.code(), error);
         failure.hint = hint_of(error.code()).map(str::to_owned);
         failure
     }
@@ -299,8 +319,8 @@ impl From<RecordsError> for CliError {
     }
 }
 
-impl From<LedgerError> for CliError {
-    fn from(error: LedgerError) -> Self {
+impl From<&LedgerError> for CliError {
+    fn from(error: &LedgerError) -> Self {
         match error {
             LedgerError::Refused(rejection) => rejection.into(),
             LedgerError::Open(error) => error.into(),
@@ -308,7 +328,7 @@ impl From<LedgerError> for CliError {
             LedgerError::Append(error) => error.into(),
             LedgerError::Clock(error) => error.into(),
             _ => {
-                let mut failure = Self::caused(ExitReason::Failure, error.code(), &error);
+                let mut failure = Self::caused(ExitReason::Failure, error.code(), error);
                 failure.hint = hint_of(error.code()).map(str::to_owned);
                 failure
             }
@@ -316,8 +336,8 @@ impl From<LedgerError> for CliError {
     }
 }
 
-impl From<ClockError> for CliError {
-    fn from(error: ClockError) -> Self {
+impl From<&ClockError> for CliError {
+    fn from(error: &ClockError) -> Self {
         Self::new(ExitReason::Failure, error.code(), error.to_string()).hint(error.hint())
     }
 }

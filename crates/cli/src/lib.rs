@@ -19,12 +19,13 @@ mod enforcement;
 mod error;
 mod exit;
 mod first_release;
+mod log_writer;
 mod output;
 mod overview;
 mod problem;
-mod remembered;
 mod resolve;
 mod session;
+mod state_directory;
 mod statement_file;
 mod style;
 mod upstream;
@@ -109,6 +110,19 @@ fn usage_error(usage: &clap::Error) -> ExitCode {
 
 fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
     let session = &CliSession::new(&args.global)?;
+    if matches!(
+        args.command,
+        CliCommand::Join(_)
+            | CliCommand::Host(_)
+            | CliCommand::Serve(_)
+            | CliCommand::Run(_)
+            | CliCommand::Mcp(_)
+            | CliCommand::Block(_)
+            | CliCommand::Unblock(_)
+            | CliCommand::Override(_)
+    ) {
+        session.expect_online()?;
+    }
     if let Some(exit) = first_release::intercept(session, output)? {
         return Ok(exit);
     }
@@ -133,6 +147,7 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         CliCommand::Check(it) => commands::check::run(&it, session, output),
         CliCommand::Run(args) => enforcement::run::run(&args, session),
         CliCommand::Mcp(args) => enforcement::mcp::run(&args, session),
+        CliCommand::Stop(args) => commands::stop::run(&args, session, output),
         CliCommand::Block(args) => commands::operator::block(&args, session, output),
         CliCommand::Unblock(args) => commands::operator::unblock(&args, session, output),
         CliCommand::Override(args) => commands::operator::set_override(&args, session, output),

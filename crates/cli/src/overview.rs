@@ -7,7 +7,10 @@ use crate::args::CliArgs;
 const GROUPS: [(&str, &str); 7] = [
     ("Get started", "demo key init founding join invite"),
     ("Decide", "status propose vote withdraw submit inventory"),
-    ("Enforce", "check run mcp block unblock artifact receipt"),
+    (
+        "Enforce",
+        "check run mcp stop block unblock artifact receipt",
+    ),
     ("Inspect", "proposal members grants policy evidence log"),
     ("Record usage", "record records"),
     ("Audit", "verify report checkpoint replay diff export"),
@@ -20,7 +23,7 @@ const GROUPS: [(&str, &str); 7] = [
 const DAILY: [(&str, &str); 2] = [
     (
         "Daily work",
-        "status propose vote proposal grants members check run block",
+        "status propose vote proposal grants members check run stop block",
     ),
     ("Get started", "demo key init join serve"),
 ];

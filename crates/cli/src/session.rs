@@ -4,9 +4,10 @@ mod authorization;
 mod copy;
 mod hosting;
 mod ledger;
+mod node;
 mod past;
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::io::{self, BufRead, IsTerminal as _, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use zeroize::Zeroizing;
 use crate::args::GlobalArgs;
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use crate::remembered::LedgerMemory;
+use crate::state_directory::StateDirectory;
 use crate::style::escaped;
 use crate::upstream;
 use althing::keys::KeyStore;
@@ -28,11 +29,10 @@ use althing::ledger::signing::JournaledKey;
 use althing::replay::UncheckedSignatures;
 use althing::storage::{LockTimeout, Upstream};
 use althing::values::time::Timestamp;
-use althing_hosting::{CopyError, CopyStatus};
+use althing_hosting::Node;
 
-pub use hosting::LedgerDesk;
 pub use ledger::{check_intact, each_line};
-pub use past::{PastArgs, StateAsOf};
+pub use past::PastArgs;
 
 /// The surroundings of one command.
 pub struct CliSession {
@@ -42,10 +42,12 @@ pub struct CliSession {
     /// The original of the ledger's directory, where the user named no directory.
     upstream: Option<Arc<dyn Upstream>>,
     is_caught_up: Cell<bool>,
-    /// The outcome of the last look at the host.
-    synced: RefCell<Option<Result<CopyStatus, CopyError>>>,
+    node: OnceCell<Arc<Node>>,
+    has_synced: Cell<bool>,
+    /// What went wrong in the last sync.
+    trouble: RefCell<Option<String>>,
     keys: KeyStore,
-    memory: LedgerMemory,
+    memory: StateDirectory,
     /// True if something could not be remembered.
     is_forgetful: Cell<bool>,
 }
@@ -54,7 +56,7 @@ impl CliSession {
     /// The surroundings that the global options name.
     pub fn new(global: &GlobalArgs) -> Result<Self, CliError> {
         let keys = global.keys.clone().map_or_else(default_key_dir, Ok)?;
-        let memory = LedgerMemory::new(global.state.clone().or_else(default_state_dir));
+        let memory = StateDirectory::new(global.state.clone().or_else(default_state_dir));
         let named = global.ledger.clone();
         let named = named.unwrap_or_else(|| PathBuf::from("./althing-ledger"));
         let is_quiet = global.quiet;
@@ -70,12 +72,17 @@ impl CliSession {
             }
             None => named,
         };
+        if global.offline {
+            althing::storage::forbid_writes(&ledger);
+        }
         Ok(Self {
             global: global.clone(),
             ledger,
             upstream,
             is_caught_up: Cell::new(false),
-            synced: RefCell::default(),
+            node: OnceCell::new(),
+            has_synced: Cell::new(false),
+            trouble: RefCell::default(),
             keys: match &global.journal {
                 Some(dir) => KeyStore::new(keys).with_journal_dir(dir),
                 None => KeyStore::new(keys),
@@ -110,7 +117,7 @@ impl CliSession {
     }
 
     /// Returns what this user last saw of each ledger.
-    pub const fn memory(&self) -> &LedgerMemory {
+    pub const fn memory(&self) -> &StateDirectory {
         &self.memory
     }
 
@@ -131,6 +138,22 @@ impl CliSession {
         match self.global.now {
             None => Ok(()),
             Some(_) => Err(CliError::usage("clock.given", message)),
+        }
+    }
+
+    /// Returns whether the command must contact nobody and change nothing.
+    pub const fn is_offline(&self) -> bool {
+        self.global.offline
+    }
+
+    /// Refuses `--offline` for a command that needs the network or writes.
+    pub fn expect_online(&self) -> Result<(), CliError> {
+        match self.global.offline {
+            true => Err(CliError::usage(
+                "ledger.offline",
+                "this command can't work offline: leave --offline out",
+            )),
+            false => Ok(()),
         }
     }
 

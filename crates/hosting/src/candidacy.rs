@@ -6,9 +6,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::connection::{Connection, HostConnection};
 use crate::discarded::Discarded;
-use crate::replica::Connection;
-use crate::{CopyError, HostConnection, HostError, HttpHost, outbox, place, set_followed_host};
+use crate::error::CopyError;
+use crate::http::HttpHost;
+use crate::{outbox, place};
 use althing::keys::{JournalError, MlDsaVerifier};
 use althing::ledger::clock::system_time;
 use althing::ledger::proofs::{consistency, root_at};
@@ -17,16 +19,26 @@ use althing::ledger::{LedgerError, LedgerView};
 use althing::rules::statement::Statement;
 use althing::rules::statements::{Host, HostChange, HostElection};
 use althing::rules::{Command, decide};
-use althing::storage::{LedgerFiles, files};
+use althing::side_files::{CANDIDACY, ELECTION, SUCCESSION};
+use althing::storage::LedgerFiles;
 use althing::values::label::Label;
 use althing::values::merkle::TreeRoot;
 use althing::{Refusal, State, Timestamp};
 
-/// The file in the ledger's directory.
-const CANDIDACY: &str = "candidacy.json";
+/// The candidate that this member signed for.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Endorsed {
+    pub(crate) url: String,
+    pub(crate) term: u64,
+    pub(crate) size: u64,
+}
 
-/// The file with what the old host has yet to learn.
-const SUCCESSION: &str = "succession.json";
+/// The term of the pending election that this member has signed for. The journal knows it too, but only for one key,
+/// and it has to outlast a key rotation.
+pub(crate) fn promised_term(dir: &Path) -> io::Result<Option<u64>> {
+    let own = Candidacy::of(dir)?.map(|own| own.statement.content().term);
+    Ok(own.max(ELECTION.load::<Endorsed>(dir)?.map(|vote| vote.term)))
+}
 
 /// A change of host that a member asks signatures for, kept beside its copy of the ledger.
 #[derive(Debug)]
@@ -75,7 +87,7 @@ impl Candidacy {
             signatures: [(node, signature)].into(),
             statement: Statement::new(change).map_err(SignError::from)?,
         };
-        keep(dir, &election)?;
+        CANDIDACY.store(dir, &election)?;
         Ok(election)
     }
 
@@ -84,8 +96,7 @@ impl Candidacy {
     /// # Errors
     /// If the file can't be read.
     pub fn of(dir: &Path) -> io::Result<Option<HostElection>> {
-        let text = place::read(dir, CANDIDACY)?;
-        Ok(text.map(|text| serde_json::from_str(&text)).transpose()?)
+        CANDIDACY.load(dir)
     }
 
     /// Adds the good ones of some signatures to those that there are.
@@ -111,7 +122,7 @@ impl Candidacy {
                 election.signatures.insert(member.node, signature.clone());
             }
         }
-        keep(dir, &election)?;
+        CANDIDACY.store(dir, &election)?;
         Ok(Some(election))
     }
 
@@ -148,7 +159,7 @@ impl Candidacy {
     /// # Errors
     /// If the file can't be removed.
     pub fn withdraw(dir: &Path) -> io::Result<()> {
-        files::remove_if_there(&dir.join(CANDIDACY))
+        CANDIDACY.remove(dir)
     }
 
     /// Notes that it was won: the ledger in `dir` is written here from now on, and `old` is to learn of it. Returns what the
@@ -172,9 +183,9 @@ impl Candidacy {
                 election: election.clone(),
                 url: url.to_string(),
             };
-            place::write(dir, SUCCESSION, &serde_json::to_string(&news)?)?;
+            SUCCESSION.store(dir, &news)?;
         }
-        set_followed_host(dir, None)?;
+        place::change_role(dir, None)?;
         Self::withdraw(dir)
     }
 
@@ -193,13 +204,12 @@ impl Candidacy {
         dir: &Path,
         connect: impl FnOnce(&str) -> Result<Connection, CopyError>,
     ) -> Result<(), CopyError> {
-        let Some(text) = place::read(dir, SUCCESSION)? else {
+        let Some(news) = SUCCESSION.load::<Succession>(dir)? else {
             return Ok(());
         };
-        let news: Succession = serde_json::from_str(&text).map_err(io::Error::from)?;
-        let told = connect(&news.url)?.elect(&news.election);
-        if !told.as_ref().is_err_and(HostError::is_transient) {
-            files::remove_if_there(&dir.join(SUCCESSION))?;
+        match connect(&news.url)?.elect(&news.election) {
+            Err(error) if !error.is_refusal() || error.is_login_refused() => {}
+            _ => SUCCESSION.remove(dir)?,
         }
         Ok(())
     }
@@ -211,10 +221,6 @@ impl Candidacy {
 struct Succession {
     election: HostElection,
     url: String,
-}
-
-fn keep(dir: &Path, election: &HostElection) -> io::Result<()> {
-    place::write(dir, CANDIDACY, &serde_json::to_string(election)?)
 }
 
 /// Signs through the journal. The proof that the new host continues what was signed comes from the copy here, or else from

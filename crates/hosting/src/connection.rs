@@ -1,11 +1,19 @@
 //! The questions that members have for whoever writes their ledger.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use crate::RestoredEntries;
+use crate::history::RestoredEntries;
+use crate::peers::{Parcel, PeerRequest, StopFeed, Summary};
 use althing::rules::statements::HostElection;
 use althing::values::merkle::ConsistencyProof;
-use althing::{Checkpoint, Command};
+use althing::{Checkpoint, Command, Digest, NodeId};
+
+/// A connection that threads can share.
+pub type Connection = Arc<dyn HostConnection + Send + Sync>;
+
+/// Connects to an address by other means than HTTP.
+pub type Connector = Arc<dyn Fn(&str) -> Connection + Send + Sync>;
 
 /// The way to a host. Nothing that comes from there is believed.
 pub trait HostConnection {
@@ -49,6 +57,31 @@ pub trait HostConnection {
     /// How many seconds the server's clock was ahead of this machine's in its last reply, if known.
     fn clock_offset(&self) -> Option<i64> {
         None
+    }
+
+    /// Trades pending stops, entries, elections and addresses with a member's server.
+    #[doc(hidden)]
+    fn exchange(&self, _request: &PeerRequest) -> Result<Parcel, HostError> {
+        Err(unsupported())
+    }
+
+    /// Waits until the peer's summary no longer has the tag `seen`. `ticket` is from the last exchange.
+    #[doc(hidden)]
+    fn news(&self, _member: NodeId, _ticket: Digest, _seen: Digest) -> Result<Summary, HostError> {
+        Err(unsupported())
+    }
+
+    /// The complete pending stops. With `seen`, it waits until they no longer have that tag.
+    #[doc(hidden)]
+    fn stops(&self, _seen: Option<Digest>) -> Result<StopFeed, HostError> {
+        Err(unsupported())
+    }
+}
+
+fn unsupported() -> HostError {
+    HostError::Malformed {
+        url: "the server".to_owned(),
+        problem: "it does not exchange stops".to_owned(),
     }
 }
 
@@ -108,6 +141,10 @@ impl HostError {
     /// Returns whether the same request may succeed later: the host was down, busy or misconfigured, and the rules
     /// refused nothing.
     #[must_use]
+    #[deprecated(
+        since = "0.1.1",
+        note = "`Node::submit` keeps a statement unless the rules refuse it"
+    )]
     pub fn is_transient(&self) -> bool {
         const TRANSIENT: [&str; 13] = [
             "access.token-",
@@ -130,8 +167,12 @@ impl HostError {
         }
     }
 
+    /// Returns whether the server read the request and turned it down, as opposed to being out of reach.
+    pub(crate) const fn is_refusal(&self) -> bool {
+        matches!(self, Self::Refused { .. })
+    }
+
     pub(crate) fn is_login_refused(&self) -> bool {
-        let code = self.code();
-        code.starts_with("session.") || code.starts_with("access.")
+        matches!(self.code().split_once('.'), Some(("session" | "access", _)))
     }
 }

@@ -8,29 +8,27 @@ mod diagnose;
 mod evidence;
 mod fetch;
 mod health;
+mod omitted;
 mod resend;
+mod submit;
 mod switch;
 
 use std::cell::Cell;
-use std::io;
 use std::path::{Path, PathBuf};
-use std::slice;
 
+use crate::connection::HostConnection;
+use crate::error::CopyError;
 use crate::heads::LeafCache;
 use crate::outbox::{self, SentStatement};
-use crate::{CopyError, HostConnection};
 use althing::authorization::Installation;
-use althing::chain::line::{Head, Line};
+use althing::chain::line::Head;
 use althing::keys::KeyStore;
-use althing::ledger::proofs::root_at;
 use althing::ledger::signing::JournaledKey;
 use althing::ledger::{LedgerView, LedgerWriter};
 use althing::storage::{FileStore, LedgerFiles, LockTimeout};
-use althing::values::merkle::TreeRoot;
-use althing::{Checkpoint, Command, Entry, LedgerId, Timestamp};
+use althing::{Checkpoint, LedgerId, Timestamp};
 
-pub(crate) use cosign::check_offset;
-pub(crate) use diagnose::replay_after;
+pub(crate) use cosign::{check_not_future, check_offset};
 
 /// A copy of a ledger that another member writes. It takes nothing over that the rules refuse, and gives up nothing that
 /// more than half of the weight has signed.
@@ -73,7 +71,7 @@ pub struct CopyStatus {
 
 /// A sync that fetched and verified everything.
 #[derive(Debug)]
-pub struct Synced {
+pub(crate) struct Synced {
     /// The replica after the sync.
     pub status: CopyStatus,
     /// Why this member did not cosign, or could not deliver its statements.
@@ -82,10 +80,7 @@ pub struct Synced {
 
 impl Synced {
     /// Treats the warning as a failure.
-    ///
-    /// # Errors
-    /// The warning.
-    pub fn strict(self) -> Result<CopyStatus, CopyError> {
+    fn strict(self) -> Result<CopyStatus, CopyError> {
         self.warning.map_or(Ok(self.status), Err)
     }
 }
@@ -149,68 +144,15 @@ impl LedgerCopy {
         if matches!(resent, Ok(true)) {
             synced = self.pull_and_cosign(host, now)?;
         }
-        match resent.and_then(|_| self.reconcile(resend::host_time(&synced.status, now))) {
+        let waiting = self.reconcile(resend::host_time(&synced.status, now), now);
+        if let Ok(waiting) = &waiting {
+            self.check_omitted(waiting, &synced.status);
+        }
+        match resent.and(waiting) {
             Ok(_) => synced.status.missing = outbox::sent(&self.dir)?,
             Err(error) => synced.warning = Some(error),
         }
         Ok(synced)
-    }
-
-    /// Has a statement recorded, and returns the entries that followed from it.
-    ///
-    /// # Errors
-    /// [`CopyError`]; `host.kept` where the host could not be reached, or could not write.
-    pub fn submit(
-        &mut self,
-        host: &dyn HostConnection,
-        command: &Command,
-        now: Timestamp,
-    ) -> Result<(CopyStatus, Vec<Entry>), CopyError> {
-        self.enqueue(slice::from_ref(command), now)?;
-        let numbers = match host.submit(command) {
-            Err(error) if error.is_transient() => return Err(CopyError::Kept(error)),
-            Err(refused) => {
-                outbox::remove(&self.dir, command)?;
-                return Err(refused.into());
-            }
-            Ok(numbers) => numbers,
-        };
-        let status = match self.refresh(host, now) {
-            // The statement stays in the outbox until the replica shows it.
-            Err(CopyError::Host(error)) if error.is_transient() => {
-                return Err(CopyError::Kept(error));
-            }
-            // The statement may have replaced the host's own key. That must not read as a refusal.
-            Err(CopyError::Host(error)) if error.code() == "key.no-member" => {
-                return Err(CopyError::coded(
-                    "host.unsigned",
-                    "the host recorded the statement, but can't sign checkpoints with the key that it has",
-                    "don't sign again. After a key rotation, copy the new key's two files from `machines` in your key \
-                     directory to `machines` in the host's; otherwise start a failover with `althing host stand`",
-                ));
-            }
-            // The vote that removes this member is recorded although nothing can be fetched after it.
-            Err(error) if error.code() == health::REMOVED => self.last_status().ok_or(error)?,
-            synced => synced?.status,
-        };
-        if status.missing.iter().any(|sent| sent.command == *command) {
-            return Err(CopyError::Dropped);
-        }
-        let entries = numbers.into_iter().filter_map(|seq| self.entry(seq));
-        Ok((status, entries.collect()))
-    }
-
-    fn last_status(&self) -> Option<CopyStatus> {
-        Some(CopyStatus {
-            view: self.view.clone()?,
-            checkpoint: crate::known_checkpoint(&self.dir)?,
-            missing: Vec::new(),
-        })
-    }
-
-    fn entry(&self, seq: u64) -> Option<Entry> {
-        let (_, raw) = self.files().find(seq).ok()??;
-        Entry::read(&Line::decode(&raw).ok()?).ok()
     }
 
     pub(crate) fn files(&self) -> LedgerFiles {
@@ -220,12 +162,4 @@ impl LedgerCopy {
     pub(crate) fn local(&self) -> Installation {
         Installation::at(&self.dir)
     }
-}
-
-/// Returns whether the history in `files`, which ends at `view`, starts with `tree`.
-pub(crate) fn contains(view: &LedgerView, files: &LedgerFiles, tree: TreeRoot) -> io::Result<bool> {
-    if tree.size >= view.head.seq {
-        return Ok(view.merkle.tree_root() == tree);
-    }
-    Ok(root_at(files, tree.size)? == tree)
 }

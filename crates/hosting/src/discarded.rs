@@ -8,15 +8,15 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::copy::contains;
-use crate::{CopyError, MachineKey, place};
+use crate::error::CopyError;
+use crate::history::contains;
+use crate::machine_key::MachineKey;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
+use althing::side_files::DISCARDED;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::TreeRoot;
 use althing::{Digest, KeyStore};
-
-const FILE: &str = "discarded.json";
 
 /// Two trees, as their sizes and roots.
 #[derive(Serialize, Deserialize)]
@@ -41,13 +41,13 @@ impl Discarded {
         {
             let accepted = accepted.merkle.tree_root();
             let [signed, accepted] = [signed, accepted].map(|tree| (tree.size, tree.root));
-            place::store(dir, FILE, &Self { signed, accepted })?;
+            DISCARDED.store(dir, &Self { signed, accepted })?;
         }
         Ok(())
     }
 
     pub(crate) fn load(dir: &Path) -> io::Result<Option<Self>> {
-        place::load(dir, FILE)
+        DISCARDED.load(dir)
     }
 
     /// The tree that a candidate has to continue, if this member last signed `signed`.

@@ -8,11 +8,10 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::fate::{self, Fate, RETENTION};
-use crate::place::{self, Lock};
+use crate::place::Lock;
 use althing::rules::statements::id_of;
+use althing::side_files::DROPPED;
 use althing::{Action, Command, ProposalStatus, State, Timestamp};
-
-const DROPPED: &str = "dropped-statements.json";
 
 pub(crate) const BY_FAILOVER: &str = "the host's new history does not include it";
 
@@ -35,46 +34,51 @@ impl DroppedStatement {
     /// Says who signed what, and what happens next.
     #[must_use]
     pub fn describe(&self, state: &State) -> String {
-        let name = |node| state.members.name_of(node);
-        let what = match &self.command {
-            Command::Propose(signed) => {
-                let proposal = signed.content();
-                let (kind, title) = (proposal.action.kind(), &proposal.title);
-                let subject = proposal
-                    .action
-                    .subject()
-                    .map_or_else(String::new, |subject| format!(" {subject}"));
-                format!(
-                    "{}'s proposal \"{title}\" ({kind}{subject})",
-                    name(proposal.proposer)
-                )
-            }
-            Command::Vote(signed) => {
-                let ballot = signed.content();
-                let id = id_of(&ballot.proposal).short();
-                format!(
-                    "{}'s vote on {id} ({})",
-                    name(ballot.voter),
-                    ballot.decision
-                )
-            }
-            Command::Withdraw(signed) => {
-                let id = id_of(&signed.content().proposal).short();
-                format!("{}'s withdrawal of {id}", name(signed.content().proposer))
-            }
-            Command::RotateKey(signed) => {
-                format!("{}'s key rotation", name(signed.content().keys.node))
-            }
-            Command::AnchorRecords(signed) => {
-                format!("{}'s records anchor", name(signed.content().node))
-            }
-            Command::Accuse(found) => format!("the evidence against {}", name(found.node())),
-            Command::ChangeHost(_) | Command::RecordState => "a request to the host".to_owned(),
-        };
+        let what = describe(&self.command, state);
         match &self.lost {
             Some(reason) => format!("{what} was lost and needs a new signature: {reason}"),
             None => format!("{what} is missing from the host's new history and is being resent"),
         }
+    }
+}
+
+/// Says who signed what.
+pub(crate) fn describe(command: &Command, state: &State) -> String {
+    let name = |node| state.members.name_of(node);
+    match command {
+        Command::Propose(signed) => {
+            let proposal = signed.content();
+            let (kind, title) = (proposal.action.kind(), &proposal.title);
+            let subject = proposal
+                .action
+                .subject()
+                .map_or_else(String::new, |subject| format!(" {subject}"));
+            format!(
+                "{}'s proposal \"{title}\" ({kind}{subject})",
+                name(proposal.proposer)
+            )
+        }
+        Command::Vote(signed) => {
+            let ballot = signed.content();
+            let id = id_of(&ballot.proposal).short();
+            format!(
+                "{}'s vote on {id} ({})",
+                name(ballot.voter),
+                ballot.decision
+            )
+        }
+        Command::Withdraw(signed) => {
+            let id = id_of(&signed.content().proposal).short();
+            format!("{}'s withdrawal of {id}", name(signed.content().proposer))
+        }
+        Command::RotateKey(signed) => {
+            format!("{}'s key rotation", name(signed.content().keys.node))
+        }
+        Command::AnchorRecords(signed) => {
+            format!("{}'s records anchor", name(signed.content().node))
+        }
+        Command::Accuse(found) => format!("the evidence against {}", name(found.node())),
+        Command::ChangeHost(_) | Command::RecordState => "a request to the host".to_owned(),
     }
 }
 
@@ -83,14 +87,14 @@ impl DroppedStatement {
 /// # Errors
 /// If the list can't be read.
 pub fn dropped_statements(dir: &Path) -> io::Result<Vec<DroppedStatement>> {
-    Ok(place::load(dir, DROPPED)?.unwrap_or_default())
+    Ok(DROPPED.load(dir)?.unwrap_or_default())
 }
 
 /// Stops reporting the statements that need a new signature, and returns their number.
 ///
 /// # Errors
 /// If the list can't be read or written.
-pub fn dismiss_lost(dir: &Path) -> io::Result<usize> {
+pub(crate) fn dismiss_lost(dir: &Path) -> io::Result<usize> {
     let _lock = Lock::side_files(dir)?;
     let mut all = dropped_statements(dir)?;
     let before = all.len();
@@ -99,15 +103,11 @@ pub fn dismiss_lost(dir: &Path) -> io::Result<usize> {
     Ok(before - all.len())
 }
 
-pub(crate) fn exist(dir: &Path) -> bool {
-    dir.join(DROPPED).exists()
-}
-
 fn keep(dir: &Path, all: &[DroppedStatement]) -> io::Result<()> {
     if all.is_empty() {
-        return place::remove(dir, DROPPED);
+        return DROPPED.remove(dir);
     }
-    place::store(dir, DROPPED, &all)
+    DROPPED.store(dir, all)
 }
 
 fn add(dir: &Path, new: impl IntoIterator<Item = DroppedStatement>) -> io::Result<()> {
@@ -186,6 +186,7 @@ pub(crate) fn reconcile(dir: &Path, state: &State, now: Timestamp) -> io::Result
                 queue.push(dropped.command.clone());
                 return true;
             }
+            Fate::Deferred => return true,
             Fate::Missing => "the vote has closed".to_owned(),
             Fate::Lost(reason) => reason,
         };

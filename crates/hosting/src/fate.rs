@@ -16,6 +16,8 @@ pub(crate) enum Fate {
     Recorded,
     /// It could still be recorded.
     Awaited,
+    /// Evidence against a member who has used up today's statements (CON-16). It is recorded tomorrow.
+    Deferred,
     /// A ballot that was sent in time, for a vote that closed without it.
     Missing,
     /// It will not be recorded, for this reason.
@@ -57,6 +59,7 @@ pub(crate) fn of(
         Ok(None) => Fate::Recorded,
         Ok(Some(_)) | Err(Refusal::FromTheFuture { .. }) => Fate::Awaited,
         Err(Refusal::UnknownProposal) if is_queued() => Fate::Awaited,
+        Err(Refusal::BudgetSpent { .. }) if matches!(command, Command::Accuse(_)) => Fate::Deferred,
         Err(Refusal::VoteOver) if was_in_time() => Fate::Missing,
         Err(refusal) => Fate::Lost(refusal.to_string()),
     }
@@ -129,7 +132,7 @@ pub(crate) fn is_replaced(earlier: &Command, later: &Command) -> bool {
     }
 }
 
-const fn stops(action: &Action) -> bool {
+pub(crate) const fn stops(action: &Action) -> bool {
     action.revokes().is_some() || matches!(action, Action::EmergencyFreeze { .. })
 }
 
@@ -151,9 +154,11 @@ pub(crate) fn stops_first(queue: &mut [Command], state: &State) {
         .map(|open| open.hash)
         .collect();
     queue.sort_by_key(|command| match command {
-        Command::Vote(ballot) if others.contains(&ballot.content().proposal) => 1,
+        // The accused could otherwise use up another day's statements first.
+        Command::Accuse(_) => 0,
+        Command::Vote(ballot) if others.contains(&ballot.content().proposal) => 2,
         // It would invalidate the signatures of everything after it.
-        Command::RotateKey(_) => 2,
-        _ => 0,
+        Command::RotateKey(_) => 3,
+        _ => 1,
     });
 }

@@ -1,18 +1,21 @@
 //! Following a host in the background.
 
+mod relay;
+
 use std::path::Path;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
-use std::{fmt, io, slice, thread};
+use std::{fmt, slice, thread};
 
 use zeroize::Zeroizing;
 
-use crate::node::{Node, NodeError};
-use crate::replica::{Replica, Settings};
-use crate::{CopyError, HostError, dropped_statements, followed_host};
-use althing::authorization::Role;
-use althing::ledger::LedgerOptions;
+use crate::connection::HostError;
+use crate::dropped::dropped_statements;
+use crate::error::CopyError;
+use crate::node::{Node, NodeBuilder, NodeError};
+use crate::place::followed_host;
+use althing::authorization::{Installation, Role};
 use althing::values::time::Seconds;
 use althing::{Command, Entry, KeyStore, Ledger, LedgerId};
 
@@ -25,7 +28,8 @@ const MIN_HEARTBEAT: Duration = Duration::from_millis(200);
 /// The pause after a failure, and between a host's steps.
 const RETRY: Duration = Duration::from_millis(500);
 
-/// A replica that a background thread keeps up to date until this value is dropped.
+/// Keeps a [`Node`] up to date and in touch with its peers, until this value is dropped. [`Node::follow`] starts one,
+/// and so does the builder here.
 ///
 /// ```no_run
 /// use althing::{Context, GrantKind};
@@ -42,12 +46,14 @@ const RETRY: Duration = Duration::from_millis(500);
 pub struct Follower {
     node: Arc<Node>,
     _stop: Sender<()>,
+    _is_wanted: Arc<()>,
 }
 
 /// The options of a [`Follower`].
 #[must_use]
 pub struct FollowerBuilder {
-    settings: Settings,
+    dir: std::path::PathBuf,
+    keys: Option<KeyStore>,
     host: Option<String>,
     token: Option<Zeroizing<String>>,
     group: Option<LedgerId>,
@@ -58,12 +64,19 @@ impl Follower {
     /// Prepares to follow into the directory `dir`, which need not exist.
     pub fn builder(dir: impl AsRef<Path>) -> FollowerBuilder {
         FollowerBuilder {
-            settings: Settings::new(dir.as_ref(), None),
+            dir: dir.as_ref().to_owned(),
+            keys: None,
             host: None,
             token: None,
             group: None,
             ledger: None,
         }
+    }
+
+    /// The node that is kept up to date.
+    #[must_use]
+    pub const fn node(&self) -> &Arc<Node> {
+        &self.node
     }
 
     /// The replica, for checks and subscriptions. Its health shows whether following works.
@@ -77,7 +90,9 @@ impl Follower {
     /// # Errors
     /// [`CopyError::Kept`] if the host can't take it now: it is stored and sent later. Otherwise the host's refusal.
     pub fn submit(&self, command: &Command) -> Result<Vec<Entry>, CopyError> {
-        Ok(self.node.forward(slice::from_ref(command))?.concat())
+        self.node
+            .submit(slice::from_ref(command))
+            .map_err(NodeError::into_copy_error)
     }
 }
 
@@ -96,7 +111,7 @@ impl FollowerBuilder {
 
     /// A member's keys, to log in and cosign with.
     pub fn keys(mut self, keys: KeyStore) -> Self {
-        self.settings.keys = Some(keys);
+        self.keys = Some(keys);
         self
     }
 
@@ -118,59 +133,91 @@ impl FollowerBuilder {
     /// If the directory can't be used or holds another group's ledger, or if the first join fails. An existing
     /// replica starts even while its host is down.
     pub fn start(self) -> Result<Follower, CopyError> {
-        let dir = self.settings.dir.clone();
-        let mut replica = Replica::new(self.settings);
-        replica.copy.group = self.group;
-        if let Some(view) = self.ledger.as_ref().and_then(Ledger::last_view) {
-            replica = replica.starting_at(&view);
-        }
-        let now = self
-            .ledger
-            .as_ref()
-            .map_or_else(althing::ledger::clock::system_time, Ledger::now);
-        let (followed, existing) = (followed_host(&dir)?, replica.copy.existing()?);
-        replica
-            .copy
-            .check_group(existing.as_ref().map(|view| view.state.ledger))?;
-        if self.host.is_some() && existing.is_some() && replica.copy.local().role() == Role::Host {
-            let detail = format!("{} is a host's own ledger", dir.display());
+        self.open()
+            .and_then(|node| node.follow())
+            .map_err(NodeError::into_copy_error)
+    }
+
+    fn open(&self) -> Result<Arc<Node>, NodeError> {
+        let (followed, token) = (
+            followed_host(&self.dir)?,
+            self.token.as_ref().map(|token| token.as_str()),
+        );
+        let exists = althing::storage::LedgerReader::open(&self.dir).is_ok();
+        if self.host.is_some() && exists && Installation::at(&self.dir).role() == Role::Host {
+            // Another group's ledger is the more useful error.
+            self.builder().open()?;
+            let detail = format!("{} is a host's own ledger", self.dir.display());
             return Err(CopyError::coded(
                 "replica.is-host",
                 detail,
                 "follow into another directory",
-            ));
+            )
+            .into());
         }
-        let token = self.token.as_ref().map(|token| token.as_str());
-        match (self.host.or_else(|| followed.clone()), followed) {
-            (Some(url), Some(followed)) if existing.is_some() => {
+        match (self.host.as_ref().or(followed.as_ref()), &followed) {
+            (Some(url), Some(followed)) if exists => {
                 if url == followed {
-                    replica.settings.store_token(&url, token)?;
+                    self.builder().settings.store_token(url, token)?;
+                } else if let Ok(joined) = self.builder().join(url, token) {
+                    return Ok(joined);
                 }
                 // After a failover the configured address may be the old host's; the directory knows better.
-                let has_joined = url != followed && replica.join(&url, token, false, now).is_ok();
-                if !has_joined && self.ledger.is_none() {
+                let node = self.builder().open()?;
+                if self.ledger.is_none() {
                     // The ledger's health reports a failure, and the thread retries.
-                    let _ = replica.sync(now);
+                    let _ = node.sync();
                 }
+                Ok(node)
             }
-            (Some(url), _) => drop(replica.join(&url, token, false, now)?),
-            (None, _) => {}
+            (Some(url), _) => self.builder().join(url, token),
+            (None, _) => self.builder().open(),
         }
-        let ledger = match self.ledger {
-            Some(ledger) => ledger,
-            None => Ledger::from_view(&dir, replica.copy.current()?, LedgerOptions::default()),
-        };
-        Ok(spawn(Arc::new(Node::following(ledger, replica)), |_| {})?)
+    }
+
+    fn builder(&self) -> NodeBuilder {
+        let mut builder = Node::builder(&self.dir).group(self.group);
+        (builder.settings.keys, builder.ledger) = (self.keys.clone(), self.ledger.clone());
+        builder
     }
 }
 
-/// Runs a node's steps on a thread. `warn` hears of each problem once, when it appears.
-pub fn spawn(node: Arc<Node>, warn: impl Fn(&str) + Send + 'static) -> io::Result<Follower> {
-    let ((stop, stopped), weak) = (channel(), Arc::downgrade(&node));
-    thread::Builder::new()
-        .name("follower".into())
-        .spawn(move || run(&weak, &stopped, &warn))?;
-    Ok(Follower { node, _stop: stop })
+impl Node {
+    /// Keeps this node up to date in the background, until the result is dropped.
+    ///
+    /// # Errors
+    /// If no thread can be started.
+    pub fn follow(self: &Arc<Self>) -> Result<Follower, NodeError> {
+        self.follow_with(|_| {})
+    }
+
+    /// As [`follow`](Self::follow). `warn` hears of each problem once, when it appears.
+    #[doc(hidden)]
+    pub fn follow_with(
+        self: &Arc<Self>,
+        warn: impl Fn(&str) + Send + 'static,
+    ) -> Result<Follower, NodeError> {
+        let ((stop, stopped), is_wanted) = (channel(), Arc::new(()));
+        if !self.is_offline() {
+            self.follow_database()?;
+            let (node, same, wanted) = (
+                Arc::downgrade(self),
+                Arc::downgrade(self),
+                Arc::downgrade(&is_wanted),
+            );
+            thread::Builder::new()
+                .name("follower".into())
+                .spawn(move || run(&node, &stopped, &warn))?;
+            thread::Builder::new()
+                .name("relay".into())
+                .spawn(move || relay::run(same, || wanted.strong_count() == 0))?;
+        }
+        Ok(Follower {
+            node: Arc::clone(self),
+            _stop: stop,
+            _is_wanted: is_wanted,
+        })
+    }
 }
 
 fn run(node: &Weak<Node>, stopped: &Receiver<()>, warn: &dyn Fn(&str)) {
@@ -214,13 +261,17 @@ fn run(node: &Weak<Node>, stopped: &Receiver<()>, warn: &dyn Fn(&str)) {
 fn problems(node: &Node, outcome: &Result<Option<CopyError>, NodeError>) -> Vec<String> {
     let mut problems = match outcome {
         Ok(warning) => warning.iter().map(ToString::to_string).collect(),
-        Err(NodeError::Refused {
-            detail,
-            hint: Some(hint),
-            ..
-        }) => vec![format!("{detail}: {hint}")],
-        Err(error) => vec![error.to_string()],
+        Err(error) => vec![
+            error
+                .hint()
+                .map_or_else(|| error.to_string(), |hint| format!("{error}: {hint}")),
+        ],
     };
+    problems.extend(
+        node.pin()
+            .err()
+            .map(|error| format!("the ledger's head can't be pinned: {error}")),
+    );
     if let (Some(view), Ok(dropped)) = (node.ledger().last_view(), dropped_statements(node.dir())) {
         problems.extend(dropped.iter().map(|dropped| dropped.describe(&view.state)));
     }

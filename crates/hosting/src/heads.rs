@@ -13,6 +13,7 @@ use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::{JournaledKey, SignError};
 use althing::rules::tree_head::{Cosignature, TreeHead};
+use althing::side_files::CHECKPOINT;
 use althing::storage::LedgerFiles;
 use althing::{Checkpoint, State, Timestamp};
 
@@ -94,9 +95,7 @@ impl SignedHeads {
         let signatures = checkpoint.note().signatures().len();
         let summary = Some((*checkpoint.head(), signatures, seconds(now) / 60));
         // If it can't be stored, members sign it once more.
-        if self.stored != summary
-            && place::write(&self.dir, place::CHECKPOINT, &checkpoint.to_string()).is_ok()
-        {
+        if self.stored != summary && CHECKPOINT.write(&self.dir, &checkpoint.to_string()).is_ok() {
             self.stored = summary;
         }
         self.last = Some(checkpoint.clone());
@@ -138,6 +137,7 @@ pub(crate) fn sign_head(
 ///
 /// # Errors
 /// [`SignError`] where the head is of no tree.
+#[deprecated(since = "0.1.1", note = "`Node` merges checkpoints when it syncs")]
 pub fn merged(
     head: &TreeHead,
     checkpoints: &[Checkpoint],
@@ -146,7 +146,7 @@ pub fn merged(
     merge(head, None, checkpoints, state, Timestamp::MAX)
 }
 
-/// As [`merged`], without checking the signatures in `verified` again. A signature from the future never displaces
+/// Keeps each member's last good signature, without checking those in `verified` again. A signature from the future never displaces
 /// another, or it would stay the latest long after the clock was corrected.
 pub(crate) fn merge(
     head: &TreeHead,

@@ -9,17 +9,20 @@ use serde_json::json;
 use ureq::{Agent, RequestBuilder};
 use zeroize::Zeroizing;
 
+use crate::connection::{HostConnection, HostError};
+use crate::history::RestoredEntries;
 use crate::login::{self, HostLogin};
+use crate::peers::{self, Parcel, PeerRequest, StopFeed, Summary};
 use crate::time::seconds;
-use crate::transport::{CONNECT, PATIENCE, connect};
-use crate::{HostConnection, HostError, RestoredEntries, keyring, lock};
+use crate::transport::{self, CONNECT, PATIENCE, connect};
+use crate::{keyring, lock};
 use althing::keys::{KeyStore, SigningKey};
 use althing::ledger::clock::system_time;
 use althing::rules::statement::Statement;
 use althing::rules::statements::HostElection;
 use althing::values::digest::Digest;
 use althing::values::merkle::ConsistencyProof;
-use althing::{Checkpoint, Command, Timestamp};
+use althing::{Checkpoint, Command, NodeId, Timestamp};
 
 /// The most bytes of an answer: the longest batch, and more.
 const MAX_BYTES: u64 = 80 << 20;
@@ -36,6 +39,8 @@ pub struct HttpHost {
     pub(crate) read_token: Option<Zeroizing<String>>,
     /// The longest silence. A transfer that makes progress may take any time.
     pub(crate) timeout: Duration,
+    /// True for a peer, whose replies are limited in size and in total time.
+    is_peer: bool,
     session: Mutex<Option<Zeroizing<String>>>,
     clock_offset: Mutex<Option<i64>>,
 }
@@ -61,9 +66,28 @@ impl HttpHost {
     /// [`HostError::Address`] for anything but HTTPS, or HTTP on this machine.
     pub fn new(url: &str, keys: Vec<SigningKey>) -> Result<Self, HostError> {
         let (agent, uri) = connect(url)?;
-        let authority = uri.authority().map(|it| it.as_str().to_owned());
+        Ok(Self::with_agent(url, agent, &uri, keys))
+    }
+
+    /// A connection to an address that a member announced. It carries no token and never logs in.
+    pub(crate) fn peer(
+        url: &str,
+        allows_private: bool,
+        timeout: Duration,
+    ) -> Result<Self, HostError> {
+        let (agent, uri) = transport::connect_to_peer(url, allows_private)?;
         Ok(Self {
+            is_peer: true,
+            timeout,
+            ..Self::with_agent(url, agent, &uri, Vec::new())
+        })
+    }
+
+    fn with_agent(url: &str, agent: Agent, uri: &ureq::http::Uri, keys: Vec<SigningKey>) -> Self {
+        let authority = uri.authority().map(|it| it.as_str().to_owned());
+        Self {
             agent,
+            is_peer: false,
             url: url.trim_end_matches('/').to_owned(),
             audience: authority.unwrap_or_default(),
             keys,
@@ -72,7 +96,7 @@ impl HttpHost {
             timeout: PATIENCE,
             session: Mutex::default(),
             clock_offset: Mutex::default(),
-        })
+        }
     }
 
     fn ask(&self, path: &str, body: Option<&str>, wait: Duration) -> Result<Vec<u8>, HostError> {
@@ -152,7 +176,11 @@ impl HttpHost {
         let body = response
             .body_mut()
             .with_config()
-            .limit(MAX_BYTES)
+            .limit(if self.is_peer {
+                peers::MAX_BYTES as u64
+            } else {
+                MAX_BYTES
+            })
             .read_to_vec();
         Ok(Answer {
             status,
@@ -167,6 +195,7 @@ impl HttpHost {
         let connect = Some(self.timeout.min(CONNECT));
         request
             .config()
+            .timeout_global(self.is_peer.then(|| wait.saturating_add(self.timeout)))
             .timeout_resolve(connect)
             .timeout_connect(connect)
             .timeout_per_write(Some(self.timeout))
@@ -324,6 +353,34 @@ impl HostConnection for HttpHost {
 
     fn clock_offset(&self) -> Option<i64> {
         *lock(&self.clock_offset)
+    }
+
+    fn exchange(&self, request: &PeerRequest) -> Result<Parcel, HostError> {
+        self.read(&self.ask(
+            "/v1/peers/exchange",
+            Some(&self.text(request)?),
+            Duration::ZERO,
+        )?)
+    }
+
+    fn news(&self, member: NodeId, ticket: Digest, seen: Digest) -> Result<Summary, HostError> {
+        let wait = peers::LONG_POLL;
+        let path = format!(
+            "/v1/peers/news?member={member}&ticket={ticket}&seen={seen}&wait={}",
+            wait.as_secs()
+        );
+        self.read(&self.ask(&path, None, wait)?)
+    }
+
+    fn stops(&self, seen: Option<Digest>) -> Result<StopFeed, HostError> {
+        let wait = seen.map_or(Duration::ZERO, |_| peers::LONG_POLL);
+        let poll = seen.map(|seen| format!("&seen={seen}&wait={}", wait.as_secs()));
+        let path = format!(
+            "/v1/stops?version={}{}",
+            peers::VERSION,
+            poll.unwrap_or_default()
+        );
+        self.read(&self.ask(&path, None, wait)?)
     }
 }
 

@@ -1,7 +1,8 @@
 //! Finding this member's current keys. They are looked up again when the ledger names another one, so that a running
 //! process survives a key rotation.
 
-use crate::{CopyError, MachineKey};
+use crate::error::CopyError;
+use crate::machine_key::MachineKey;
 use althing::keys::{KeyStore, SigningKey, StoredSecret};
 use althing::ledger::signing::JournaledKey;
 use althing::{PublicKey, State};

@@ -1,8 +1,10 @@
-//! Replication: one member, the host, writes the ledger, and everyone else verifies a replica of it.
+//! An Althing installation: one member, the host, writes the ledger, and everyone else verifies a replica of it.
 //!
-//! A [`Follower`] keeps a replica up to date in the background. It is built from parts that work with any
-//! [`HostConnection`]: the host signs checkpoints ([`SignedHeads`]), a [`LedgerCopy`] fetches, verifies and cosigns, and
-//! more than half of the weight can elect another host ([`Candidacy`]).
+//! [`Node`] is the way to open an installation, ask it, write to it and follow its events, whatever its role. It applies
+//! every safeguard: pinned heads, the host's clock and restore guards, the outbox, pending stops and peers. A
+//! [`Follower`] keeps a node up to date in the background.
+//!
+//! The other types are the parts of replication, for programs that bring their own [`HostConnection`].
 
 #![allow(
     clippy::disallowed_methods,
@@ -16,21 +18,24 @@ mod copy;
 mod discarded;
 mod dropped;
 mod error;
-mod failover;
 mod fate;
 mod follower;
 mod heads;
+mod history;
 mod http;
+mod installation;
 mod keyring;
 mod login;
 mod machine_key;
 mod node;
 mod outbox;
+mod peers;
 mod place;
 mod published;
 mod replica;
 mod restore;
 mod service_client;
+mod stops;
 mod time;
 mod transport;
 mod witness;
@@ -43,27 +48,31 @@ pub use copy::{CopyStatus, LedgerCopy};
 pub use dropped::{DroppedStatement, dropped_statements};
 pub use error::CopyError;
 pub use follower::{Follower, FollowerBuilder};
-pub use heads::{SignedHeads, merged};
+pub use heads::SignedHeads;
+#[allow(deprecated, reason = "released")]
+pub use heads::merged;
+pub use history::RestoredEntries;
 pub use http::HttpHost;
 pub use login::HostLogin;
 pub use machine_key::MachineKey;
+pub use node::{Declined, Node, NodeBuilder, NodeError, SyncReport};
 pub use outbox::{SentStatement, sent};
-pub use place::{followed_host, known_checkpoint, set_followed_host, vouched_until};
+pub use place::{followed_host, known_checkpoint};
+#[allow(deprecated, reason = "released")]
+pub use place::{set_followed_host, vouched_until};
 pub use published::compare_published;
-pub use restore::RestoredEntries;
 pub use service_client::ServiceClient;
 pub use transport::HttpReceiver;
 
 /// Shared with Althing's own server and CLI. Not part of the stable API.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::copy::Synced;
-    pub use crate::dropped::dismiss_lost;
-    pub use crate::follower::spawn;
-    pub use crate::node::{
-        Node, NodeError, check_history, check_journal, confirm_time, has_hosted,
-    };
-    pub use crate::replica::{Connection, Connector, Replica, Settings};
+    pub use crate::connection::{Connection, Connector};
+    pub use crate::installation::admit::Reason;
+    pub use crate::installation::roster::ReplicaId;
+    pub use crate::node::{Election, JoinOptions, NodeReport, Reach, Serving, SyncOptions};
+    pub use crate::peers::{Parcel, PeerRequest, StopFeed, Summary};
+    pub use crate::stops::{StopProgress, StopState, open_stop};
 }
 
 /// A panic can't leave these values inconsistent: they are caches of what is on disk.

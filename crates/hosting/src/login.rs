@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::HostError;
+use crate::connection::HostError;
 use crate::time::{from_seconds, seconds};
 use althing::rules::statement::StatementContent;
 use althing::{PublicKey, Timestamp};

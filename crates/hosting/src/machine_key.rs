@@ -1,6 +1,6 @@
 //! The key that signs heads for a member, where it is stored.
 
-use crate::CopyError;
+use crate::error::CopyError;
 use althing::keys::{KeyStore, KeyStoreError, StoredKey, StoredSecret};
 use althing::ledger::signing::JournaledKey;
 use althing::{PublicKey, State};

@@ -7,14 +7,10 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::place::{self, Lock};
+use crate::place::Lock;
 use crate::{dropped, fate};
+use althing::side_files::{OUTBOX, OUTBOX_TERM as TERM};
 use althing::{Command, Timestamp};
-
-const OUTBOX: &str = "outbox.json";
-
-/// The term in which the outbox was filled. It has its own file because old versions reject unknown fields.
-const TERM: &str = "outbox-term.json";
 
 /// A statement that was sent to the host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,13 +27,29 @@ pub struct SentStatement {
 /// # Errors
 /// If they can't be read.
 pub fn sent(dir: &Path) -> io::Result<Vec<SentStatement>> {
-    let text = place::read(dir, OUTBOX)?;
-    let sent = text.map(|text| serde_json::from_str(&text));
-    Ok(sent.transpose()?.unwrap_or_default())
+    Ok(OUTBOX.load(dir)?.unwrap_or_default())
 }
 
 pub(crate) fn keep(dir: &Path, sent: &[SentStatement]) -> io::Result<()> {
-    place::write(dir, OUTBOX, &serde_json::to_string(sent)?)
+    OUTBOX.store(dir, sent)
+}
+
+/// Makes statements durable before they are sent, or until they can be recorded.
+pub(crate) fn add(dir: &Path, commands: &[Command], term: u64, now: Timestamp) -> io::Result<()> {
+    let _lock = Lock::side_files(dir)?;
+    let mut sent = in_term(dir, term, now)?;
+    for command in commands {
+        if sent.iter().any(|earlier| earlier.command == *command) {
+            continue;
+        }
+        sent.retain(|earlier| !fate::is_replaced(&earlier.command, command));
+        sent.push(SentStatement {
+            command: command.clone(),
+            sent_at: now,
+        });
+    }
+    set_term(dir, term)?;
+    keep(dir, &sent)
 }
 
 pub(crate) fn remove(dir: &Path, command: &Command) -> io::Result<()> {
@@ -49,25 +61,25 @@ pub(crate) fn remove(dir: &Path, command: &Command) -> io::Result<()> {
 
 /// Notes the term of an outbox that an earlier version filled.
 pub(crate) fn migrate(dir: &Path, term: u64) -> io::Result<()> {
-    if dir.join(TERM).exists() || !dir.join(OUTBOX).exists() {
+    if TERM.exists(dir) || !OUTBOX.exists(dir) {
         return Ok(());
     }
     let _lock = Lock::side_files(dir)?;
     set_term(dir, term)
 }
 
-pub(crate) fn set_term(dir: &Path, term: u64) -> io::Result<()> {
-    if place::load(dir, TERM)? == Some(term) {
+fn set_term(dir: &Path, term: u64) -> io::Result<()> {
+    if TERM.load(dir)? == Some(term) {
         return Ok(());
     }
-    place::store(dir, TERM, &term)
+    TERM.store(dir, &term)
 }
 
 /// The outbox, without what needs a new signature after a failover. The old host may have recorded any of it. The
 /// caller holds the lock.
 pub(crate) fn in_term(dir: &Path, term: u64, now: Timestamp) -> io::Result<Vec<SentStatement>> {
     let all = sent(dir)?;
-    if all.is_empty() || place::load(dir, TERM)?.unwrap_or(term) == term {
+    if all.is_empty() || TERM.load(dir)?.unwrap_or(term) == term {
         return Ok(all);
     }
     let (kept, lost): (Vec<_>, Vec<_>) = all

@@ -2,7 +2,9 @@
 
 use std::thread;
 
-use crate::{CopyError, HttpHost, LedgerCopy};
+use crate::copy::LedgerCopy;
+use crate::error::CopyError;
+use crate::http::HttpHost;
 use althing::keys::MlDsaVerifier;
 use althing::rules::record::HeadSigner;
 use althing::{Checkpoint, State};

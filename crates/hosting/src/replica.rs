@@ -1,5 +1,7 @@
 //! A replica together with the choice of server to follow.
 
+mod failover;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,26 +9,20 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use crate::copy::{Synced, check_offset};
+use crate::candidacy::Candidacy;
+use crate::connection::{Connection, Connector, HostError};
+use crate::copy::{LedgerCopy, Synced};
 use crate::discarded::Discarded;
-use crate::time::{from_seconds, seconds};
+use crate::error::CopyError;
+use crate::http::HttpHost;
+use crate::machine_key::MachineKey;
+use crate::peers::Book;
+use crate::place::{change_role, followed_host, is_same_url};
 use crate::transport::PATIENCE;
-use crate::{
-    Candidacy, CopyError, HostConnection, HostError, HttpHost, LedgerCopy, MachineKey, failover,
-    followed_host, place, set_followed_host,
-};
 use althing::authorization::Fault;
-use althing::ledger::LedgerView;
+use althing::side_files::{ELECTION, HOST_TOKEN};
 use althing::storage::LockTimeout;
-use althing::{Command, Entry, KeyStore, Timestamp};
-
-const TOKEN: &str = "host-token.json";
-
-/// A connection that threads can share.
-pub type Connection = Arc<dyn HostConnection + Send + Sync>;
-
-/// Connects to an address by other means than HTTP.
-pub type Connector = Arc<dyn Fn(&str) -> Connection + Send + Sync>;
+use althing::{KeyStore, Timestamp};
 
 /// A read token is sent only to the server that issued it.
 #[derive(Serialize, Deserialize)]
@@ -37,7 +33,7 @@ struct StoredToken<T> {
 
 /// Where an installation keeps its ledger and keys, and how it reaches others.
 #[derive(Clone)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// The ledger directory.
     pub dir: PathBuf,
     /// The member's keys; none for an auditor.
@@ -52,8 +48,7 @@ pub struct Settings {
 
 impl Settings {
     /// The defaults for the ledger in `dir`.
-    #[must_use]
-    pub fn new(dir: &Path, keys: Option<KeyStore>) -> Self {
+    pub(crate) fn new(dir: &Path, keys: Option<KeyStore>) -> Self {
         Self {
             dir: dir.to_owned(),
             keys,
@@ -63,13 +58,33 @@ impl Settings {
         }
     }
 
+    /// The same settings for a request that must not take long.
+    pub(crate) fn within(&self, timeout: Duration) -> Self {
+        Self {
+            timeout,
+            ..self.clone()
+        }
+    }
+
+    /// Connects to an address that a member announced.
+    pub(crate) fn connect_to_peer(
+        &self,
+        url: &str,
+        allows_private: bool,
+    ) -> Result<Connection, HostError> {
+        match &self.connector {
+            Some(connector) => Ok(connector(url)),
+            None => Ok(Arc::new(HttpHost::peer(url, allows_private, self.timeout)?)),
+        }
+    }
+
     /// Connects with the stored read token, if it is for this address.
-    pub fn connect(&self, url: &str) -> Result<Connection, CopyError> {
+    pub(crate) fn connect(&self, url: &str) -> Result<Connection, CopyError> {
         self.connect_with(url, self.token_for(url)?)
     }
 
-    fn token_for(&self, url: &str) -> Result<Option<Zeroizing<String>>, CopyError> {
-        let Some(stored) = place::load::<StoredToken<String>>(&self.dir, TOKEN)? else {
+    pub(crate) fn token_for(&self, url: &str) -> Result<Option<Zeroizing<String>>, CopyError> {
+        let Some(stored) = HOST_TOKEN.load::<StoredToken<String>>(&self.dir)? else {
             return Ok(None);
         };
         let token = Zeroizing::new(stored.token);
@@ -85,7 +100,7 @@ impl Settings {
                 .flatten()
                 .is_none_or(|stored| *stored != token)
             {
-                place::store(&self.dir, TOKEN, &StoredToken { url, token })?;
+                HOST_TOKEN.store(&self.dir, &StoredToken { url, token })?;
             }
         }
         Ok(())
@@ -105,12 +120,8 @@ impl Settings {
     }
 }
 
-pub(crate) fn is_same_url(one: &str, other: &str) -> bool {
-    one.trim_end_matches('/') == other.trim_end_matches('/')
-}
-
 /// A replica that reads the address to follow from its directory for every sync, so that it notices a new host.
-pub struct Replica {
+pub(crate) struct Replica {
     pub(crate) settings: Settings,
     /// The local ledger.
     pub copy: LedgerCopy,
@@ -120,8 +131,7 @@ pub struct Replica {
 
 impl Replica {
     /// The replica that `settings` describe, which need not exist yet.
-    #[must_use]
-    pub fn new(settings: Settings) -> Self {
+    pub(crate) fn new(settings: Settings) -> Self {
         let mut copy = LedgerCopy::new(&settings.dir, None, settings.wait);
         copy.keys.clone_from(&settings.keys);
         Self {
@@ -131,17 +141,9 @@ impl Replica {
         }
     }
 
-    /// Continues from a view that is verified already.
-    #[must_use]
-    pub fn starting_at(mut self, view: &LedgerView) -> Self {
-        self.copy.view = Some(view.clone());
-        self
-    }
-
-    /// Returns whether it has replaced the local history with a verified other one.
-    #[must_use]
-    pub const fn has_switched(&self) -> bool {
-        self.copy.has_switched
+    /// Makes the next request connect again, which reads the token and the trusted certificates again.
+    pub(crate) fn disconnect(&mut self) {
+        self.connection = None;
     }
 
     pub(crate) fn followed(&mut self) -> Result<(String, Connection), CopyError> {
@@ -161,7 +163,7 @@ impl Replica {
 
     /// Follows the server at `url` from now on. With `discard_history`, its history replaces the local one even if it
     /// lacks signed entries.
-    pub fn join(
+    pub(crate) fn join(
         &mut self,
         url: &str,
         token: Option<&str>,
@@ -180,11 +182,13 @@ impl Replica {
         let synced = self.copy.exchange(host.as_ref(), now);
         self.copy.discards_history = false;
         // A wrong address says nothing about the server that this replica still follows.
-        let synced = self.copy.report_health(Ok(synced?), host.clock_offset())?;
+        let synced = synced?;
+        Book::forget_upstream(&dir, url)?;
+        let synced = self.copy.report_health(Ok(synced), host.clock_offset())?;
         self.settings.store_token(url, token)?;
-        set_followed_host(&dir, Some(url))?;
+        change_role(&dir, Some(url))?;
         Candidacy::withdraw(&dir)?;
-        failover::forget_vote(&dir)?;
+        ELECTION.remove(&dir)?;
         local.clear(Fault::Removed);
         if discard_history {
             for fault in [
@@ -204,7 +208,7 @@ impl Replica {
     }
 
     /// Syncs with the followed server, and moves on to a new host as soon as the ledger proves its election.
-    pub fn sync(&mut self, now: Timestamp) -> Result<Synced, CopyError> {
+    pub(crate) fn sync(&mut self, now: Timestamp) -> Result<Synced, CopyError> {
         let before = self.copy.existing()?.map(|view| view.state);
         let (url, host) = match self.followed() {
             Ok(followed) => followed,
@@ -212,8 +216,7 @@ impl Replica {
         };
         let mut synced = self.copy.refresh(host.as_ref(), now);
         if synced.is_err() {
-            // A new connection reads the token and the trusted certificates again.
-            self.connection = None;
+            self.disconnect();
         }
         let Some(before) = before else {
             return synced;
@@ -235,7 +238,7 @@ impl Replica {
             && !self.has_host_key(&state)
             && followed_host(&self.settings.dir)?.is_some_and(|current| current == url)
         {
-            set_followed_host(&self.settings.dir, Some(new.as_str()))?;
+            change_role(&self.settings.dir, Some(new.as_str()))?;
         }
         synced
     }
@@ -247,44 +250,6 @@ impl Replica {
 
     pub(crate) fn has_host_key(&self, state: &althing::State) -> bool {
         self.host_key(state).is_some()
-    }
-
-    /// Has the host record a command. Returns the ledger afterwards, and the entries that followed.
-    pub fn submit(
-        &mut self,
-        command: &Command,
-        now: Timestamp,
-    ) -> Result<(LedgerView, Vec<Entry>), CopyError> {
-        let (_, host) = self.followed()?;
-        if matches!(command, Command::RecordState) {
-            host.record_state()?;
-            return Ok((self.sync(now)?.status.view, Vec::new()));
-        }
-        let submitted = self.copy.submit(host.as_ref(), command, now);
-        let (status, entries) = submitted.inspect_err(|_| self.connection = None)?;
-        Ok((status.view, entries))
-    }
-
-    /// Keeps statements for the next sync, after an earlier one could not be delivered.
-    pub fn keep(&mut self, commands: &[Command], now: Timestamp) -> Result<(), CopyError> {
-        self.copy.enqueue(commands, now)
-    }
-
-    /// The date for a new statement. A ballot dated far ahead would outrank the member's later ones for good, so
-    /// nothing is signed while the host's clock disagrees.
-    pub fn signing_time(&mut self, now: Timestamp) -> Result<Timestamp, CopyError> {
-        let local = self.copy.local();
-        if local.has(Fault::Unreachable) || local.has(Fault::LoginRefused) {
-            return Ok(now);
-        }
-        let (_, host) = self.followed()?;
-        let offset = host.checkpoint().ok().and_then(|_| host.clock_offset());
-        check_offset(offset)?;
-        Ok(match offset {
-            // The host waits only a few seconds for a statement from its future.
-            Some(offset @ ..-10) => from_seconds(seconds(now).saturating_add_signed(offset)),
-            _ => now,
-        })
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::Value;
 use ureq::Agent;
 
-use crate::HostError;
+use crate::connection::HostError;
 use crate::transport::connect;
 
 const READ_TIMEOUT: Duration = Duration::from_secs(3);

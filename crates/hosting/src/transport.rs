@@ -1,13 +1,18 @@
 //! HTTP clients: TLS roots, proxies and webhooks.
 
-use std::sync::Arc;
-use std::time::Duration;
+mod private;
+
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 use ureq::Agent;
+use ureq::config::Config;
 use ureq::http::Uri;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
+use ureq::unversioned::transport::DefaultConnector;
 
-use crate::HostError;
+use crate::connection::HostError;
+use private::PublicOnly;
 
 /// How long the other side may stay silent.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
@@ -80,8 +85,39 @@ impl HttpReceiver {
     }
 }
 
-/// The way to an address that others can't read along.
+/// A client for an address that [`parse`] accepts.
 pub(crate) fn connect(url: &str) -> Result<(Agent, Uri), HostError> {
+    let uri = parse(url)?;
+    Ok((config(&uri).into(), uri))
+}
+
+/// As [`connect`], for an address that another member chose. It must not lead into this machine's own network.
+pub(crate) fn connect_to_peer(url: &str, allows_private: bool) -> Result<(Agent, Uri), HostError> {
+    if allows_private {
+        return connect(url);
+    }
+    let uri = parse(url)?;
+    let config = config(&uri);
+    let resolver = PublicOnly::for_peer(&uri, &config).ok_or_else(|| HostError::Address {
+        url: url.to_owned(),
+        problem: private::REFUSED,
+    })?;
+    Ok((
+        Agent::with_parts(config, DefaultConnector::default(), resolver),
+        uri,
+    ))
+}
+
+pub(crate) fn is_loopback(uri: &Uri) -> bool {
+    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+    host == "localhost"
+        || host
+            .parse()
+            .is_ok_and(|address: std::net::IpAddr| address.is_loopback())
+}
+
+/// Accepts an address at which nobody can eavesdrop: HTTPS, or HTTP on loopback.
+pub(crate) fn parse(url: &str) -> Result<Uri, HostError> {
     let wrong = |problem| HostError::Address {
         url: url.to_owned(),
         problem,
@@ -89,42 +125,50 @@ pub(crate) fn connect(url: &str) -> Result<(Agent, Uri), HostError> {
     let uri: Uri = url
         .parse()
         .map_err(|_| wrong("expected an address such as https://ledger.example"))?;
-    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-    let is_here = host == "localhost"
-        || host
-            .parse()
-            .is_ok_and(|it: std::net::IpAddr| it.is_loopback());
     match uri.scheme_str() {
         Some("https") => {}
-        Some("http") if is_here => {}
+        Some("http") if is_loopback(&uri) => {}
         _ => {
             return Err(wrong(
                 "expected https://; plain http:// is allowed only on loopback",
             ));
         }
     }
-    Ok((agent(uri.scheme_str() == Some("https"), is_here), uri))
+    Ok(uri)
 }
 
 /// Follows no redirection, which could lead a login elsewhere, and trusts the authorities that the system trusts.
-fn agent(has_tls: bool, is_loopback: bool) -> Agent {
+fn config(uri: &Uri) -> Config {
     let mut agent = Agent::config_builder()
         .http_status_as_error(false)
         .max_redirects(0)
         .timeout_connect(Some(CONNECT));
-    if is_loopback {
+    if is_loopback(uri) {
         // A proxy can't reach this machine's loopback interface, and would see tokens in plain text.
         agent = agent.proxy(None);
     }
-    if !has_tls {
-        return agent.build().into();
+    if uri.scheme_str() != Some("https") {
+        return agent.build();
     }
-    let found = rustls_native_certs::load_native_certs().certs.into_iter();
-    let roots = found.map(|it| Certificate::from_der(&it).to_owned());
     let provider = rustls::crypto::aws_lc_rs::default_provider();
     let tls = TlsConfig::builder()
-        .root_certs(RootCerts::from(roots.collect::<Vec<_>>()))
+        .root_certs(trusted_roots())
         .unversioned_rustls_crypto_provider(Arc::new(provider))
         .build();
-    agent.tls_config(tls).build().into()
+    agent.tls_config(tls).build()
+}
+
+/// The system's authorities. They are kept for a second, so that connecting to every peer reads them once.
+fn trusted_roots() -> RootCerts {
+    static LOADED: Mutex<Option<(Instant, RootCerts)>> = Mutex::new(None);
+    let mut loaded = crate::lock(&LOADED);
+    loaded.take_if(|(at, _)| at.elapsed() > Duration::from_secs(1));
+    let load = || {
+        let found = rustls_native_certs::load_native_certs().certs.into_iter();
+        let roots: Vec<_> = found
+            .map(|root| Certificate::from_der(&root).to_owned())
+            .collect();
+        (Instant::now(), RootCerts::from(roots))
+    };
+    loaded.get_or_insert_with(load).1.clone()
 }

@@ -5,7 +5,8 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
-use crate::{HostError, HttpHost};
+use crate::connection::HostError;
+use crate::http::HttpHost;
 use althing::chain::note::SignedNote;
 use althing::values::merkle::ConsistencyProof;
 use althing::{Checkpoint, NodeId};

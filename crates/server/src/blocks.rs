@@ -48,7 +48,7 @@ struct BlockRequest {
 }
 
 async fn list(asker: Asker) -> Answer {
-    let authorizer = asker.service.authorizer().await?;
+    let authorizer = asker.service.authorizer_or_last().await?;
     Ok(Json(
         json!({"schema": LIST, "blocks": asker.visible_blocks(&authorizer)}),
     ))

@@ -33,8 +33,10 @@ pub(crate) struct Endpoint {
     pub(crate) errors: Value,
 }
 
+const ZEROS: &str = "0000000000000000000000000000000000000000000000000000000000000000";
+
 /// Parameters by their names, which mean the same everywhere: an example, and what each is for.
-const PARAMETERS: [(&str, &str, &str); 42] = [
+const PARAMETERS: [(&str, &str, &str); 46] = [
     (
         "about",
         "about",
@@ -151,7 +153,7 @@ const PARAMETERS: [(&str, &str, &str); 42] = [
     (
         "kind",
         "model",
-        "The kind of grant: `model`, `agent` or `delegation`",
+        "The kind of grant: `model`, `agent` or `delegation`. Without it, an agent's delegations count too",
     ),
     (
         "limit",
@@ -183,7 +185,19 @@ const PARAMETERS: [(&str, &str, &str); 42] = [
         "urn:model:triage",
         "The model or agent that wants to act",
     ),
-    ("wait", "0", "Seconds to wait for an entry, up to 30"),
+    ("wait", "0", "Seconds to wait for something new, up to 30"),
+    (
+        "member",
+        "3f2a91c0-0000-8000-8000-000000000000",
+        "The id of the member that asks",
+    ),
+    (
+        "ticket",
+        ZEROS,
+        "The ticket from that member's last exchange",
+    ),
+    ("seen", ZEROS, "The tag of the last answer"),
+    ("version", "0.1.1", "The version of the replica that asks"),
     ("until", "2027-05-04T09:30:00Z", "Only before this time"),
 ];
 

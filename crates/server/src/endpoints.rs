@@ -26,6 +26,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         group(),
         history(),
         following(),
+        crate::peers::endpoints(),
         proofs(),
         service(),
     ];
@@ -35,11 +36,12 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 /// The questions that programs and members ask most.
 fn questions() -> Vec<Endpoint> {
     let check = "host_age_seconds:integer? local_denial:string? overridden:boolean";
-    let status = "health:object blocks:array dropped:array";
+    let status = "health:object blocks:array dropped:array pending_stops:array reach:object? \
+                  outdated_replicas:strings kept_evidence:strings dropped_statements:strings awaits_replicas:boolean";
     vec![
         get("checkAuthorization", "/v1/check", group::check, Check)
             .says("Whether a subject may act. A denial is also a 200, so read `allowed`; 503 means unavailable")
-            .takes("subject! kind! context* at as_known_at")
+            .takes("subject! kind context* at as_known_at")
             .shows::<CheckView>(check),
         post("recordUse", records::ROUTE, records::record, Record)
             .says("Records a log of what a model or agent did: JSON Lines, JSON, CSV or text, optionally gzipped")
@@ -53,7 +55,7 @@ fn questions() -> Vec<Endpoint> {
             ),
         get("explainAuthorization", "/v1/why", group::why, Read)
             .says("A check, with the grants, freezes and votes that explain its answer")
-            .takes("subject! kind! context* at as_known_at")
+            .takes("subject! kind context* at as_known_at")
             .shows::<WhyView>(check),
         get("getStatus", "/v1/status", group::status, Read)
             .says("Proposals awaiting a member's vote, and votes that ended after a given entry")
@@ -156,7 +158,7 @@ fn history() -> Vec<Endpoint> {
             .takes("seq")
             .gives("", entry),
         get("followEntries", "/v1/events", events::follow, Read)
-            .says("Entries as they are recorded: server-sent events, whose ids are their numbers")
+            .says("Entries as they are recorded: server-sent events. Resume with the last id as `Last-Event-ID`")
             .takes("after")
             .gives_text("text/event-stream"),
         get("listSegments", "/v1/segments", files::list, Read)

@@ -17,6 +17,8 @@ use crate::service::Asker;
 use crate::shares::ShareGuard;
 use althing::chain::line::Line;
 use althing::storage::LedgerFiles;
+use althing::{Digest, Head};
+use althing_hosting::{Node, NodeError};
 
 /// Bytes that are sent at once, unless a single entry is longer.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -29,6 +31,8 @@ const SIGN_OF_LIFE: Duration = Duration::from_secs(2);
 struct EntryStream {
     asker: Asker,
     after: u64,
+    /// The hash of that entry; `None` if the client named only its number.
+    hash: Option<Digest>,
     head: watch::Receiver<u64>,
     ending: watch::Receiver<bool>,
     _place: ShareGuard,
@@ -44,13 +48,32 @@ pub(crate) async fn follow(
     let after = parameters.number("after")?;
     parameters.end()?;
     let last = headers.get("last-event-id").map(|id| {
-        let number = id.to_str().ok().and_then(|id| id.parse().ok());
-        let message = "Last-Event-ID: expected the number of an entry";
-        number.ok_or_else(|| HttpError::bad_request("request.last-event-id", message))
+        let message = "Last-Event-ID: expected the id of an event";
+        let cursor = id.to_str().ok().and_then(parse_id);
+        cursor.ok_or_else(|| HttpError::bad_request("request.last-event-id", message))
     });
-    let head = asker.service.view().await?.head.seq;
+    let head = asker.service.view().await?.head;
+    let (after, hash) = last
+        .transpose()?
+        .or(after.map(|seq| (seq, None)))
+        .unwrap_or((head.seq, Some(head.hash)));
+    if let Some(hash) = hash {
+        let cursor = Head { seq: after, hash };
+        let shared = asker
+            .service
+            .on_node(move |node| Ok(is_replaced(node, cursor)?.then(|| node.last_shared_entry())));
+        if let Some(shared) = shared.await? {
+            let message = format!("a failover has replaced entry {after}");
+            let hint = format!(
+                "read again with after={}, without Last-Event-ID",
+                shared.filter(|shared| *shared < after).unwrap_or(0)
+            );
+            return Err(HttpError::conflict("ledger.other-history", message).hint(hint));
+        }
+    }
     let stream = EntryStream {
-        after: last.transpose()?.or(after).unwrap_or(head),
+        after,
+        hash,
         head: asker.service.news.head.subscribe(),
         ending: asker.service.ending.subscribe(),
         _place: asker.stream().await?,
@@ -67,7 +90,39 @@ pub(crate) async fn follow(
     Ok((headers, Body::from_stream(chunks)).into_response())
 }
 
+/// Reads `SEQ-HASH`, or the number alone.
+fn parse_id(id: &str) -> Option<(u64, Option<Digest>)> {
+    Some(match id.split_once('-') {
+        Some((seq, hash)) => (seq.parse().ok()?, Some(hash.parse().ok()?)),
+        None => (id.parse().ok()?, None),
+    })
+}
+
+/// An entry beyond the head may still arrive, unless this installation has set such entries aside.
+fn is_replaced(node: &Node, cursor: Head) -> Result<bool, NodeError> {
+    let is_due = cursor.seq <= node.ledger().view()?.head.seq || node.last_shared_entry().is_some();
+    Ok(is_due && !node.has_entry(cursor)?)
+}
+
 impl EntryStream {
+    /// Goes back to the last shared entry if a failover has replaced the last one that was sent.
+    async fn rewind(&mut self) -> Option<()> {
+        let Some(cursor) = self.hash.map(|hash| Head {
+            seq: self.after,
+            hash,
+        }) else {
+            return Some(());
+        };
+        if self.asker.service.ledger.last_view()?.head != cursor {
+            let replaced =
+                move |node: &Node| Ok(is_replaced(node, cursor)?.then(|| node.last_shared_entry()));
+            if let Some(shared) = self.asker.service.on_node(replaced).await.ok()? {
+                (self.after, self.hash) = (shared.filter(|shared| *shared < cursor.seq)?, None);
+            }
+        }
+        Some(())
+    }
+
     /// The next entries, or a sign of life; nothing where the stream ends. The client goes on with the last entry that
     /// it has.
     async fn next(&mut self) -> Option<Bytes> {
@@ -78,6 +133,7 @@ impl EntryStream {
             if *self.ending.borrow() {
                 return None;
             }
+            self.rewind().await?;
             if self.after < head {
                 let (service, after) = (Arc::clone(&self.asker.service), self.after);
                 let read = self
@@ -85,7 +141,7 @@ impl EntryStream {
                     .read(move || chunk(&service.files, after, head))
                     .await;
                 let (text, last) = read.ok()?;
-                self.after = last;
+                (self.after, self.hash) = (last.seq, Some(last.hash));
                 return Some(text.into());
             }
             tokio::select! {
@@ -97,19 +153,28 @@ impl EntryStream {
     }
 }
 
-/// The next entries behind `after`, and the number of the last of them.
-fn chunk(files: &LedgerFiles, after: u64, head: u64) -> Result<(Vec<u8>, u64), HttpError> {
-    let (mut text, mut sent) = (Vec::new(), after);
+/// The next entries after `after`, and the last of them.
+fn chunk(files: &LedgerFiles, after: u64, head: u64) -> Result<(Vec<u8>, Head), HttpError> {
+    let (mut text, mut last) = (Vec::new(), None);
+    let damaged = || HttpError::internal("ledger.damaged", after + 1);
     for raw in files.range(after + 1, head)? {
         let raw = raw?;
-        let line = Line::decode(&raw).ok().filter(Line::hash_matches);
-        let line = line.ok_or_else(|| HttpError::internal("ledger.damaged", sent + 1))?;
-        let head = format!("id: {}\nevent: {}\ndata: ", line.seq, line.operation);
-        text.extend([head.as_bytes(), &raw, b"\n\n"].concat());
-        sent = line.seq;
+        let line = Line::decode(&raw)
+            .ok()
+            .filter(Line::hash_matches)
+            .ok_or_else(damaged)?;
+        let fields = format!("id: {}\nevent: {}\ndata: ", line.seq, line.operation);
+        text.extend([fields.as_bytes(), &raw, b"\n\n"].concat());
+        last = Some(Head {
+            seq: line.seq,
+            hash: line.entry_hash,
+        });
         if text.len() >= CHUNK_BYTES {
             break;
         }
     }
-    Ok((text, sent))
+    let last = last.ok_or_else(damaged)?;
+    // Events keep their numeric ids. A block without data is no event, but sets the id that a client resumes with.
+    text.extend(format!("id: {}-{}\n\n", last.seq, last.hash).as_bytes());
+    Ok((text, last))
 }

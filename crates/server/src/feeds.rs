@@ -4,10 +4,11 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
 use crate::error::HttpError;
-use crate::group::Moment;
+use crate::group::take_moment;
 use crate::parameters::Parameters;
 use crate::service::Asker;
 use althing_views::board::inventory;
+use althing_views::moment::MomentViews as _;
 use althing_views::status::StatusView;
 use althing_views::{SettledState, authorizations, feeds, uses};
 
@@ -44,8 +45,7 @@ async fn written(
     kind: &'static str,
     write: fn(&Asker, &SettledState<'_>) -> String,
 ) -> Result<Response, HttpError> {
-    let view = asker.service.view().await?;
-    let now = Moment::now(&asker.service, &view);
+    let now = asker.service.now().await?;
     let it = asker.clone();
     let text = asker.read(move || Ok(write(&it, &now.settled())));
     Ok(([(header::CONTENT_TYPE, kind)], text.await?).into_response())
@@ -59,7 +59,7 @@ pub(crate) async fn grants(
     asker: Asker,
     mut parameters: Parameters,
 ) -> Result<Response, HttpError> {
-    let moment = Moment::take(&asker, &mut parameters).await?;
+    let moment = take_moment(&asker, &mut parameters).await?;
     let table = asker.read(move || Ok(authorizations::table(&moment.settled())));
     Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())
 }

@@ -1,53 +1,57 @@
-//! The service's replication: the background thread, and submissions that depend on its role.
+//! Calling the node from requests, and its errors as responses.
 
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use tokio::task::spawn_blocking;
+use tokio::task::{block_in_place, spawn_blocking};
 use tokio::time::sleep;
 
 use crate::error::HttpError;
 use crate::service::Service;
-use crate::{ServeError, ServerConfig};
 use althing::ledger::signing::JournaledKey;
-use althing::{Command, Entry, Ledger, LedgerError, Member};
-use althing_hosting::internal::{self, Node, NodeError, Settings};
-use althing_hosting::{CopyError, Follower, HostError, MachineKey, followed_host};
+use althing::{Command, Entry, Member, Timestamp};
+use althing_hosting::internal::Reason;
+use althing_hosting::{CopyError, HostError, MachineKey, Node, NodeError};
 
-/// How often a submission looks whether a starting host has finished waiting for its replicas.
-const POLL: Duration = Duration::from_millis(100);
+/// The shortest time between two looks for identical stops.
+const PAUSE: Duration = Duration::from_millis(200);
 
-pub(crate) fn node(
-    config: &ServerConfig,
-    ledger: &Ledger,
-    is_cache: bool,
-) -> Result<Arc<Node>, ServeError> {
-    ledger.pause_deadlines(true);
-    let machine = config.machine.as_ref();
-    let settings = Settings {
-        wait: config.wait,
-        ..Settings::new(&config.ledger, machine.map(|key| key.key_store().clone()))
+/// Extends the signing member's approval of a stop to identical ones, so that the approvals are not split.
+pub(crate) async fn approve_identical_stops(service: Arc<Service>) {
+    let (Ok(signer), mut news) = (service.signer(), service.news.for_peers.subscribe()) else {
+        return;
     };
-    let key = match machine.map(MachineKey::open).transpose() {
-        // A replica can follow without signing.
-        Err(_) if followed_host(&config.ledger)?.is_some() => None,
-        key => key.map_err(ServeError::Key)?,
-    };
-    Ok(Arc::new(Node::serving(
-        ledger.clone(),
-        settings,
-        key,
-        is_cache,
-    )))
-}
-
-/// Replicates in the background until the result is dropped.
-pub(crate) fn start(service: &Service) -> io::Result<Follower> {
-    internal::spawn(Arc::clone(&service.node), |trouble| {
-        tracing::warn!(trouble, "replication needs attention")
-    })
+    loop {
+        let member = service
+            .ledger
+            .last_view()
+            .and_then(|view| service.signs_for(&view.state));
+        let has_unsigned = service.on_node(move |node| {
+            Ok(member.is_some_and(|member| !node.unsigned_stops(member).is_empty()))
+        });
+        if has_unsigned.await.unwrap_or(false) {
+            let mut key = signer.lock().await;
+            let signed = service.prepare_signer(&mut key).await;
+            match signed.and_then(|_| {
+                Ok(block_in_place(|| {
+                    service.node.sign_identical_stops(&mut key)
+                })?)
+            }) {
+                Ok(signed) => tracing::info!(
+                    ?signed,
+                    "approved stops that are identical to an approved one"
+                ),
+                Err(HttpError { code, detail, .. }) => {
+                    tracing::warn!(code, detail, "an identical stop was not approved")
+                }
+            }
+        }
+        sleep(PAUSE).await;
+        if news.changed().await.is_err() {
+            return;
+        }
+    }
 }
 
 impl Service {
@@ -61,9 +65,13 @@ impl Service {
         Ok(done.map_err(|error| HttpError::internal("server.panic", error))??)
     }
 
-    /// Gets the server's voting key ready: follows a rotation, and refuses a clock that is known to be wrong.
-    pub(crate) async fn prepare_signer(&self, key: &mut JournaledKey) -> Result<(), HttpError> {
-        self.on_node(Node::signing_time).await?;
+    /// Gets the server's voting key ready: follows a rotation, and refuses a clock that is known to be wrong. Returns
+    /// the date for a statement.
+    pub(crate) async fn prepare_signer(
+        &self,
+        key: &mut JournaledKey,
+    ) -> Result<Timestamp, HttpError> {
+        let now = self.on_node(Node::signing_time).await?;
         let state = Arc::clone(&self.view().await?.state);
         let member = self
             .signs_for(&state)
@@ -75,59 +83,75 @@ impl Service {
         {
             *key = stored.open().map_err(|error| HttpError::from(&error))?;
         }
-        Ok(())
+        Ok(now.max(state.now))
     }
 
-    /// Has commands recorded, here or by the host; one answer for each. No commands only probe the local writer.
+    /// Has commands recorded, here or by the host; one answer for each.
     pub(crate) async fn submit(
-        self: &Arc<Self>,
-        mut commands: Vec<Command>,
-    ) -> Result<Vec<Result<Vec<Entry>, Arc<LedgerError>>>, HttpError> {
-        if !self.node.is_host() {
-            if commands.is_empty() {
-                return Ok(Vec::new());
-            }
-            let recorded = self
-                .on_node(move |node| Ok(node.forward(&commands)?))
-                .await?;
-            return Ok(recorded.into_iter().map(Ok).collect());
-        }
-        while !commands.is_empty() {
-            let open;
-            (open, commands) = self
-                .on_node(|node| Ok((node.check_open(&commands), commands)))
-                .await?;
-            match open {
-                Ok(()) => break,
-                Err(error) if error.code() == "host.starting" => sleep(POLL).await,
-                Err(error) => return Err(error.into()),
-            }
-        }
-        self.record_here(commands).await
+        &self,
+        commands: Vec<Command>,
+    ) -> Result<Vec<Result<Vec<Entry>, HttpError>>, HttpError> {
+        self.on_node(move |node| {
+            let failed = |error: NodeError| {
+                let progress = error
+                    .is_kept()
+                    .then(|| node.stop_progress_of(&commands))
+                    .flatten();
+                let mut problem = match error {
+                    NodeError::Ledger(error) => HttpError::from(error),
+                    error => error.into(),
+                };
+                if let Some(progress) = progress {
+                    problem.detail = format!("{progress} ({})", problem.detail);
+                }
+                problem
+            };
+            let outcomes = node.submit_each(&commands).map_err(failed);
+            Ok(outcomes.map(|outcomes| {
+                outcomes
+                    .into_iter()
+                    .map(|outcome| outcome.map_err(failed))
+                    .collect()
+            }))
+        })
+        .await?
     }
 }
 
 impl From<NodeError> for HttpError {
     fn from(error: NodeError) -> Self {
         match error {
-            NodeError::Refused {
-                status,
-                code,
-                detail,
-                hint,
-            } => {
-                let status = StatusCode::from_u16(status).unwrap_or(StatusCode::CONFLICT);
-                Self {
-                    hint: hint.map(str::to_owned),
-                    ..Self::new(status, code, detail)
-                }
+            NodeError::Ledger(error) => match Self::from(error) {
+                failed if failed.status == StatusCode::INTERNAL_SERVER_ERROR => Self {
+                    status: StatusCode::SERVICE_UNAVAILABLE,
+                    ..failed
+                },
+                refused => refused,
+            },
+            NodeError::Copy(CopyError::Ledger(error @ althing::LedgerError::Refused(_))) => {
+                (&error).into()
             }
-            NodeError::Ledger(error) if matches!(*error, LedgerError::Refused(_)) => error.into(),
-            NodeError::Ledger(error) => Self::busy(error.code(), error),
-            NodeError::Copy(CopyError::Ledger(error @ LedgerError::Refused(_))) => (&error).into(),
             NodeError::Copy(CopyError::Sign(error)) => error.into(),
             NodeError::Copy(error) => (&error).into(),
+            NodeError::Unavailable(error) => error.into(),
+            NodeError::NoSuchPoint(error) => error.into(),
+            error => match error.reason() {
+                Some(reason) => Self {
+                    hint: error.hint().map(str::to_owned),
+                    ..Self::new(status_of(reason), reason.code(), &error)
+                },
+                None => Self::busy("host.trouble", error),
+            },
         }
+    }
+}
+
+const fn status_of(reason: Reason) -> StatusCode {
+    match reason {
+        Reason::NoMember | Reason::RequestClock | Reason::Ticket => StatusCode::UNAUTHORIZED,
+        Reason::Malformed => StatusCode::BAD_REQUEST,
+        reason if reason.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
+        _ => StatusCode::CONFLICT,
     }
 }
 
@@ -140,6 +164,10 @@ impl From<&CopyError> for HttpError {
                 },
             ) => {
                 let detail = format!("{detail} [{code}]");
+                #[allow(
+                    deprecated,
+                    reason = "it only picks a status; the node has decided what to keep"
+                )]
                 let problem = if refusal.is_transient() {
                     Self::busy("host.trouble", detail)
                 } else {

@@ -60,7 +60,7 @@ pub struct PendingGroup {
 }
 
 fn file(dir: &Path) -> SideFile {
-    SideFile::new(dir, "founders.json")
+    SideFile::new(dir, althing::side_files::FOUNDERS.name())
 }
 
 impl PendingGroup {

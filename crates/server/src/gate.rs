@@ -12,11 +12,9 @@ use serde_json::json;
 use crate::access::{self, Client, TokenScope};
 use crate::description::{Endpoint, get, object};
 use crate::error::HttpError;
-use crate::group::take_context;
+use crate::group::CheckRequest;
 use crate::parameters::Parameters;
 use crate::service::Service;
-use althing::authorization::Question;
-use althing::{GrantKind, SubjectName};
 use althing_views::answer::AnswerView;
 
 pub(crate) fn endpoint() -> Endpoint {
@@ -24,7 +22,7 @@ pub(crate) fn endpoint() -> Endpoint {
     let mut endpoint = get("gate", "/v1/gate", gate, None)
         .says("Forward authentication, for any method: 200 if allowed, 403 if denied, otherwise 503. \
                A token with the scope `check` goes in `X-Althing-Token`. Errors have OpenAI's shape")
-        .takes("subject! kind! context*")
+        .takes("subject! kind context*")
         .gives("", "allowed:boolean");
     endpoint.handler = any(gate);
     let mut schema = object("error:object");
@@ -78,12 +76,11 @@ async fn decide(
     client: &Client,
     mut parameters: Parameters,
 ) -> Result<Response, HttpError> {
-    let kind: GrantKind = parameters.require("kind")?;
-    let subject = parameters.require::<SubjectName>("subject")?.subject(kind);
-    let (context, _) = take_context(&mut parameters)?;
+    let asked = CheckRequest::take(&mut parameters)?;
     parameters.end()?;
-    let authorizer = service.authorizer().await?;
-    let question = Question::new(kind, &subject, &context);
+    let authorizer = service.authorizer_or_last().await?;
+    let query = asked.resolve(authorizer.state())?;
+    let question = query.question();
     let answer = authorizer.authorize(question)?;
     if answer.is_allowed() {
         let headers = [
@@ -99,7 +96,7 @@ async fn decide(
     if client.is_own {
         service
             .denials
-            .count(&subject, answer.reason(), answer.at());
+            .count(&query.subject, answer.reason(), answer.at());
     }
     let view = AnswerView::check(&authorizer, question, &answer);
     Ok(refusal(HttpError::new(

@@ -9,19 +9,18 @@ use serde_json::Value;
 use crate::error::HttpError;
 use crate::history::entry;
 use crate::parameters::{Parameters, bad};
-use crate::service::{Asker, Service};
+use crate::service::Asker;
 use althing::SubjectName;
-use althing::authorization::{Authorizer, Question, Unavailable};
-use althing::ledger::LedgerView;
-use althing::ledger::past::{AsOf, HistoryPoint, NoSuchPoint, PastReplay};
-use althing::replay::UncheckedSignatures;
+use althing::authorization::Question;
+use althing::ledger::Moment;
+use althing::ledger::past::AsOf;
 use althing::rules::state::ProposalState;
 use althing::storage::LedgerFiles;
-use althing::{Context, Digest, Event, GrantKind, NodeId, ProposalId, State, Subject, Timestamp};
+use althing::{Context, Digest, Event, GrantKind, NodeId, ProposalId, State, Subject};
 use althing_legacy::with_old_fields;
-use althing_views::answer::AnswerView;
-use althing_views::authorizations::AuthorizationList;
+use althing_views::authorizations::GrantList;
 use althing_views::evidence::{EvidenceList, EvidenceView};
+use althing_views::moment::MomentViews as _;
 use althing_views::nodes::{NodeList, NodeView};
 use althing_views::overview::StateView;
 use althing_views::proposals::{ProposalList, ProposalView};
@@ -29,142 +28,57 @@ use althing_views::{SettledState, View, json};
 
 pub(crate) type Answer = Result<Json<Value>, HttpError>;
 
-/// A group as of the time that somebody asks about.
-pub(crate) struct Moment {
-    recorded: Arc<State>,
-    /// The same with everything that was due.
-    settled: Arc<State>,
-    /// The hash of the last entry that counts.
-    head: Digest,
-    at: Timestamp,
-    /// Who answers questions, and for which time; `None` if the recorded history alone does.
-    authorizer: Option<Result<(Authorizer, Timestamp), Unavailable>>,
+/// Returns the hash of the recorded state. Computing it serializes the whole history, so the last one is kept.
+fn state_hash(moment: &Moment) -> Digest {
+    // A head determines its state, even among several ledgers in one process.
+    static LAST: Mutex<Option<(Digest, Digest)>> = Mutex::new(None);
+    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    last.take_if(|(head, _)| *head != moment.head.hash);
+    last.get_or_insert_with(|| (moment.head.hash, moment.state.hash()))
+        .1
 }
 
-impl Moment {
-    /// The group as of now: at `view` or later.
-    pub(crate) fn now(service: &Service, view: &LedgerView) -> Self {
-        match service.ledger.authorizer() {
-            Ok(authorizer) => Self::of(authorizer),
-            Err(unavailable) => Self {
-                recorded: Arc::clone(&view.state),
-                settled: Arc::clone(&view.state),
-                head: view.head.hash,
-                at: view.time(),
-                authorizer: Some(Err(unavailable)),
-            },
-        }
-    }
-
-    fn of(authorizer: Authorizer) -> Self {
-        let (view, now) = (authorizer.view(), authorizer.now());
-        Self {
-            recorded: Arc::clone(&view.state),
-            settled: Arc::clone(authorizer.state()),
-            head: view.head.hash,
-            at: now.max(view.state.now),
-            authorizer: Some(Ok((authorizer, now))),
-        }
-    }
-
-    /// Returns the hash of the recorded state. Computing it serializes the whole history, so the last one is kept.
-    fn state_hash(&self) -> Digest {
-        // A head determines its state, even among several ledgers in one process.
-        static LAST: Mutex<Option<(Digest, Digest)>> = Mutex::new(None);
-        let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
-        last.take_if(|(head, _)| *head != self.head);
-        last.get_or_insert_with(|| (self.head, self.recorded.hash()))
-            .1
-    }
-
-    /// Answers an authorization question.
-    pub(crate) fn authorize(&self, question: Question<'_>) -> Result<AnswerView, Unavailable> {
-        match &self.authorizer {
-            Some(Ok((authorizer, at))) => {
-                let answer = authorizer.authorize_at(question, *at)?;
-                Ok(AnswerView::check(authorizer, question, &answer))
-            }
-            Some(Err(unavailable)) => Err(unavailable.clone()),
-            None => Ok(AnswerView::historical(&self.settled(), question)),
-        }
-    }
-
-    /// The source of health and blocks; `None` in the past, or if the ledger can't be read.
-    pub(crate) fn authorizer(&self) -> Option<&Authorizer> {
-        let (authorizer, _) = self.authorizer.as_ref()?.as_ref().ok()?;
-        Some(authorizer)
-    }
-
-    /// Takes `at` and `as_known_at` from the parameters: now unless given.
-    pub(crate) async fn take(
-        asker: &Asker,
-        parameters: &mut Parameters,
-    ) -> Result<Self, HttpError> {
-        let asked = AsOf::new(parameters.number("as_known_at")?, parameters.take("at")?)?;
-        let authorizer = asker.service.authorizer().await?;
-        if asked.judged.is_none() && asked.known.is_none() {
-            return Ok(Self::of(authorizer));
-        }
-        let view = Arc::clone(authorizer.view());
-        let (now, head) = (view.time(), view.head);
-        if let Some(at) = asked.judged.filter(|at| *at > now) {
-            return Err(bad(
-                "at",
-                format!("expected a time in the past, found {at}"),
-            ));
-        }
-        let is_all = match asked.known {
-            None => true,
-            Some(HistoryPoint::Seq(seq)) if seq > head.seq => return Err(NoSuchPoint.into()),
-            Some(HistoryPoint::Seq(seq)) => seq == head.seq,
-            Some(HistoryPoint::Time(time)) => time >= view.state.now,
-        };
-        let (state, head) = match asked.known {
-            Some(known) if !is_all => {
-                let service = Arc::clone(&asker.service);
-                asker
-                    .read_through(move || replay(&service.files, head.seq, known))
-                    .await?
-            }
-            _ => (Arc::clone(&view.state), head.hash),
-        };
-        let known_at = if asked.known.is_some() {
-            state.now
-        } else {
-            now
-        };
-        let at = asked.judged.unwrap_or(known_at);
-        // What held after the last entry depends on whether entries are missing.
-        let is_open_ended = is_all && asked.judged.is_some_and(|at| at >= state.now);
-        let until = if is_all { authorizer.state().now } else { at };
-        Ok(Self {
-            settled: Arc::new(state.settled(at.min(until)).into_owned()),
-            recorded: state,
-            head,
-            at,
-            authorizer: is_open_ended.then_some(Ok((authorizer, at))),
-        })
-    }
-
-    pub(crate) fn settled(&self) -> SettledState<'_> {
-        SettledState::at_hand(&self.recorded, &self.settled, self.at)
+/// Takes `at` and `as_known_at` from the parameters: now unless given.
+pub(crate) async fn take_moment(
+    asker: &Asker,
+    parameters: &mut Parameters,
+) -> Result<Moment, HttpError> {
+    match take_past(asker, parameters).await? {
+        Some(past) => Ok(past),
+        None => asker.service.now().await,
     }
 }
 
-/// The state at a point before the last entry. Its signatures were checked when the ledger was opened.
-fn replay(
-    files: &LedgerFiles,
-    last: u64,
-    known: HistoryPoint,
-) -> Result<(Arc<State>, Digest), HttpError> {
-    let mut past = PastReplay::new(&UncheckedSignatures, known);
-    for line in files.range(1, last)? {
-        if !past.line(&line?)? {
-            break;
-        }
+/// As [`take_moment`], for answers that still have something to say while the ledger can't be read.
+async fn take_moment_or_last(
+    asker: &Asker,
+    parameters: &mut Parameters,
+) -> Result<Moment, HttpError> {
+    match take_past(asker, parameters).await? {
+        Some(past) => Ok(past),
+        None => Ok(Moment::of(asker.service.authorizer_or_last().await?)),
     }
-    let (state, head) = past.end()?;
-    Ok((state, head.hash))
+}
+
+async fn take_past(
+    asker: &Asker,
+    parameters: &mut Parameters,
+) -> Result<Option<Moment>, HttpError> {
+    let asked = AsOf::new(parameters.number("as_known_at")?, parameters.take("at")?)?;
+    if asked.judged.is_none() && asked.known.is_none() {
+        return Ok(None);
+    }
+    let now = asker.service.view().await?.time();
+    if let Some(at) = asked.judged.filter(|at| *at > now) {
+        return Err(bad(
+            "at",
+            format!("expected a time in the past, found {at}"),
+        ));
+    }
+    let node = Arc::clone(&asker.service.node);
+    asker
+        .read_through(move || Ok(Some(node.state_at(asked)?)))
+        .await
 }
 
 /// Answers with a view. A long one is work.
@@ -173,7 +87,7 @@ async fn shown<V: View>(
     mut parameters: Parameters,
     view: impl FnOnce(&SettledState<'_>) -> Result<V, HttpError> + Send + 'static,
 ) -> Answer {
-    let moment = Moment::take(asker, &mut parameters).await?;
+    let moment = take_moment(asker, &mut parameters).await?;
     parameters.end()?;
     asker
         .read(move || Ok(Json(with_old_fields(view(&moment.settled())?.to_json()))))
@@ -185,34 +99,51 @@ pub(crate) struct CheckQuery {
     pub(crate) subject: Subject,
     pub(crate) kind: GrantKind,
     pub(crate) context: Context,
-    /// The circumstances as they were given, KEY=VALUE.
-    pub(crate) given: Vec<String>,
+    /// True if no kind was given, so that delegations count too.
+    is_shared: bool,
 }
 
 impl CheckQuery {
-    /// A question without circumstances.
-    pub(crate) fn of(kind: GrantKind, subject: Subject) -> Self {
-        Self {
-            subject,
-            kind,
-            context: Context::default(),
-            given: Vec::new(),
+    pub(crate) const fn question(&self) -> Question<'_> {
+        let question = Question::new(self.kind, &self.subject, &self.context);
+        if self.is_shared {
+            question.with_delegations()
+        } else {
+            question
         }
     }
+}
 
-    pub(crate) const fn question(&self) -> Question<'_> {
-        Question::new(self.kind, &self.subject, &self.context)
+/// The parameters of a check, before the name is looked up.
+pub(crate) struct CheckRequest {
+    name: SubjectName,
+    kind: Option<GrantKind>,
+    context: Context,
+}
+
+impl CheckRequest {
+    pub(crate) fn take(parameters: &mut Parameters) -> Result<Self, HttpError> {
+        Ok(Self {
+            kind: parameters.take("kind")?,
+            name: parameters.require("subject")?,
+            context: take_context(parameters)?.0,
+        })
     }
 
-    /// Takes a question from the parameters.
-    pub(crate) fn take(parameters: &mut Parameters) -> Result<Self, HttpError> {
-        let kind = parameters.require("kind")?;
-        let mut query = Self::of(
+    pub(crate) fn resolve(self, state: &State) -> Result<CheckQuery, HttpError> {
+        let (kind, subject) = match self.kind {
+            Some(kind) => (kind, self.name.subject(kind)),
+            None => self
+                .name
+                .actor(state)
+                .map_err(|error| HttpError::bad_request(error.code(), error))?,
+        };
+        Ok(CheckQuery {
+            subject,
             kind,
-            parameters.require::<SubjectName>("subject")?.subject(kind),
-        );
-        (query.context, query.given) = take_context(parameters)?;
-        Ok(query)
+            context: self.context,
+            is_shared: self.kind.is_none(),
+        })
     }
 }
 
@@ -232,18 +163,20 @@ pub(crate) fn take_context(
 
 /// Answers whether a subject may act. Nobody is waited for, unless it is about the past.
 pub(crate) async fn check(asker: Asker, mut parameters: Parameters) -> Answer {
-    let it = CheckQuery::take(&mut parameters)?;
-    let moment = Moment::take(&asker, &mut parameters).await?;
+    let asked = CheckRequest::take(&mut parameters)?;
+    let moment = take_moment_or_last(&asker, &mut parameters).await?;
     parameters.end()?;
-    Ok(Json(moment.authorize(it.question())?.to_json()))
+    let query = asked.resolve(&moment.current)?;
+    Ok(Json(moment.authorize(query.question())?.to_json()))
 }
 
 /// Answers with everything that the answer to a check comes from.
 pub(crate) async fn why(asker: Asker, mut parameters: Parameters) -> Answer {
-    let it = CheckQuery::take(&mut parameters)?;
-    let moment = Moment::take(&asker, &mut parameters).await?;
+    let asked = CheckRequest::take(&mut parameters)?;
+    let moment = take_moment_or_last(&asker, &mut parameters).await?;
     parameters.end()?;
-    let answer = moment.authorize(it.question())?;
+    let query = asked.resolve(&moment.current)?;
+    let answer = moment.authorize(query.question())?;
     asker
         .read(move || Ok(Json(answer.why(&moment.settled()).to_json())))
         .await
@@ -253,13 +186,23 @@ pub(crate) async fn why(asker: Asker, mut parameters: Parameters) -> Answer {
 pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
     let node = parameters.take::<String>("node")?;
     let after = parameters.number("after")?;
-    let it = asker.clone();
-    let view = move |state: &SettledState<'_>| {
-        let node = node.map(|node| member(state, &node)).transpose()?;
-        Ok(it.status(state, node, after))
+    let moment = take_moment_or_last(&asker, &mut parameters).await?;
+    parameters.end()?;
+    let reader = asker.clone();
+    let view = move || {
+        let state = moment.settled();
+        let node = node.map(|node| member(&state, &node)).transpose()?;
+        let mut status = with_old_fields(reader.status(&state, node, after).to_json());
+        if let (Some(status), Value::Object(local)) = (
+            status.as_object_mut(),
+            serde_json::json!(reader.service.node.report()?),
+        ) {
+            status.extend(local);
+        }
+        Ok(status)
     };
-    let Json(mut status) = shown(&asker, parameters, view).await?;
-    let authorizer = asker.service.authorizer().await?;
+    let mut status = asker.read(view).await?;
+    let authorizer = asker.service.authorizer_or_last().await?;
     status["health"] = serde_json::json!(authorizer.health());
     status["blocks"] = serde_json::json!(asker.visible_blocks(&authorizer));
     status["dropped"] = serde_json::json!(authorizer.dropped());
@@ -285,20 +228,23 @@ fn member(state: &State, wanted: &str) -> Result<NodeId, HttpError> {
 
 /// Answers with the whole state.
 pub(crate) async fn ledger(asker: Asker, mut parameters: Parameters) -> Answer {
-    let moment = Moment::take(&asker, &mut parameters).await?;
+    let moment = take_moment(&asker, &mut parameters).await?;
     parameters.end()?;
     let view = move || {
-        Ok(
-            StateView::with_hash(&moment.settled(), moment.head, true, moment.state_hash())
-                .to_json(),
+        Ok(StateView::with_hash(
+            &moment.settled(),
+            moment.head.hash,
+            true,
+            state_hash(&moment),
         )
+        .to_json())
     };
     Ok(Json(asker.read(view).await?))
 }
 
 /// Answers with the policy in force.
 pub(crate) async fn policy(asker: Asker, mut parameters: Parameters) -> Answer {
-    let moment = Moment::take(&asker, &mut parameters).await?;
+    let moment = take_moment(&asker, &mut parameters).await?;
     parameters.end()?;
     Ok(Json(json("althing.policy/1", &moment.settled().policy)))
 }
@@ -353,7 +299,7 @@ pub(crate) async fn node(asker: Asker, Path(id): Path<String>, parameters: Param
 
 /// Answers with the grants.
 pub(crate) async fn authorizations(asker: Asker, parameters: Parameters) -> Answer {
-    shown(&asker, parameters, |state| Ok(AuthorizationList::of(state))).await
+    shown(&asker, parameters, |state| Ok(GrantList::of(state))).await
 }
 
 /// Answers with all evidence.

@@ -1,4 +1,4 @@
-//! Watches the installation's health: pins new heads, and tells the operator when something is wrong.
+//! Watches the installation's health, and tells the operator when something is wrong.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -9,9 +9,8 @@ use tokio::time::sleep;
 use crate::MailSettings;
 use crate::error::HttpError;
 use crate::service::Service;
-use althing::authorization::{Fault, PinnedHead, PinnedHeads, Unavailable};
-use althing::ledger::clock::system_time;
-use althing::{Head, Ledger};
+use althing::Ledger;
+use althing::authorization::{Fault, Unavailable};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -24,55 +23,6 @@ const UNREADABLE: &str = "unreadable";
 impl From<Unavailable> for HttpError {
     fn from(unavailable: Unavailable) -> Self {
         Self::busy(unavailable.code(), &unavailable).hint(unavailable.hint())
-    }
-}
-
-/// Keeps the pinned head up with a running server.
-pub(crate) struct Pinner {
-    heads: PinnedHeads,
-    /// The last head that was pinned; `None` until the ledger has been verified.
-    pinned: Option<Head>,
-    has_warned: bool,
-}
-
-impl Pinner {
-    /// Verifies the ledger against its pinned head. Call this before the first answer.
-    pub(crate) fn start(heads: PinnedHeads, service: &Service) -> Self {
-        let mut pinner = Self {
-            heads,
-            pinned: None,
-            has_warned: false,
-        };
-        pinner.update(service);
-        pinner
-    }
-
-    fn update(&mut self, service: &Service) {
-        let Some(view) = service
-            .ledger
-            .last_view()
-            .filter(|view| Some(view.head) != self.pinned)
-        else {
-            return;
-        };
-        let head = PinnedHead::new(view.state.ledger, view.head, view.state.term, system_time());
-        // Verifying only once keeps a head that another process pinned a moment ago from looking like a rollback.
-        let verified = match self.pinned {
-            None => service.ledger.pin(&self.heads),
-            Some(_) => Ok(()),
-        };
-        match verified.and_then(|()| self.heads.advance(&service.dir, &head)) {
-            Ok(()) => (self.pinned, self.has_warned) = (Some(view.head), false),
-            Err(error) if !self.has_warned => {
-                self.has_warned = true;
-                tracing::warn!(code = error.code(), %error, "the ledger's head can't be pinned");
-            }
-            Err(_) => {}
-        }
-    }
-
-    pub(crate) async fn run(mut self, service: Arc<Service>) {
-        repeat(move || self.update(&service)).await;
     }
 }
 

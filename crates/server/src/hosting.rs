@@ -19,10 +19,10 @@ use althing::ledger::clock::system_time;
 use althing::rules::statement::Signed;
 use althing::rules::statements::HostElection;
 use althing::values::time::Seconds;
-use althing_hosting::{Candidacy, HostLogin, RestoredEntries};
+use althing_hosting::{HostLogin, Node, RestoredEntries};
 
 /// The longest time that somebody waits for entries.
-const MAX_WAIT: u64 = 30;
+pub(crate) const MAX_WAIT: u64 = 30;
 
 /// Answers with the lines behind an entry, in whole batches. Where there are none, it waits a while for the next ones.
 pub(crate) async fn entries(
@@ -33,6 +33,16 @@ pub(crate) async fn entries(
     let wait = parameters.number("wait")?.unwrap_or(0).min(MAX_WAIT);
     parameters.end()?;
     let head = asker.service.view().await?.head.seq;
+    // A client that only downloads the ledger is no replica to wait for.
+    if let Some(replica) = asker.replica().filter(|_| after > 0) {
+        let node = Arc::clone(&asker.service.node);
+        asker
+            .read(move || {
+                node.note_replica(&replica, None, Some(after));
+                Ok(())
+            })
+            .await?;
+    }
     if after == head && wait > 0 {
         let _place = asker.stream().await?;
         let mut news = asker.service.news.head.subscribe();
@@ -181,7 +191,7 @@ pub(crate) async fn log_in(
 
 /// Answers with the change of host that this member asks signatures for.
 pub(crate) async fn candidacy(asker: Asker) -> Result<Json<Value>, HttpError> {
-    let election = Candidacy::of(&asker.service.dir)?;
+    let election = asker.service.on_node(Node::candidacy).await?;
     let election = election.ok_or_else(|| {
         HttpError::not_found("host.no-candidate", "this member is not standing for host")
     })?;

@@ -45,6 +45,7 @@ mod options;
 mod pages;
 mod parameters;
 mod passkeys;
+mod peers;
 mod proofs;
 mod public_url;
 mod records;
@@ -63,13 +64,15 @@ use std::io;
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use althing::LedgerError;
-use althing::ledger::LedgerWriter;
 use althing::ledger::signing::JournaledKey;
+use althing::ledger::{LedgerOptions, LedgerWriter};
 use althing::storage::{FileStore, LockTimeout};
-use althing_hosting::{CopyError, HostError, MachineKey};
+use althing_hosting::internal::Serving;
+use althing_hosting::{CopyError, HostError, MachineKey, Node};
 
 pub use access::{AccessMode, ProxyLogin, ProxyRule, TokenScope};
 pub use mail::{MailAddress, MailSettings};
@@ -219,13 +222,50 @@ pub fn serve_with(
     writer: impl Into<Option<LedgerWriter<FileStore>>>,
     listening: impl FnOnce(SocketAddr),
 ) -> Result<(), ServeError> {
+    let mut node = Node::builder(&config.ledger)
+        .ledger_options(LedgerOptions {
+            wait: config.wait,
+            ..LedgerOptions::default()
+        })
+        .max_staleness(options.max_staleness)
+        .pinned_heads(options.pinned_heads.clone());
+    if let Some(machine) = &config.machine {
+        node = node.keys(machine.key_store().clone());
+    }
+    let open = |serving| {
+        let opened = node.serve(Serving {
+            writer: writer.into(),
+            ..serving
+        });
+        opened.map_err(|error| match error.into_copy_error() {
+            CopyError::Ledger(error) => ServeError::Ledger(error),
+            error => ServeError::Key(error),
+        })
+    };
+    serve_node(config, options, open, listening)
+}
+
+/// As [`serve_with`], on the node that `open` returns.
+#[doc(hidden)]
+pub fn serve_node<E: From<ServeError>>(
+    config: ServerConfig,
+    options: ServerOptions,
+    open: impl FnOnce(Serving) -> Result<Arc<Node>, E>,
+    listening: impl FnOnce(SocketAddr),
+) -> Result<(), E> {
     // One core is left to the threads that write.
     let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(cores.saturating_sub(1).max(1))
         .enable_all()
-        .build()?;
-    let ended = runtime.block_on(listen::run(config, options, writer.into(), listening));
+        .build()
+        .map_err(ServeError::from)?;
+    let ended = runtime.block_on(async {
+        let listener = listen::Listener::bind(&config).await?;
+        let (news, serving) = service::LedgerNews::new(&config);
+        let service = service::Service::start(config, &options, open(serving)?, news)?;
+        Ok(listener.run(service, listening).await?)
+    });
     // Threads that are still at something only read.
     runtime.shutdown_background();
     ended

@@ -13,7 +13,7 @@ use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -21,14 +21,12 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::access::{PeerAddress, block};
 use crate::connections::{ConnectionSeat, Connections};
-use crate::health::{self, Pinner};
+use crate::health;
 use crate::service::Service;
 use crate::webhook::Webhook;
 use crate::{
-    ServeError, ServerConfig, ServerOptions, following, mail, records, routes, tls, webhook,
+    MailSettings, ServeError, ServerConfig, following, mail, records, routes, tls, webhook,
 };
-use althing::ledger::LedgerWriter;
-use althing::storage::FileStore;
 
 /// The most bytes that the head of a request takes.
 const HEAD_BYTES: usize = 32 << 10;
@@ -39,73 +37,101 @@ const OTHER_FILES: u64 = 192;
 /// Time that nobody is listened to after no connection could be accepted.
 const PAUSE: Duration = Duration::from_millis(100);
 
-pub(crate) async fn run(
-    config: ServerConfig,
-    options: ServerOptions,
-    writer: Option<LedgerWriter<FileStore>>,
-    listening: impl FnOnce(SocketAddr),
-) -> Result<(), ServeError> {
-    let (address, grace) = (config.listen, config.grace);
-    if config.tls.is_none() && !config.insecure && !address.ip().is_loopback() {
-        return Err(ServeError::Insecure(address));
+/// The socket, and everything else that can fail before the ledger is opened.
+pub(crate) struct Listener {
+    listener: TcpListener,
+    tls: Option<watch::Receiver<TlsAcceptor>>,
+    terminated: Signal,
+    interrupted: Signal,
+    connections: Connections,
+    webhook: Option<Webhook>,
+    mail: Option<MailSettings>,
+    grace: Duration,
+}
+
+impl Listener {
+    pub(crate) async fn bind(config: &ServerConfig) -> Result<Self, ServeError> {
+        let address = config.listen;
+        if config.tls.is_none() && !config.insecure && !address.ip().is_loopback() {
+            return Err(ServeError::Insecure(address));
+        }
+        // Log rotation and closed terminals send this. The handler stays after the value is dropped.
+        drop(signal(SignalKind::hangup())?);
+        let refused = |source| ServeError::Address { address, source };
+        let webhook = config.webhook.as_ref();
+        Ok(Self {
+            tls: config.tls.as_ref().map(tls::watched).transpose()?,
+            listener: TcpListener::bind(address).await.map_err(refused)?,
+            terminated: signal(SignalKind::terminate())?,
+            interrupted: signal(SignalKind::interrupt())?,
+            connections: Connections::new(allowed(config.connections)),
+            webhook: webhook
+                .map(|url| Webhook::open(&config.ledger, url))
+                .transpose()
+                .map_err(ServeError::Webhook)?,
+            mail: config.mail.clone(),
+            grace: config.grace,
+        })
     }
-    let tls = config.tls.as_ref().map(tls::watched).transpose()?;
-    let refused = |source| ServeError::Address { address, source };
-    let listener = TcpListener::bind(address).await.map_err(refused)?;
-    let mut terminated = signal(SignalKind::terminate())?;
-    let mut interrupted = signal(SignalKind::interrupt())?;
-    let connections = Connections::new(allowed(config.connections));
-    let webhook = config.webhook.as_ref();
-    let webhook = webhook.map(|url| Webhook::open(&config.ledger, url));
-    let (webhook, mail) = (
-        webhook.transpose().map_err(ServeError::Webhook)?,
-        config.mail.clone(),
-    );
-    let service = Arc::new(Service::start(config, &options, writer)?);
-    service.ledger.set_max_staleness(options.max_staleness);
-    let pinner = options
-        .pinned_heads
-        .map(|heads| Pinner::start(heads, &service));
-    let follower = following::start(&service)?;
-    // They end where this is dropped.
-    let mut besides = JoinSet::new();
-    besides.spawn(health::alert(Arc::clone(&service), mail.clone()));
-    if let Some(pinner) = pinner {
-        besides.spawn(pinner.run(Arc::clone(&service)));
+
+    pub(crate) async fn run(
+        self,
+        service: Service,
+        listening: impl FnOnce(SocketAddr),
+    ) -> Result<(), ServeError> {
+        let Self {
+            listener,
+            tls,
+            mut terminated,
+            mut interrupted,
+            connections,
+            webhook,
+            mail,
+            grace,
+        } = self;
+        let service = Arc::new(service);
+        let follower = service
+            .node
+            .follow_with(|trouble| tracing::warn!(trouble, "replication needs attention"));
+        let follower = follower.map_err(std::io::Error::other)?;
+        // They end where this is dropped.
+        let mut besides = JoinSet::new();
+        besides.spawn(health::alert(Arc::clone(&service), mail.clone()));
+        besides.spawn(following::approve_identical_stops(Arc::clone(&service)));
+        besides.spawn(records::anchor_monthly(Arc::clone(&service)));
+        // Whoever asks first need not wait until all records are counted.
+        let counting = Arc::clone(&service);
+        besides.spawn_blocking(move || drop(counting.uses()));
+        if let Some(webhook) = webhook {
+            besides.spawn(webhook::run(Arc::clone(&service), webhook));
+        }
+        if let Some(mail) = mail {
+            besides.spawn(mail::run(Arc::clone(&service), mail));
+        }
+        let front = Front {
+            tls,
+            router: routes::router(&service),
+            service: Arc::clone(&service),
+            connections: Arc::new(connections),
+            served: GracefulShutdown::new(),
+        };
+        listening(listener.local_addr()?);
+        tokio::select! {
+            () = front.accept(&listener) => {}
+            _ = terminated.recv() => {}
+            _ = interrupted.recv() => {}
+        }
+        drop(listener);
+        tracing::info!("shutting down: no longer accepting connections");
+        service.ending.send_replace(true);
+        if timeout(grace, front.served.shutdown()).await.is_err() {
+            tracing::warn!("some connections did not end in time");
+        }
+        drop((besides, follower));
+        service.denials.flush();
+        service.ledger.close();
+        Ok(())
     }
-    besides.spawn(records::anchor_monthly(Arc::clone(&service)));
-    // Whoever asks first need not wait until all records are counted.
-    let counting = Arc::clone(&service);
-    besides.spawn_blocking(move || drop(counting.uses()));
-    if let Some(webhook) = webhook {
-        besides.spawn(webhook::run(Arc::clone(&service), webhook));
-    }
-    if let Some(mail) = mail {
-        besides.spawn(mail::run(Arc::clone(&service), mail));
-    }
-    let front = Front {
-        tls,
-        router: routes::router(&service),
-        service: Arc::clone(&service),
-        connections: Arc::new(connections),
-        served: GracefulShutdown::new(),
-    };
-    listening(listener.local_addr()?);
-    tokio::select! {
-        () = front.accept(&listener) => {}
-        _ = terminated.recv() => {}
-        _ = interrupted.recv() => {}
-    }
-    drop(listener);
-    tracing::info!("shutting down: no longer accepting connections");
-    service.ending.send_replace(true);
-    if timeout(grace, front.served.shutdown()).await.is_err() {
-        tracing::warn!("some connections did not end in time");
-    }
-    drop((besides, follower));
-    service.denials.flush();
-    service.ledger.close();
-    Ok(())
 }
 
 /// Raises the limit of open files as far as the system lets it, and returns how many of `wanted` connections leave

@@ -17,7 +17,6 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use crate::error::HttpError;
-use crate::group::Moment;
 use crate::invitations::Invitations;
 use crate::service::Service;
 use althing::rules::action::FreezeTarget;
@@ -26,6 +25,7 @@ use althing::values::time::Seconds;
 use althing::{Action, State};
 use althing_views::board::card::Card;
 use althing_views::board::names::Names;
+use althing_views::moment::MomentViews as _;
 use althing_views::pages::LinkStyle;
 use althing_views::status::{StatusItem, StatusSection, StatusSubject, StatusView};
 use althing_views::text::escaped;
@@ -60,7 +60,7 @@ impl FromStr for MailAddress {
 }
 
 /// The file with the ids of everything that was told and is still there.
-const TOLD: &str = "mail.json";
+const TOLD: &str = althing::side_files::MAIL.name();
 
 /// Time in which several things become one message.
 const GATHERS: Duration = Duration::from_secs(2);
@@ -96,7 +96,7 @@ impl MailSettings {
             .ledger
             .view()
             .map_err(|error| HttpError::from(&*error))?;
-        let now = Moment::now(service, &view);
+        let now = althing::ledger::Moment::of(service.ledger.authorizer()?);
         let member = service.signs_for(&view.state);
         let state = now.settled();
         let status =

@@ -169,9 +169,12 @@ fn gauge(name: &str, help: &str, value: impl Display) -> String {
 }
 
 /// The installation's health. `authorizer` is `None` if the ledger can't be read.
-pub(crate) fn health(authorizer: Option<&Authorizer>, outbox: usize) -> String {
-    let health = authorizer.map(Authorizer::health);
-    let current = health.as_ref().map_or("unreadable", Health::state);
+pub(crate) fn health(
+    authorizer: &Authorizer,
+    report: &althing_hosting::internal::NodeReport,
+) -> String {
+    let health = authorizer.health();
+    let current = health.state();
     let mut out = header(
         "althing_replica_state",
         "gauge",
@@ -186,40 +189,43 @@ pub(crate) fn health(authorizer: Option<&Authorizer>, outbox: usize) -> String {
     out += &gauge(
         "authorization_ready",
         "1 if this installation can answer checks, otherwise 0.",
-        u8::from(health.as_ref().is_some_and(Health::is_ready)),
+        u8::from(health.is_ready()),
     );
     out += &gauge(
         "outbox_statements",
         "Signed statements that the host has not yet recorded.",
-        outbox,
+        report.outbox.len(),
     );
-    if let Some((authorizer, health)) = authorizer.zip(health) {
-        out += &gauge(
-            "host_signature_age_seconds",
-            "Age of the host's last signature; 0 on the host.",
-            health.host_age().map_or(0, Seconds::get),
-        );
-        out += &gauge(
-            "replica_lag_entries",
-            "Signed entries that are known to be missing here.",
-            health.lag(),
-        );
-        out += &gauge(
-            "override_active",
-            "1 while an operator's override is in force, otherwise 0.",
-            u8::from(health.override_until().is_some()),
-        );
-        out += &gauge(
-            "blocks",
-            "Subjects that an operator has blocked here.",
-            authorizer.blocks().len(),
-        );
-        out += &gauge(
-            "dropped_decisions",
-            "Revocations and freezes that a failover dropped, which still apply here.",
-            authorizer.dropped().len(),
-        );
-    }
+    out += &gauge(
+        "pending_stops",
+        "Freezes and revocations that deny here and are not recorded.",
+        authorizer.pending().len(),
+    );
+    out += &gauge(
+        "host_signature_age_seconds",
+        "Age of the host's last signature; 0 on the host.",
+        health.host_age().map_or(0, Seconds::get),
+    );
+    out += &gauge(
+        "replica_lag_entries",
+        "Signed entries that are known to be missing here.",
+        health.lag(),
+    );
+    out += &gauge(
+        "override_active",
+        "1 while an operator's override is in force, otherwise 0.",
+        u8::from(health.override_until().is_some()),
+    );
+    out += &gauge(
+        "blocks",
+        "Subjects that an operator has blocked here.",
+        authorizer.blocks().len(),
+    );
+    out += &gauge(
+        "dropped_decisions",
+        "Revocations and freezes that a failover dropped, which still apply here.",
+        authorizer.dropped().len(),
+    );
     out
 }
 

@@ -94,10 +94,16 @@ const MONTH: Seconds = Seconds::days(30);
 /// Signs the head of the records into the ledger, every month in which there are new ones, with the member's machine key. A failure is tried again an hour later.
 pub(crate) async fn anchor_monthly(service: Arc<Service>) {
     loop {
-        if let Err(HttpError { code, detail, .. }) = anchor_if_due(&service).await {
-            tracing::warn!(code, detail, "the records could not be anchored");
-        }
-        sleep(Duration::from_secs(3_600)).await;
+        let pause = match anchor_if_due(&service).await {
+            // A host that has just started signs nothing by itself.
+            Err(error) if error.code == "host.starting" => 10,
+            Err(HttpError { code, detail, .. }) => {
+                tracing::warn!(code, detail, "the records could not be anchored");
+                3_600
+            }
+            Ok(()) => 3_600,
+        };
+        sleep(Duration::from_secs(pause)).await;
     }
 }
 

@@ -20,12 +20,13 @@ use crate::access::{self, TokenScope};
 use crate::description::{Endpoint, describe};
 use crate::endpoints::endpoints;
 use crate::error::HttpError;
-use crate::group::Moment;
 use crate::metrics;
 use crate::observe::observe;
 use crate::pages;
 use crate::service::{Asker, Service};
 use crate::shares::ShareGuard;
+use althing::ledger::Moment;
+use althing_views::moment::MomentViews as _;
 
 /// Answers that the process runs.
 pub(crate) async fn alive() -> Json<Value> {
@@ -55,12 +56,11 @@ pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
     let service = Arc::clone(&asker.service);
     let text = service.news.metrics.text(*service.news.head.borrow());
     let mut text = text.map_err(|error| HttpError::internal("server.metrics", error))?;
-    if let Some(view) = service.ledger.last_view() {
-        let (now, it) = (Moment::now(&service, &view), asker.clone());
+    if let Ok(authorizer) = service.authorizer_or_last().await {
+        let (now, reader) = (Moment::of(authorizer.clone()), asker.clone());
         let waiting = move || {
-            let outbox = althing_hosting::sent(&service.dir).map_or(0, |sent| sent.len());
-            Ok(metrics::waiting(&it.status(&now.settled(), None, None))
-                + &metrics::health(now.authorizer(), outbox))
+            let status = reader.status(&now.settled(), None, None);
+            Ok(metrics::waiting(&status) + &metrics::health(&authorizer, &service.node.report()?))
         };
         text += &asker.read(waiting).await?;
     }

@@ -9,7 +9,7 @@ use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use tokio::sync::{Mutex, oneshot, watch};
 use tokio::task::spawn_blocking;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::access::{AccessMode, Client};
 use crate::error::HttpError;
@@ -18,18 +18,16 @@ use crate::pages::LoginCookies;
 use crate::records::RecordDesk;
 use crate::shares::{FairShares, ShareGuard};
 use crate::tokens::TokenFile;
-use crate::{
-    MailAddress, ProxyLogin, PublicUrl, ServeError, ServerConfig, ServerOptions, following,
-};
-use althing::authorization::{Authorizer, Block};
+use crate::{MailAddress, ProxyLogin, PublicUrl, ServeError, ServerConfig, ServerOptions};
+use althing::authorization::{Authorizer, Block, Unavailable};
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::JournaledKey;
-use althing::ledger::{LedgerObserver, LedgerOptions, LedgerView, LedgerWriter, WriteTrouble};
+use althing::ledger::{LedgerObserver, LedgerView, Moment, WriteTrouble};
 use althing::records::{Records, UseCounts};
-use althing::storage::{FileStore, LedgerFiles};
-use althing::{Command, Entry, Ledger, LedgerError, NodeId, PublicKey, State};
-use althing_hosting::MachineKey;
-use althing_hosting::internal::Node;
+use althing::storage::LedgerFiles;
+use althing::{Ledger, LedgerError, NodeId, PublicKey, State};
+use althing_hosting::internal::{ReplicaId, Serving};
+use althing_hosting::{MachineKey, Node};
 use althing_views::SettledState;
 use althing_views::status::StatusView;
 
@@ -85,7 +83,29 @@ pub(crate) struct Service {
 pub(crate) struct LedgerNews {
     /// The number of the last entry.
     pub(crate) head: watch::Sender<u64>,
+    /// Changes whenever peers or replicas have something new to fetch.
+    pub(crate) for_peers: watch::Sender<()>,
     pub(crate) metrics: Metrics,
+}
+
+impl LedgerNews {
+    /// The news, and the settings with which a node reports them.
+    pub(crate) fn new(config: &ServerConfig) -> (Arc<Self>, Serving) {
+        let news = Arc::new(Self {
+            head: watch::Sender::new(0),
+            for_peers: watch::Sender::new(()),
+            metrics: Metrics::default(),
+        });
+        let for_peers = news.for_peers.clone();
+        let serving = Serving {
+            url: config.url.of(""),
+            key: config.machine.clone(),
+            writer: None,
+            observer: Some(Arc::clone(&news) as Arc<dyn LedgerObserver>),
+            on_news: Some(Box::new(move || for_peers.send_replace(()))),
+        };
+        (news, serving)
+    }
 }
 
 impl LedgerObserver for LedgerNews {
@@ -111,26 +131,12 @@ impl Service {
     pub(crate) fn start(
         config: ServerConfig,
         server_options: &ServerOptions,
-        writer: Option<LedgerWriter<FileStore>>,
+        node: Arc<Node>,
+        news: Arc<LedgerNews>,
     ) -> Result<Self, ServeError> {
-        let news = Arc::new(LedgerNews {
-            head: watch::Sender::new(0),
-            metrics: Metrics::default(),
-        });
-        let files = LedgerFiles::of_dir(&config.ledger);
-        let options = LedgerOptions {
-            wait: config.wait,
-            observer: Arc::clone(&news) as Arc<dyn LedgerObserver>,
-            ..LedgerOptions::default()
-        };
-        let is_cache = writer
-            .as_ref()
-            .is_some_and(|writer| writer.store().is_copy());
-        let ledger = match writer {
-            Some(writer) => Ledger::with_writer(writer, options)?,
-            None => Ledger::open_with(&config.ledger, options)?,
-        };
-        let node = following::node(&config, &ledger, is_cache)?;
+        let (files, ledger) = (LedgerFiles::of_dir(&config.ledger), node.ledger().clone());
+        news.head
+            .send_modify(|head| *head = ledger.last_view().map_or(0, |view| view.head.seq));
         let records = Records::open(&ledger).map_err(io::Error::other)?;
         Ok(Self {
             node,
@@ -185,27 +191,17 @@ impl Service {
         read.map_err(|error| HttpError::busy(error.code(), error))
     }
 
-    /// Has commands recorded in one durable write; one answer for each. Clocks are never quite the same: a statement
-    /// of the near future waits until it is of the present.
-    pub(crate) async fn record_here(
-        &self,
-        commands: Vec<Command>,
-    ) -> Result<Vec<Result<Vec<Entry>, Arc<LedgerError>>>, HttpError> {
-        let now = system_time().as_micros();
-        let dated = commands
-            .iter()
-            .filter_map(Command::dated)
-            .map(|at| at.as_micros());
-        let ahead = dated.max().unwrap_or(now).saturating_sub(now);
-        let ahead = Some(Duration::from_micros(ahead)).filter(|it| *it <= self.patience);
-        sleep(ahead.unwrap_or_default()).await;
+    /// Asks the writer whether it could write.
+    async fn probe_writer(&self) -> Result<(), HttpError> {
         let (answer, answered) = oneshot::channel();
-        let submitted = self.ledger.submit_then(commands, move |results| {
-            // Who has gone does not want it; what was recorded stays.
-            let _ = answer.send(results);
-        });
-        submitted.map_err(|error| HttpError::from(&error))?;
-        answered.await.map_err(|_| (&LedgerError::Abandoned).into())
+        let probed = self
+            .ledger
+            .submit_then(Vec::new(), move |results| drop(answer.send(results)));
+        probed.map_err(|error| HttpError::from(&error))?;
+        answered
+            .await
+            .map(drop)
+            .map_err(|_| (&LedgerError::Abandoned).into())
     }
 
     /// The ledger, where it could be written to just now.
@@ -220,7 +216,9 @@ impl Service {
             return Err(HttpError::busy(problem.code(), message).hint(problem.hint()));
         }
         // A writer that is long at something else is as well as it last was.
-        if let Ok(asked) = timeout(PROBE, self.submit(Vec::new())).await {
+        if self.node.is_host()
+            && let Ok(asked) = timeout(PROBE, self.probe_writer()).await
+        {
             asked?;
         }
         if let Some(WriteTrouble {
@@ -236,13 +234,29 @@ impl Service {
 
     /// The authorizer for one request. Only reading new entries leaves the calling thread.
     pub(crate) async fn authorizer(&self) -> Result<Authorizer, HttpError> {
+        Ok(self.current_authorizer().await?)
+    }
+
+    /// As [`authorizer`](Self::authorizer). While the ledger can't be read, blocks and pending stops still deny.
+    pub(crate) async fn authorizer_or_last(&self) -> Result<Authorizer, HttpError> {
+        let current = self.current_authorizer().await;
+        Ok(current.or_else(|cause| self.ledger.last_authorizer(cause))?)
+    }
+
+    async fn current_authorizer(&self) -> Result<Authorizer, Unavailable> {
         if let Some(authorizer) = self.ledger.try_authorizer() {
             return Ok(authorizer);
         }
         let ledger = self.ledger.clone();
-        let read = timeout(NEWS, spawn_blocking(move || ledger.authorizer())).await;
-        let read = read.unwrap_or_else(|_| Ok(Err(Arc::new(LedgerError::Behind).into())));
-        Ok(read.map_err(|error| HttpError::internal("server.panic", error))??)
+        match timeout(NEWS, spawn_blocking(move || ledger.authorizer())).await {
+            Ok(Ok(read)) => read,
+            _ => Err(Arc::new(LedgerError::Behind).into()),
+        }
+    }
+
+    /// The group now.
+    pub(crate) async fn now(&self) -> Result<Moment, HttpError> {
+        Ok(Moment::of(self.authorizer().await?))
     }
 
     /// Everything that the member used lately. It waits for the disk.
@@ -339,6 +353,17 @@ impl Asker {
             block.reason.clear();
         }
         blocks
+    }
+
+    /// The replica behind this request, if the client is a member or has a token.
+    pub(crate) fn replica(&self) -> Option<ReplicaId> {
+        Some(match self.token().ok()? {
+            Some(token) => ReplicaId::Token {
+                id: token.id.to_string(),
+                name: token.name.to_string(),
+            },
+            None => ReplicaId::Member(self.client.id.parse().ok()?),
+        })
     }
 
     /// A place for a stream.

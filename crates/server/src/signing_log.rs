@@ -27,7 +27,7 @@ pub(crate) struct Signature {
 }
 
 fn path(dir: &Path) -> PathBuf {
-    files::resolve(dir).join("signing-log.jsonl")
+    files::resolve(dir).join(althing::side_files::SIGNING_LOG.name())
 }
 
 /// Must succeed before the statement leaves the server, so that no signature lacks its person.

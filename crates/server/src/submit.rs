@@ -7,15 +7,17 @@ use serde_json::json;
 use tokio::task::block_in_place;
 
 use crate::error::HttpError;
-use crate::group::{Answer, Moment, find_proposal};
+use crate::group::{Answer, find_proposal};
 use crate::parameters::RequestBody;
 use crate::service::Asker;
 use crate::signing_log;
+use althing::ledger::Moment;
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
-use althing::{Command, Decision, Entry, LedgerError, ProposalId, State, Timestamp};
+use althing::{Command, Decision, Entry, ProposalId, State, Timestamp};
 use althing_views::board::hosting::HostNeeded;
+use althing_views::moment::MomentViews as _;
 use althing_views::proposals::ProposalView;
 use althing_views::summary::EventSummary;
 use althing_views::{SettledState, View};
@@ -91,8 +93,7 @@ async fn record(asker: &Asker, commands: Vec<Command>) -> Answer {
     let taken = answers.iter().filter(|answer| answer.is_ok()).count();
     let mut recorded = Vec::new();
     for (answer, number) in answers.into_iter().zip(1..) {
-        recorded.extend(answer.map_err(|error| {
-            let mut problem = HttpError::from(error);
+        recorded.extend(answer.map_err(|mut problem| {
             if count > 1 {
                 problem.detail = format!("statement {number} of {count}: {}", problem.detail);
                 problem = problem.hint(format!(
@@ -103,9 +104,7 @@ async fn record(asker: &Asker, commands: Vec<Command>) -> Answer {
         })?);
     }
     // What was recorded is said, whatever happens to the ledger now.
-    let view = asker.service.ledger.last_view();
-    let view = view.ok_or_else(|| HttpError::from(&LedgerError::Starting))?;
-    let now = Moment::now(&asker.service, &view);
+    let now = Moment::of(asker.service.authorizer_or_last().await?);
     let state = now.settled();
     Ok(Json(SubmitView::of(&state, &recorded, &about).to_json()))
 }
@@ -128,8 +127,7 @@ pub(crate) async fn submit(asker: Asker, body: RequestBody) -> Answer {
 /// Answers with what an action would do, and what the vote on it needs.
 pub(crate) async fn preview(asker: Asker, body: RequestBody) -> Answer {
     let ProposalDraft { action, .. } = body.parse()?;
-    let view = asker.service.view().await?;
-    let now = Moment::now(&asker.service, &view);
+    let now = asker.service.now().await?;
     let state = now.settled();
     let rules = state.constitution.rules(&state.policy, &action);
     let needs: Vec<String> = rules.iter().map(ToString::to_string).collect();
@@ -155,10 +153,13 @@ async fn sign(
     make: impl FnOnce(&mut JournaledKey, &SettledState<'_>) -> Result<SignResult, HttpError>,
 ) -> Answer {
     let mut key = asker.service.signer()?.lock().await;
-    asker.service.prepare_signer(&mut key).await?;
+    let now = asker.service.prepare_signer(&mut key).await?;
+    let with_pending = asker
+        .service
+        .on_node(move |node| node.signing_state(now))
+        .await?;
     let view = asker.service.view().await?;
-    let now = Moment::now(&asker.service, &view);
-    let state = now.settled();
+    let state = SettledState::at_hand(&view.state, &with_pending, now);
     let member = key.member(&state)?;
     block_in_place(|| asker.require_member(member, &state))?;
     // The journal waits for the disk.
@@ -213,6 +214,19 @@ pub(crate) async fn open(asker: &Asker, draft: ProposalDraft, vote: Option<VoteR
             }
         }
         Ok(SignResult::Signed(commands))
+    })
+    .await
+}
+
+/// Approves the open vote on a stop, or proposes the stop and approves it.
+pub(crate) async fn stop(asker: &Asker, draft: ProposalDraft, rationale: Prose) -> Answer {
+    sign(asker, |key, state| {
+        Ok(
+            match althing_hosting::Node::sign_stop(key, draft, rationale, state, state.at)? {
+                (hash, commands) if commands.is_empty() => SignResult::Known(id_of(&hash)),
+                (_, commands) => SignResult::Signed(commands),
+            },
+        )
     })
     .await
 }

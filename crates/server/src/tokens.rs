@@ -27,7 +27,7 @@ use althing::{Digest, Timestamp};
 pub use bindings::TokenBinding;
 
 /// The file in the ledger's directory.
-const FILE: &str = "tokens.json";
+const FILE: &str = althing::side_files::TOKENS.name();
 
 /// The beginning of every token, by which scanners for leaked secrets know it.
 const PREFIX: &str = "althing_";

@@ -21,15 +21,15 @@ use crate::submit::RecordedEntry;
 use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
 use althing::storage::files;
-use althing::{Entry, Event, State};
+use althing::{Digest, Entry, Event, Head, State};
 use althing_hosting::{HostError, HttpReceiver};
 use althing_views::text::escaped;
 
 /// The file with the secret that the receiver knows, too.
-const SECRET: &str = "webhook-secret";
+const SECRET: &str = althing::side_files::WEBHOOK_SECRET.name();
 
 /// The file that says up to where entries were taken.
-const TAKEN: &str = "webhook.json";
+const TAKEN: &str = althing::side_files::WEBHOOK.name();
 
 const MODE: u32 = 0o600;
 
@@ -70,6 +70,11 @@ struct TakenEntries {
     entry: u64,
     /// The host's term when it was delivered. Absent in files from earlier releases.
     term: Option<u64>,
+    /// The entry's hash. Absent in files from earlier releases.
+    hash: Option<Digest>,
+    /// True once a history was replaced within a term.
+    #[serde(default)]
+    was_rewound: bool,
 }
 
 impl Webhook {
@@ -105,25 +110,40 @@ impl Webhook {
             url: url.to_owned(),
             entry: view.head.seq,
             term: None,
+            hash: Some(view.head.hash),
+            was_rewound: false,
         });
         let put_down =
             |taken: &TakenEntries| files::replace(&path, MODE, json!(taken).to_string().as_bytes());
-        if taken.term != Some(view.state.term) {
-            if let Some(term) = taken.term {
-                taken.entry = taken.entry.min(last_of_term(service, &view, term)?);
+        let (seq, shared) = (taken.entry, service.node.last_shared_entry());
+        let is_here = taken
+            .hash
+            .map(|hash| service.node.has_entry(Head { seq, hash }))
+            .transpose()?;
+        let rewound = match taken.term {
+            _ if is_here == Some(true) => None,
+            Some(term) if term != view.state.term => {
+                Some(last_of_term(service, &view, term)?.min(shared.unwrap_or(seq)))
             }
-            taken.term = Some(view.state.term);
+            // A restored host may still get the entry back.
+            _ if is_here.is_none() || seq > view.head.seq && shared.is_none() => None,
+            _ => Some(shared.filter(|shared| *shared < seq).unwrap_or(0)),
+        };
+        if let Some(entry) = rewound {
+            (taken.entry, taken.hash, taken.was_rewound) = (entry.min(seq), None, true);
+        }
+        if taken.term.replace(view.state.term) != taken.term || rewound.is_some() {
             put_down(&taken)?;
         }
         while taken.entry < view.head.seq {
             let entry = history::entry(&service.files, taken.entry + 1)?;
             let mut id = format!("{}-{}", view.state.ledger, entry.seq);
             // After a failover a number can mean another entry, and receivers drop ids that they have seen.
-            if view.state.term > 0 {
+            if view.state.term > 0 || taken.was_rewound {
                 id = format!("{id}-{}", entry.hash.short());
             }
             self.tell(&id, &payload(service, &view.state, &entry))?;
-            taken.entry += 1;
+            (taken.entry, taken.hash) = (entry.seq, Some(entry.hash));
             put_down(&taken)?;
         }
         Ok(())

@@ -42,12 +42,12 @@ impl AnswerView {
     /// Formats the answer that `authorizer` gave to `question`.
     #[must_use]
     pub fn check(authorizer: &Authorizer, question: Question<'_>, answer: &Answer) -> Self {
-        let Question {
+        let (
             kind,
-            subject,
-            context,
-            ..
-        } = question;
+            Question {
+                subject, context, ..
+            },
+        ) = (answer.kind(), question);
         let state =
             SettledState::at_hand(&authorizer.view().state, authorizer.state(), answer.at());
         let mut view =
@@ -73,8 +73,9 @@ impl AnswerView {
     /// What the group's history says about a point in the past. It authorizes nothing now.
     #[must_use]
     pub fn historical(state: &SettledState<'_>, question: Question<'_>) -> Self {
+        let (kind, verdict) = question.in_history(state, state.at);
         Self {
-            view: CheckView::of(state, question.kind, question.subject, question.context),
+            view: CheckView::of_verdict(state, kind, question.subject, question.context, verdict),
             host_age_seconds: None,
             local_denial: None,
             overridden: false,
@@ -96,6 +97,12 @@ impl AnswerView {
 const fn explain(denial: LocalDenial, reason: CheckReason) -> &'static str {
     match (denial, reason) {
         (LocalDenial::Blocked, _) => "an operator blocked it, or the agent that delegated to it",
+        (LocalDenial::Pending, CheckReason::Frozen) => {
+            "enough members have signed a freeze, which is not recorded yet"
+        }
+        (LocalDenial::Pending, _) => {
+            "enough members have signed its revocation, which is not recorded yet"
+        }
         (LocalDenial::Dropped, CheckReason::Frozen) => {
             "the group froze it, and a failover dropped that decision from the history"
         }

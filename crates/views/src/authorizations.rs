@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::SettledState;
 use super::text::{csv_line, time, verdict};
+use althing::authorization::LocalDenial;
 use althing::rules::action::{FreezeTarget, GrantTerms};
 use althing::rules::grants::{CheckReason, Freeze};
 use althing::values::scope::{ScopeDimension, ScopeKey};
@@ -49,7 +50,8 @@ impl GrantView {
             id,
             sentence: sentence.unwrap_or_default(),
             kind: grant.kind,
-            status: status(state, id, grant),
+            status: local_denial(state, id)
+                .map_or_else(|| status(state, id, grant), |(reason, _)| reason),
             parent: grant.parent,
             terms: grant.terms.clone(),
             granted_at: grant.granted_at,
@@ -98,6 +100,56 @@ fn status(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> CheckReason {
     }
 }
 
+/// The local fact that denies a grant which the group's history allows.
+fn local_denial(state: &SettledState<'_>, id: GrantId) -> Option<(CheckReason, LocalDenial)> {
+    let denial = *state.denials.get(&id)?;
+    (status(state, id, state.grants.get(id)?) == CheckReason::Granted).then_some(denial)
+}
+
+/// An [`AuthorizationList`] that also says which grants only this installation denies.
+#[doc(hidden)]
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct GrantList {
+    pub at: Timestamp,
+    pub authorizations: Vec<ListedGrant>,
+}
+
+#[doc(hidden)]
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct ListedGrant {
+    #[serde(flatten)]
+    pub grant: GrantView,
+    pub local_denial: Option<LocalDenial>,
+}
+
+impl GrantList {
+    #[must_use]
+    pub fn of(state: &SettledState<'_>) -> Self {
+        let listed = |grant: GrantView| ListedGrant {
+            local_denial: local_denial(state, grant.id).map(|(_, denial)| denial),
+            grant,
+        };
+        let AuthorizationList { at, authorizations } = AuthorizationList::of(state);
+        Self {
+            at,
+            authorizations: authorizations.into_iter().map(listed).collect(),
+        }
+    }
+}
+
+impl ListedGrant {
+    /// The status in a word, for people.
+    #[must_use]
+    pub fn status_name(&self, is_grant: impl Fn(&GrantId) -> bool) -> &'static str {
+        match self.local_denial {
+            Some(LocalDenial::Blocked) => "blocked",
+            _ => self.grant.status_name(is_grant),
+        }
+    }
+}
+
 /// All grants.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct AuthorizationList {
@@ -134,13 +186,13 @@ pub fn table(state: &SettledState<'_>) -> String {
         "decision",
         "sentence",
     ]);
-    for (id, grant) in state.grants.iter() {
-        let grant = GrantView::of(state, id, grant);
+    for listed in GrantList::of(state).authorizations {
+        let (grant, id) = (&listed.grant, listed.grant.id);
         let at = |time: Option<Timestamp>| time.map_or_else(String::new, |it| it.to_string());
         text += &csv_line([
             grant.terms.subject.as_str(),
             grant.kind.name(),
-            grant.status_name(|id| state.grants.get(*id).is_some()),
+            listed.status_name(|id| state.grants.get(*id).is_some()),
             &grant.granted_at.to_string(),
             &at(grant.expires_at),
             &at(grant.ended_at),

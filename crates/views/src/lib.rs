@@ -17,6 +17,8 @@ pub mod feeds;
 pub mod filter;
 pub mod forms;
 pub mod input;
+#[doc(hidden)]
+pub mod moment;
 pub mod nodes;
 mod overlap;
 pub mod overview;
@@ -35,12 +37,15 @@ pub mod why;
 mod tests;
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::ops::Deref;
 
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use althing::{State, Timestamp};
+use althing::authorization::LocalDenial;
+use althing::rules::grants::CheckReason;
+use althing::{GrantId, State, Timestamp};
 
 /// A view with a JSON form of its own.
 pub trait View: Serialize {
@@ -63,6 +68,7 @@ macro_rules! forms {
 
 forms! {
     authorizations::AuthorizationList = "althing.authorizations/1";
+    authorizations::GrantList = "althing.authorizations/1";
     authorizations::CheckView = "althing.authorization-check/1";
     checkpoint::CheckpointView = "althing.checkpoint/1";
     evidence::EvidenceList = "althing.evidence-list/1";
@@ -95,6 +101,8 @@ pub struct SettledState<'a> {
     /// The state as it is recorded.
     pub recorded: &'a State,
     settled: Cow<'a, State>,
+    /// The grants that this installation denies although the group's history doesn't.
+    denials: BTreeMap<GrantId, (CheckReason, LocalDenial)>,
 }
 
 impl<'a> SettledState<'a> {
@@ -111,6 +119,7 @@ impl<'a> SettledState<'a> {
             at,
             recorded,
             settled: recorded.settled(at.min(until)),
+            denials: BTreeMap::new(),
         }
     }
 
@@ -121,6 +130,7 @@ impl<'a> SettledState<'a> {
             at,
             recorded,
             settled: Cow::Borrowed(settled),
+            denials: BTreeMap::new(),
         }
     }
 

@@ -9,7 +9,8 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, PastArgs};
 use crate::style::{TextGrid, escaped};
-use althing_views::authorizations::{AuthorizationList, GrantView};
+use althing_views::authorizations::{GrantList, GrantView};
+use althing_views::moment::MomentViews as _;
 use althing_views::{View, text};
 
 /// Look at grants.
@@ -24,13 +25,22 @@ pub enum AuthorizationCommand {
 
 /// Grants as a table.
 pub fn table(grants: &[GrantView]) -> String {
+    let ids: BTreeSet<_> = grants.iter().map(|grant| grant.id).collect();
+    rows(
+        grants
+            .iter()
+            .map(|grant| (grant, grant.status_name(|id| ids.contains(id))))
+            .collect(),
+    )
+}
+
+fn rows(grants: Vec<(&GrantView, &str)>) -> String {
     if grants.is_empty() {
         return "no grants\n".to_owned();
     }
     let mut grid = TextGrid::new(&["id", "status", "until (UTC)", "grant"]);
-    let ids: BTreeSet<_> = grants.iter().map(|grant| grant.id).collect();
-    for grant in grants {
-        let status = grant.status_name(|id| ids.contains(id)).to_owned();
+    for (grant, status) in grants {
+        let status = status.to_owned();
         let end = grant.ended_at.or(grant.expires_at);
         let until = end.map_or_else(|| "–".to_owned(), text::time);
         grid.row([grant.id.short(), status, until, escaped(&grant.sentence)]);
@@ -38,11 +48,17 @@ pub fn table(grants: &[GrantView]) -> String {
     grid.text()
 }
 
-impl CommandReport for AuthorizationList {
+impl CommandReport for GrantList {
     const SCHEMA: &'static str = <Self as View>::SCHEMA;
 
     fn text(&self) -> String {
-        table(&self.authorizations)
+        let listed = self.authorizations.iter();
+        let ids: BTreeSet<_> = listed.clone().map(|listed| listed.grant.id).collect();
+        rows(
+            listed
+                .map(|listed| (&listed.grant, listed.status_name(|id| ids.contains(id))))
+                .collect(),
+        )
     }
 }
 
@@ -53,6 +69,6 @@ pub fn run(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     let past = command.map_or_else(PastArgs::default, |AuthorizationCommand::List(past)| *past);
-    output.show(&AuthorizationList::of(&session.state(past)?.settled()))?;
+    output.show(&GrantList::of(&session.state(past)?.settled()))?;
     Ok(ExitReason::Ok)
 }

@@ -11,12 +11,12 @@ use crate::artifact;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
-use crate::session::{CliSession, PastArgs, StateAsOf};
+use crate::session::{CliSession, PastArgs};
 use crate::style::{bad, bold, dim, escaped, good};
 use althing::SubjectName;
-use althing::authorization::{Authorizer, Question};
+use althing::authorization::Question;
 use althing::keys::MlDsaVerifier;
-use althing::ledger::past::HistoryPoint;
+use althing::ledger::Moment;
 use althing::receipts::ReceiptQuestion;
 use althing::rules::kind::GrantKind;
 use althing::values::id::{LedgerId, Subject};
@@ -24,13 +24,14 @@ use althing::values::scope::Context;
 use althing::values::time::Seconds;
 use althing_views::answer::AnswerView;
 use althing_views::authorizations::{CheckView, GrantView};
+use althing_views::moment::MomentViews as _;
 use althing_views::why::{GrantOrigin, WhyView};
 use althing_views::{View, text};
 
 /// Arguments of `check`.
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
-    "  althing check did:example:triage --kind model --context environment=prod
+    "  althing check triage --context environment=prod
   althing check did:example:triage --kind model --artifact ./triage-1.2
   althing check did:example:triage --kind model --why
   althing check did:example:triage --kind model --receipt receipt.json \\
@@ -45,9 +46,9 @@ signed the receipt: the founders of --group, or those listed in --members."
 pub struct CheckArgs {
     /// The model or agent.
     subject: SubjectName,
-    /// model, agent or delegation.
+    /// model, agent or delegation. [default: as `run` decides, with an agent's delegations]
     #[arg(long)]
-    kind: GrantKind,
+    kind: Option<GrantKind>,
     /// The context of the action, trusted as you supply it. Repeatable.
     #[arg(long, value_name = "KEY=VALUE")]
     context: Vec<String>,
@@ -192,9 +193,20 @@ pub fn run(
         output.report(&answer);
         return Ok(exit(answer.check.allowed));
     }
-    let subject = asked.subject.subject(asked.kind);
-    let question = Question::new(asked.kind, &subject, &context);
-    let (answer, found) = ask_ledger(question, asked.past, asked.group, session)?;
+    let found = moment(asked.past, asked.group, session)?;
+    let (kind, subject) = match asked.kind {
+        Some(kind) => (kind, asked.subject.subject(kind)),
+        None => asked
+            .subject
+            .actor(&found.current)
+            .map_err(althing_hosting::NodeError::from)?,
+    };
+    let question = Question::new(kind, &subject, &context);
+    let answer = ask(
+        asked.kind.map_or(question.with_delegations(), |_| question),
+        &found,
+        session,
+    )?;
     let exit = exit(answer.allowed);
     if answer.outside.iter().any(|key| key.as_str() == "artifact")
         && let Some(hint) = asked.artifact.as_deref().and_then(artifact::mismatch_hint)
@@ -209,62 +221,38 @@ pub fn run(
     Ok(exit)
 }
 
-/// The ledger's answer, and the state that it rests on.
-pub fn ask_ledger(
-    question: Question<'_>,
+/// The state that a check is about. A check of the present waits only briefly for the host.
+pub fn moment(
     past: PastArgs,
     group: Option<LedgerId>,
     session: &CliSession,
-) -> Result<(AnswerView, StateAsOf), CliError> {
-    let (found, authorizer) = basis(past, session)?;
-    let state = found.settled();
-    if let Some(group) = group.filter(|group| *group != state.ledger) {
-        let message = format!("expected the ledger {group}, found {}", state.ledger);
-        return Err(CliError::new(ExitReason::Mismatch, "ledger.other", message));
-    }
-    let answer = match &authorizer {
-        Some(authorizer) => {
-            let at = past.at.map_or(authorizer.now(), |_| found.at);
-            let answer = authorizer.authorize_at(question, at)?;
-            // A failed sync has printed its own warning.
-            let has_warned = session.with_sync(|synced| matches!(synced, Some(Err(_))));
-            if let Some(warning) = authorizer.health().warning().filter(|_| !has_warned) {
-                session.warn(&escaped(&warning));
-            }
-            AnswerView::check(authorizer, question, &answer)
-        }
-        None => AnswerView::historical(&state, question),
-    };
-    drop(state);
-    Ok((answer, found))
-}
-
-/// The state that is asked about, and its authorizer unless the recorded history alone settles the question.
-fn basis(
-    past: PastArgs,
-    session: &CliSession,
-) -> Result<(StateAsOf, Option<Authorizer>), CliError> {
+) -> Result<Moment, CliError> {
     if past.at.is_none() && past.as_known_at.is_none() {
         session.sync_briefly()?;
-        let authorizer = session.ledger()?.authorizer()?;
-        return Ok((
-            StateAsOf::of(&authorizer, authorizer.now()),
-            Some(authorizer),
-        ));
     }
     let found = session.state(past)?;
-    // What held after the last entry depends on whether entries are missing.
-    if let Some(HistoryPoint::Time(at)) = past.at
-        && at >= found.state.now
-        && session
-            .reader()?
-            .tip()
-            .is_some_and(|tip| tip.head == found.head)
-    {
-        let authorizer = session.authorizer_for(at)?;
-        return Ok((StateAsOf::of(&authorizer, at), Some(authorizer)));
+    if let Some(group) = group.filter(|group| *group != found.state.ledger) {
+        let message = format!("expected the ledger {group}, found {}", found.state.ledger);
+        return Err(CliError::new(ExitReason::Mismatch, "ledger.other", message));
     }
-    Ok((found, None))
+    Ok(found)
+}
+
+/// The ledger's answer, after a warning if the installation is not healthy.
+pub fn ask(
+    question: Question<'_>,
+    found: &Moment,
+    session: &CliSession,
+) -> Result<AnswerView, CliError> {
+    let answer = found.authorize(question)?;
+    let warning = found
+        .authorizer()
+        .and_then(|(authorizer, _)| authorizer.health().warning());
+    // A failed sync has printed its own warning.
+    if let Some(warning) = warning.filter(|_| session.trouble().is_none()) {
+        session.warn(&escaped(&warning));
+    }
+    Ok(answer)
 }
 
 fn ask_receipt(
@@ -273,13 +261,16 @@ fn ask_receipt(
     context: &Context,
     session: &CliSession,
 ) -> Result<ReceiptAnswer, CliError> {
-    let subject = asked.subject.subject(asked.kind);
+    let kind = asked.kind.ok_or_else(|| {
+        CliError::usage("usage", "a receipt is for one kind of grant: add --kind")
+    })?;
+    let subject = asked.subject.subject(kind);
     let receipt = receipt::read(file)?;
     let head = receipt.checkpoint.head();
     let trust = receipt::trust(asked.group, asked.members.as_deref(), &receipt, session)?;
     let verified = receipt.verify(&trust, &MlDsaVerifier)?;
     let verdict = verified.check(&ReceiptQuestion {
-        kind: asked.kind,
+        kind,
         subject: &subject,
         context,
         now: session.now(),
@@ -290,7 +281,7 @@ fn ask_receipt(
         let about = about.map_or("", Subject::as_str);
         format!("The receipt says nothing about {subject}: it is about {about}.")
     } else {
-        text::verdict(asked.kind, &subject, &verdict)
+        text::verdict(kind, &subject, &verdict)
     };
     Ok(ReceiptAnswer {
         check: CheckView {
@@ -298,7 +289,7 @@ fn ask_receipt(
             sentence,
             reason: verdict.reason,
             subject,
-            kind: asked.kind,
+            kind,
             at: verified.as_of,
             as_of_seq: head.tree.size,
             grant: verdict.grant,

@@ -146,15 +146,13 @@ pub fn run(
 
 /// Records the state, and signs a checkpoint that ends with it.
 pub fn record_and_sign(names: &[String], session: &CliSession) -> Result<Checkpoint, CliError> {
-    let mut writer = session.writer()?;
+    session.writable_node()?;
+    let state = session.view()?.state;
     // Keys come first: a passphrase that is not there must not leave an entry behind.
-    let signers = names
-        .iter()
-        .map(|name| session.head_key(name, writer.state()));
+    let signers = names.iter().map(|name| session.head_key(name, &state));
     let mut signers = signers.collect::<Result<Vec<_>, CliError>>()?;
-    session.submit(&mut writer, &Command::RecordState)?;
-    let view = writer.view();
-    session.close(&view);
+    session.submit(&[Command::RecordState])?;
+    let view = session.view()?;
     let mut checkpoint = Checkpoint::unsigned(view.tree_head())?;
     for signer in &mut signers {
         add_signature(&mut checkpoint, signer, &view.state, session)?;

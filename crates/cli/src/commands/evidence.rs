@@ -23,6 +23,7 @@ use althing::storage::{LedgerFiles, check_exists};
 use althing::values::merkle::TreeRoot;
 use althing_views::View;
 use althing_views::evidence::{EvidenceList, EvidenceView};
+use althing_views::moment::MomentViews as _;
 
 /// Look at evidence that a member contradicted itself.
 #[derive(Debug, Subcommand)]
@@ -126,10 +127,13 @@ pub fn run(
         EvidenceCommand::Checkpoints(options) => {
             let heads = Evidence::Heads(contradiction(options, session)?);
             let command = Command::Accuse(Box::new(heads));
-            let mut writer = session.writer()?;
-            let recorded = session.submit(&mut writer, &command)?;
-            output.report(&StatementReport::of(writer.state(), &command, &recorded)?);
-            session.close(&writer.view());
+            session.writable_node()?;
+            let recorded = session.submit(std::slice::from_ref(&command))?;
+            output.report(&StatementReport::of(
+                &session.view()?.state,
+                &command,
+                &recorded,
+            )?);
         }
     }
     Ok(ExitReason::Ok)

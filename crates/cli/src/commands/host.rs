@@ -8,11 +8,9 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{bold, escaped, fields, plural};
-use althing::rules::State;
-use althing::rules::statements::HostElection;
 use althing::values::label::Label;
-use althing_hosting::internal::{confirm_time, dismiss_lost};
-use althing_hosting::{Candidacy, CopyError, MachineKey};
+use althing_hosting::internal::Election;
+use althing_hosting::{CopyError, NodeError};
 
 /// Let another member write the ledger.
 #[derive(Debug, Subcommand)]
@@ -84,7 +82,9 @@ struct HostReport {
 }
 
 impl HostReport {
-    fn of(election: &HostElection, state: &State, has_begun: bool) -> Self {
+    fn of(progress: &Election) -> Self {
+        let (election, state, has_begun) =
+            (&progress.election, &progress.electorate, progress.is_won);
         let change = election.statement.content();
         let signed = election.signatures.keys();
         let signed = signed.filter_map(|node| state.members.present(*node));
@@ -165,35 +165,32 @@ pub fn run(
                     .hint("run this on the host"));
             }
             let now = session.now();
-            confirm_time(session.dir()?, now).map_err(file_error(session))?;
+            session.unsynced_node()?.confirm_time()?;
             done(format!("Confirmed that the time is {now}."));
         }
         HostCommand::Resume => {
             session.confirm_loss("If another machine is hosting, or a replica has later entries, this forks the ledger. Resume?")?;
-            let view = session.replica()?.resume_hosting(session.now()).map_err(|error| match error {
-                CopyError::Sign(_) => CliError::from(error)
+            let node = session.unsynced_node()?;
+            node.resume_hosting().map_err(|error| match error {
+                NodeError::Copy(CopyError::Sign(_)) => CliError::from(error)
                     .hint("fetch the missing entries with `althing join MEMBER-URL`, or have another member run `althing host stand`"),
                 error => error.into(),
             })?;
             done(format!(
                 "This machine hosts the ledger after entry {}.",
-                view.head.seq
+                node.ledger().view().map_err(NodeError::from)?.head.seq
             ));
         }
         HostCommand::Dismiss => {
-            let count = dismiss_lost(session.dir()?).map_err(file_error(session))?;
+            let count = session.node()?.dismiss_lost()?;
             done(format!("Dismissed {}.", plural(count, "lost statement")));
         }
     }
     Ok(ExitReason::Ok)
 }
 
-fn file_error(session: &CliSession) -> impl Fn(std::io::Error) -> CliError {
-    |error| CliError::file(session.ledger_dir(), &error)
-}
-
 fn offer(stand: &StandArgs, session: &CliSession) -> Result<HostReport, CliError> {
-    let (dir, view) = (session.ledger_dir(), session.view()?);
+    let view = session.view()?;
     let state = &view.state;
     let mut key = session.head_key(&session.key_name(stand.signer.as_deref())?, state)?;
     let url = stand.url.clone();
@@ -202,52 +199,39 @@ fn offer(stand: &StandArgs, session: &CliSession) -> Result<HostReport, CliError
         "You stand for host at {}, after entry {count}.\n\n",
         escaped(url.as_str())
     ))?;
-    let mut election = Candidacy::stand(dir, &view, url, &mut key)?;
-    // Whose keys are here need not be asked over the network.
-    for member in state.head_signers() {
-        let has_signed = election.signatures.contains_key(&member.node);
-        if let Some(other) = MachineKey::of(session.keys(), &member.key)?.filter(|_| !has_signed) {
-            election = Candidacy::sign(dir, state, election, None, &mut other.open()?)?;
-        }
-    }
-    Candidacy::add(dir, &election, state).map_err(file_error(session))?;
-    let is_won = Candidacy::is_won(&election, state, session.now());
-    if is_won {
-        session
-            .replica()?
-            .starting_at(&view)
-            .take_over(&election, session.now())?;
-    }
-    Ok(HostReport::of(&election, state, is_won))
+    Ok(HostReport::of(&session.node()?.stand(url, &mut key)?))
 }
 
 fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliError> {
     // No sync comes first: cosigning a later head of the old host would rule this signature out.
-    session.skip_sync()?;
-    let view = session.view()?;
-    let (mut replica, state) = (session.replica()?.starting_at(&view), view.state);
+    let node = session.unsynced_node()?;
+    node.pin().or_else(|error| {
+        if error.is_mismatch() {
+            Err(error)
+        } else {
+            Ok(())
+        }
+    })?;
+    let state = std::sync::Arc::clone(&node.ledger().view().map_err(NodeError::from)?.state);
     let name = session.key_name(sign.signer.as_deref())?;
     let mut key = session.head_key(&name, &state)?;
-    let candidate = session.replication().connect(&sign.url)?;
-    let election = candidate.candidacy().map_err(CopyError::from)?;
+    let election = node.candidacy_at(&sign.url)?;
     let change = election.statement.content();
     let host = state.members.name_of(change.host.node);
     session.confirm(&format!(
-        "You elect {} as host, after entry {}. You will no longer cosign for the current host.\n\n",
+        "You elect {} as host at {}, after entry {}. You will no longer cosign for the current host.\n\n",
         bold(&escaped(&host)),
+        escaped(change.host.url.as_ref().map_or("", Label::as_str)),
         change.size
     ))?;
-    let election = replica.support(&sign.url, election, &mut key).map_err(|error| match error {
-        CopyError::Sign(_) => CliError::from(error)
+    let election = node.support(&sign.url, election, &mut key).map_err(|error| match error {
+        NodeError::Copy(CopyError::Sign(_)) => CliError::from(error)
             .hint("the candidate catches up with `althing join MEMBER-URL` and runs `althing host stand` again; or stand yourself"),
         error => error.into(),
     })?;
-    // The winner's ledger is the proof, and shows who the members are by now.
-    let synced = replica.follow_winner(session.now())?;
-    if let Some(Ok(synced)) = &synced {
-        session.report_sync(&replica, synced)?;
+    if let Some(synced) = &election.synced {
+        session.report_sync(node, synced);
+        let _ = node.pin();
     }
-    let state = replica.electorate(&election)?;
-    let has_begun = Candidacy::is_won(&election, &state, session.now());
-    Ok(HostReport::of(&election, &state, has_begun))
+    Ok(HostReport::of(&election))
 }

@@ -8,7 +8,6 @@ use serde::Serialize;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
-use crate::remembered::ReadLedger;
 use crate::session::{CliSession, check_intact};
 use crate::style::{escaped, fields};
 use althing::chain::batches::BatchAssembler;
@@ -66,9 +65,8 @@ pub fn run(
     let source = LedgerReader::open(&import.from)?;
     check_intact(&source)?;
     let view = LedgerView::open(&import.from, &MlDsaVerifier)?;
-    let reading = ReadLedger::of(&view.state, view.head);
     session
-        .hold_other(&import.from, &reading)
+        .check_import(&import.from, &view)
         .map_err(|failure| {
             failure.hint("import a ledger that contains the pinned head, or choose an empty location with --ledger")
         })?;
@@ -81,7 +79,7 @@ pub fn run(
         session.mark_copy(session.ledger_dir(), Some(&view.state))?;
     }
     append_all(&source, &mut ledger)?;
-    session.remember(&reading);
+    session.pin_created(&view);
     output.report(&ImportReport {
         entries: ledger.head().seq,
         imported: ledger.head().seq - begun.seq,

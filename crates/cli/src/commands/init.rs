@@ -246,7 +246,7 @@ pub(super) fn found(
     genesis.validate(&MlDsaVerifier)?;
     let store = session.create_ledger(forget)?;
     let writer = LedgerWriter::found(store, genesis, session.now(), Arc::new(MlDsaVerifier))?;
-    session.close(&LedgerView::of(&writer));
+    session.pin_created(&LedgerView::of(&writer));
     let state = writer.state();
     Ok(InitReport {
         ledger: state.ledger,

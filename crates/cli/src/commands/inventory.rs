@@ -230,20 +230,23 @@ pub fn run(
     }
     if !import.dry_run && !plan.today.is_empty() {
         session.confirm(&preview(&plan))?;
-        let mut writer = session.writer()?;
+        session.writable_node()?;
         // Another import may have run while the user read the preview.
-        let current = plan_in(writer.state());
+        let current = plan_in(&session.view()?.state);
         plan.today.retain(|system| current.today.contains(system));
         for system in &plan.today {
-            let signed = signer.propose(system.draft.clone(), writer.state(), session.now())?;
-            session.submit(&mut writer, &Command::Propose(signed.clone()))?;
-            if import.approve
-                && let Some(vote) = approval(&mut signer, writer.state(), &signed)?
-            {
-                session.submit(&mut writer, &vote)?;
-            }
+            let (state, now) = (session.view()?.state, session.now());
+            let signed = signer.propose(system.draft.clone(), &state, now)?;
+            let proposal = Command::Propose(signed.clone());
+            let opened = super::signing::expected_state(&state, &proposal, now);
+            let vote = import
+                .approve
+                .then(|| approval(&mut signer, &opened, &signed))
+                .transpose()?;
+            session.submit(&Vec::from_iter(
+                [proposal].into_iter().chain(vote.flatten()),
+            ))?;
         }
-        session.close(&writer.view());
     }
     let rows = plan.today.iter().map(|system| ImportedRow {
         subject: &system.subject,

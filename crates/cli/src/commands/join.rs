@@ -14,9 +14,9 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{bold, escaped, fields, plural};
-use althing::ledger::clock::system_time;
 use althing::values::id::LedgerId;
-use althing_hosting::{CopyError, HostError, MachineKey};
+use althing_hosting::internal::JoinOptions;
+use althing_hosting::{CopyError, HostError, MachineKey, NodeError};
 
 /// Arguments of `join`.
 #[derive(Debug, Args)]
@@ -90,11 +90,6 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let mut replica = session.replica()?;
-    replica.copy.group = join.group;
-    if let Some(name) = &join.signer {
-        replica.copy.key = Some(MachineKey::named(session.keys(), name).open()?);
-    }
     if join.discard_history {
         session.confirm_loss(
             "Replace this replica's history with the host's, even if it lacks signed entries?",
@@ -105,18 +100,32 @@ pub fn run(
         .as_deref()
         .or(join.token.as_ref())
         .map(String::as_str);
-    let joined = replica.join(&join.url, token, join.discard_history, system_time());
-    let joined = joined.map_err(explain)?;
-    session.report_sync(&replica, &joined)?;
-    let synced = joined.status;
-    let state = &synced.view.state;
-    session.close(&synced.view);
+    let options = JoinOptions {
+        token,
+        key: join
+            .signer
+            .as_ref()
+            .map(|name| MachineKey::named(session.keys(), name)),
+        discards_history: join.discard_history,
+    };
+    let (node, synced) = session
+        .builder()
+        .group(join.group)
+        .join_with(&join.url, options)
+        .map_err(|error| match error {
+            NodeError::Copy(error) => explain(error),
+            error => error.into(),
+        })?;
+    session.report_sync(&node, &synced);
+    let view = node.ledger().view().map_err(NodeError::from)?;
+    let state = &view.state;
+    session.pin_created(&view);
     output.report(&JoinReport {
         ledger: state.ledger,
         name: state.name.to_string(),
         host: state.members.name_of(state.host.node),
         members: state.members.iter().count(),
-        entries: synced.view.head.seq,
+        entries: view.head.seq,
         directory: session.ledger_name(),
         is_known: join.group.is_some(),
     });

@@ -97,7 +97,8 @@ pub fn run(
 struct LoggedHistory {
     filter: EntryFilter,
     is_json: bool,
-    last: u64,
+    /// The hashes of the entries that were read. After a failover, a number may stand for another entry.
+    seen: Vec<althing::Digest>,
     /// The state, which knows names and proposals. Opening a ledger checks its chain, so that nothing tampered with is
     /// shown as history; whether it is legal, `verify` says.
     state: Option<State>,
@@ -115,7 +116,7 @@ impl LoggedHistory {
         Self {
             filter,
             is_json,
-            last: 0,
+            seen: Vec::new(),
             state: None,
         }
     }
@@ -126,20 +127,33 @@ impl LoggedHistory {
         session: &CliSession,
         mut print: impl FnMut(String),
     ) -> Result<(), CliError> {
-        each_line(&session.reader()?, |raw| {
-            let line = Line::decode(raw).map_err(|error| {
-                CliError::new(ExitReason::ChainBroken, error.code(), error.to_string())
-            })?;
-            if line.seq > self.last {
-                self.last = line.seq;
-                let said = self.describe(&line);
-                if let Some(said) = said {
-                    let own = || format!("{}\n", String::from_utf8_lossy(raw));
-                    print(if self.is_json { own() } else { said });
+        let (reader, mut printed) = (session.reader()?, self.seen.len());
+        loop {
+            let (mut index, mut is_replaced) = (0, false);
+            each_line(&reader, |raw| {
+                let line = Line::decode(raw).map_err(|error| {
+                    CliError::new(ExitReason::ChainBroken, error.code(), error.to_string())
+                })?;
+                if let Some(seen) = self.seen.get(index) {
+                    is_replaced = *seen != line.entry_hash;
+                } else {
+                    self.seen.push(line.entry_hash);
+                    if let Some(said) = self.describe(&line).filter(|_| index >= printed) {
+                        let own = || format!("{}\n", String::from_utf8_lossy(raw));
+                        print(if self.is_json { own() } else { said });
+                    }
                 }
+                index += usize::from(!is_replaced);
+                Ok(!is_replaced)
+            })?;
+            if !is_replaced {
+                return Ok(());
             }
-            Ok(true)
-        })
+            session.warn(&format!(
+                "a failover has replaced the entries after {index}"
+            ));
+            (printed, self.seen, self.state) = (index, Vec::new(), None);
+        }
     }
 
     /// The entry in a line, where it is wanted. What a newer version wrote always is.

@@ -37,6 +37,7 @@ pub mod serve;
 mod signing;
 pub mod simulate;
 pub mod status;
+pub mod stop;
 pub mod submit;
 pub mod token;
 pub mod verify;

@@ -10,6 +10,7 @@ use crate::session::{CliSession, PastArgs};
 use crate::style::{TextGrid, bold, escaped, fields, plural};
 use althing::rules::Refusal;
 use althing::values::slug::Slug;
+use althing_views::moment::MomentViews as _;
 use althing_views::nodes::{NodeList, NodeView};
 use althing_views::{View, text};
 

@@ -25,7 +25,7 @@ use althing_views::text;
     "  althing block triage --reason 'Wrong dosages, incident 4711'
 
 The block applies at once to every process that uses this ledger directory, and to everything
-delegated from the subject. To stop it for the whole group, propose an emergency-freeze."
+delegated from the subject. To stop it for the whole group, use `althing stop`."
 ))]
 pub struct BlockArgs {
     /// The model or agent.
@@ -42,7 +42,7 @@ pub struct UnblockArgs {
     /// The model or agent.
     #[arg(required_unless_present = "dropped")]
     subject: Option<SubjectName>,
-    /// Dismiss a revocation or freeze that a failover dropped. `althing status` lists them.
+    /// Dismiss a revocation or freeze that is not recorded. `althing status` lists them.
     #[arg(long, value_name = "PROPOSAL", conflicts_with = "subject")]
     dropped: Option<String>,
     /// The reason, for the records.
@@ -199,7 +199,8 @@ impl<'a> Operator<'a> {
     }
 
     fn dismiss(&self, proposal: &str) -> Result<DismissReport, CliError> {
-        let mut dismissed = self.session.ledger()?.authorizer()?.dropped();
+        let (node, authorizer) = (self.session.node()?, self.session.authorizer()?);
+        let mut dismissed = [authorizer.dropped(), authorizer.pending()].concat();
         dismissed.retain(|dropped| {
             !proposal.is_empty() && dropped.proposal.to_string().starts_with(proposal)
         });
@@ -211,11 +212,9 @@ impl<'a> Operator<'a> {
                 CliError::usage("dropped.unknown", message).hint("`althing status` lists them")
             );
         };
-        self.saved(
-            dismissed
-                .iter()
-                .try_for_each(|dropped| self.local.dismiss(dropped)),
-        )?;
+        dismissed
+            .iter()
+            .try_for_each(|dropped| node.dismiss(dropped))?;
         let recorded = self.record(
             EventKind::Unblocked,
             None,

@@ -12,6 +12,7 @@ use crate::style::{TextGrid, bold, dim, escaped, escaped_lines, fields};
 use althing::rules::kind::Decision;
 use althing::rules::state::ProposalStatus;
 use althing_views::board::facts::{Citation, SystemFacts};
+use althing_views::moment::MomentViews as _;
 use althing_views::proposals::{ProposalEnd, ProposalList, ProposalView};
 use althing_views::{View, text};
 

@@ -141,11 +141,11 @@ pub fn run(
             .try_for_each(|path| dry_run::run(path, log, &options, session, output))?;
         return Ok(ExitReason::Ok);
     }
-    let ledger = session.ledger_for_records()?;
+    let node = session.node_for_records()?;
     // A replica without a server would otherwise never hear of a revocation.
     let is_live = log.follow.is_some() || !files.iter().all(|path| path.is_file());
-    let _follower = (is_live && session.followed()?.is_some())
-        .then(|| session.follower(&ledger))
+    let _follower = is_live
+        .then(|| node.follow().map_err(CliError::from))
         .and_then(|started| {
             started
                 .inspect_err(|error| {
@@ -153,7 +153,7 @@ pub fn run(
                 })
                 .ok()
         });
-    let importer = log.importer(&options, &ledger, output)?;
+    let importer = log.importer(&options, node.ledger(), output)?;
     for signal in [SIGTERM, SIGINT] {
         signal_hook::flag::register(signal, importer.stop_flag()).map_err(LogError::from)?;
     }

@@ -26,6 +26,7 @@ use althing::values::id::NodeId;
 use althing::values::key::PublicKey;
 use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
+use althing_views::moment::MomentViews as _;
 use althing_views::text;
 use find::{ExportRecordsArgs, FindArgs};
 use forget::ForgetArgs;

@@ -16,6 +16,7 @@ use althing::analysis::counterfactual::{
 };
 use althing::keys::MlDsaVerifier;
 use althing_views::View;
+use althing_views::moment::MomentViews as _;
 use althing_views::overview::StateView;
 
 /// Arguments of `replay`.

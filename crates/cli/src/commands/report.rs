@@ -39,7 +39,7 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let authorizer = session.ledger()?.authorizer()?;
+    let authorizer = session.node()?.ledger().authorizer()?;
     let period = Period::new(arguments.since, arguments.until, authorizer.now());
     let period = period.map_err(|problem| CliError::usage("report.period", problem))?;
     let dir = session.dir()?;

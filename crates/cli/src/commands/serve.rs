@@ -15,7 +15,7 @@ use crate::session::CliSession;
 use crate::style::bold;
 use althing_server::{
     AccessMode, MailAddress, MailSettings, ProxyLogin, ProxyRule, PublicUrl, ServeError,
-    ServerConfig, ServerOptions, TlsFiles, serve_with,
+    ServerConfig, ServerOptions, TlsFiles, serve_node,
 };
 
 /// Arguments of `serve`.
@@ -151,9 +151,8 @@ pub fn run(
         return Ok(ExitReason::Ok);
     }
     let config = config(serve, session)?;
-    let writer = session.unattended_writer()?;
     serve.records.save(session)?;
-    log(serve);
+    let _log = log(serve);
     let scheme = if config.tls.is_some() {
         "https"
     } else {
@@ -166,10 +165,14 @@ pub fn run(
     };
     let options = ServerOptions::default()
         .with_proxy_login(proxy_login(serve)?)
-        .with_mail_from(serve.mail_from.clone())
-        .with_max_staleness(session.max_staleness())
-        .with_pinned_heads(session.memory().heads());
-    serve_with(config, options, writer, listening)?;
+        .with_mail_from(serve.mail_from.clone());
+    let open = |serving| {
+        session
+            .builder()
+            .serve(serving)
+            .map_err(|error| session.unless_gone(error.into()))
+    };
+    serve_node(config, options, open, listening)?;
     Ok(ExitReason::Ok)
 }
 
@@ -217,10 +220,11 @@ fn config(serve: &ServeArgs, session: &CliSession) -> Result<ServerConfig, CliEr
     })
 }
 
-fn log(serve: &ServeArgs) {
+fn log(serve: &ServeArgs) -> crate::log_writer::Drain {
+    let (writer, drain) = crate::log_writer::start();
     let subscriber = tracing_subscriber::fmt()
         .with_max_level(serve.log)
-        .with_writer(std::io::stderr)
+        .with_writer(move || writer.clone())
         // It would say so on standard error, and panic where that can't be written either.
         .log_internal_errors(false)
         .with_ansi(false);
@@ -228,6 +232,7 @@ fn log(serve: &ServeArgs) {
         LogFormat::Text => subscriber.init(),
         LogFormat::Json => subscriber.json().init(),
     }
+    drain
 }
 
 impl From<ServeError> for CliError {

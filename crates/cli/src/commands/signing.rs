@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
-use crate::session::{CliSession, LedgerDesk};
+use crate::session::CliSession;
 use crate::statement_file;
 use crate::style::{bold, dim, fields, numbers};
 use althing::chain::entry::Entry;
@@ -156,7 +156,7 @@ pub fn sign(
     sign_both(signing, session, output, statement, |_, _, _| Ok(None))
 }
 
-/// As [`sign`], and signs another statement on what the first one led to.
+/// As [`sign`], with a second statement on what the first one leads to. The two are kept or recorded together.
 pub fn sign_both(
     signing: &SigningArgs,
     session: &CliSession,
@@ -170,40 +170,35 @@ pub fn sign_both(
         signer.member(state)?;
         statement(signer, state, now)
     };
-    let now = session.signing_time()?;
+    let node = match signing.out {
+        Some(_) => session.node()?,
+        None => session.writable_node()?,
+    };
+    let now = match signing.out {
+        // The host's clock is judged when the file is submitted.
+        Some(_) if node.is_host() => session.now(),
+        _ => node.signing_time()?,
+    };
+    let state = node.signing_state(now)?;
+    let first = statement(&mut signer, &state, now)?;
     if let Some(path) = &signing.out {
-        let state = session.view()?.state;
-        let command = statement(&mut signer, &state.settled(now), now)?;
-        statement_file::write(path, &command, output)?;
+        statement_file::write(path, &first, output)?;
         return Ok(ExitReason::Ok);
     }
-    let mut writer = session.writer()?;
-    writer.release();
-    let mut command = statement(&mut signer, &writer.state().settled(now), now)?;
-    writer.resume(session.wait())?;
-    let mut recorded = match session.submit(&mut writer, &command) {
-        Err(kept) if kept.code == "host.kept" => {
-            let expected = expected_state(writer.state(), &command, now);
-            if let LedgerDesk::Host(host) = &mut writer
-                && let Some(next) = next(&mut signer, &expected, &command)?
-            {
-                host.keep(next)?;
-            }
-            return Err(kept);
-        }
-        recorded => recorded?,
-    };
-    if let Some(next) = next(&mut signer, writer.state(), &command)? {
-        recorded.extend(session.submit(&mut writer, &next)?);
-        command = next;
-    }
-    output.report(&StatementReport::of(writer.state(), &command, &recorded)?);
-    session.close(&writer.view());
+    let second = next(&mut signer, &expected_state(&state, &first, now), &first)?;
+    let last = second.clone().unwrap_or_else(|| first.clone());
+    let recorded = session.submit(&Vec::from_iter([first].into_iter().chain(second)))?;
+    output.report(&StatementReport::of(
+        &session.view()?.state,
+        &last,
+        &recorded,
+    )?);
+    super::stop::approve_identical(&mut signer, session);
     Ok(ExitReason::Ok)
 }
 
 /// The state that `command` will lead to once the host records it.
-fn expected_state(state: &State, command: &Command, now: Timestamp) -> State {
+pub fn expected_state(state: &State, command: &Command, now: Timestamp) -> State {
     let now = now.max(state.now);
     let mut state = state.settled(now).into_owned();
     if let Ok(Some(event)) = decide(&state, command, now, &MlDsaVerifier) {

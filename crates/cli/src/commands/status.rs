@@ -1,25 +1,25 @@
 //! `althing status`: what waits for somebody, and what was decided since one looked.
 
-use std::path::Path;
-
 use clap::Args;
 use serde::Serialize;
 
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
-use crate::remembered::ReadLedger;
 use crate::resolve;
-use crate::session::{CliSession, StateAsOf};
+use crate::session::CliSession;
 use crate::style::{bad, bold, dim, escaped};
-use althing::authorization::{Authorizer, Block, DroppedDecision, Health};
+use althing::authorization::{Authorizer, Block, DroppedDecision, Health, PinnedHead};
 use althing::keys::MlDsaVerifier;
+use althing::ledger::Moment;
 use althing::records::UseCounts;
 use althing::rules::statements::id_of;
 use althing::rules::{Command, State};
 use althing::values::id::NodeId;
 use althing::values::time::Timestamp;
-use althing_hosting::{SentStatement, dropped_statements, known_checkpoint, sent};
+use althing_hosting::SentStatement;
+use althing_hosting::internal::{NodeReport, StopState, SyncOptions};
+use althing_views::moment::MomentViews as _;
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusSubject, StatusView};
 use althing_views::stops::StopReport;
 use althing_views::{View, text};
@@ -46,8 +46,8 @@ struct StatusReport {
     missing: Vec<String>,
     /// Statements that are signed, and sent as soon as the host answers.
     kept: Vec<String>,
-    /// Statements that are being resent after a failover, or need a new signature.
-    dropped_statements: Vec<String>,
+    #[serde(flatten)]
+    node: NodeReport,
     health: Health,
     blocks: Vec<Block>,
     dropped: Vec<DroppedDecision>,
@@ -73,16 +73,17 @@ impl StatusReport {
         settled: &State,
         stops: Vec<StopReport>,
         authorizer: &Authorizer,
+        node: NodeReport,
         session: &CliSession,
     ) -> Self {
+        let trouble = session.trouble();
         let state = &authorizer.view().state;
-        let (trouble, is_away) = session.with_sync(|synced| match synced {
-            Some(Err(error)) => (Some(error.to_string()), true),
-            _ => (None, false),
-        });
-        let sent = sent(session.ledger_dir()).unwrap_or_default();
-        let said: Vec<String> = sent.iter().map(|it| statement(it, state)).collect();
-        let (kept, missing) = if is_away {
+        let said: Vec<String> = node
+            .outbox
+            .iter()
+            .map(|sent| statement(sent, state))
+            .collect();
+        let (kept, missing) = if trouble.is_some() || session.is_offline() || node.awaits_replicas {
             (said, Vec::new())
         } else {
             (Vec::new(), said)
@@ -90,14 +91,14 @@ impl StatusReport {
         Self {
             sections: status.sections_in(settled),
             status,
-            seen: SeenHead::of(state, session.ledger_dir()),
+            seen: node
+                .checkpoint
+                .as_ref()
+                .and_then(|signed| SeenHead::of(state, signed)),
             trouble,
             missing,
             kept,
-            dropped_statements: match dropped_statements(session.ledger_dir()) {
-                Ok(all) => all.iter().map(|dropped| dropped.describe(state)).collect(),
-                Err(error) => vec![error.to_string()],
-            },
+            node,
             health: authorizer.health(),
             blocks: authorizer.blocks().to_vec(),
             dropped: authorizer.dropped(),
@@ -157,8 +158,7 @@ fn statement(sent: &SentStatement, state: &State) -> String {
 }
 
 impl SeenHead {
-    fn of(state: &State, dir: &Path) -> Option<Self> {
-        let checkpoint = known_checkpoint(dir)?;
+    fn of(state: &State, checkpoint: &althing::Checkpoint) -> Option<Self> {
         let members = state.head_signers();
         let endorsement = checkpoint.endorsement(&members, &MlDsaVerifier).ok()?;
         let signers = endorsement.signers.iter();
@@ -195,7 +195,7 @@ impl CommandReport for StatusReport {
     const SCHEMA: &'static str = <StatusView as View>::SCHEMA;
 
     fn text(&self) -> String {
-        let mut text = self.local_text();
+        let mut text = self.local_text() + &pending_text(&self.node);
         for missing in &self.missing {
             text += &format!(
                 "{} {}. The host's ledger does not show it.\n\n",
@@ -203,7 +203,7 @@ impl CommandReport for StatusReport {
                 escaped(missing)
             );
         }
-        for dropped in &self.dropped_statements {
+        for dropped in &self.node.dropped_statements {
             text += &format!("{} {}.\n\n", bad("DROPPED:"), escaped(dropped));
         }
         for kept in &self.kept {
@@ -213,7 +213,9 @@ impl CommandReport for StatusReport {
                 bold("Kept:")
             );
         }
-        text += &waiting(&self.sections, self.status.at);
+        if self.node.pending_stops.is_empty() || !self.sections.is_empty() {
+            text += &waiting(&self.sections, self.status.at);
+        }
         if !self.stops.is_empty() {
             text += &format!("\n{}\n", bold("Enforcement"));
         }
@@ -223,12 +225,79 @@ impl CommandReport for StatusReport {
         if let Some(seen) = &self.seen {
             text += &format!("\n{}\n", dim(&seen.text()));
         }
+        text += &peers_text(&self.node);
         text
     }
 }
 
 /// The most items that are printed under one heading.
 const SHOWN_ITEMS: usize = 20;
+
+/// What is signed, or due, and not recorded.
+fn pending_text(node: &NodeReport) -> String {
+    let stops = node.pending_stops.iter().map(|stop| {
+        let label = if stop.state == StopState::Collecting {
+            "STOP PROPOSED:"
+        } else {
+            "STOPPED:"
+        };
+        (
+            label,
+            format!(
+                "{} of {} ({}). {stop}",
+                stop.kind,
+                stop.subject,
+                stop.proposal.short()
+            ),
+        )
+    });
+    let evidence = node.kept_evidence.iter().map(|kept| {
+        (
+            "Kept:",
+            format!("{kept}. It is recorded as soon as the rules allow."),
+        )
+    });
+    let waiting = node.awaits_replicas.then(|| {
+        let text = "a vote has ended, and replicas may hold ballots for it. `althing serve` collects them; `althing host \
+                    confirm-time` ends the wait.";
+        ("WAITING:", text.to_owned())
+    });
+    let lines = stops.chain(evidence).chain(waiting);
+    lines
+        .map(|(label, text)| format!("{} {}\n\n", bad(label), escaped(&text)))
+        .collect()
+}
+
+fn peers_text(node: &NodeReport) -> String {
+    let mut lines = Vec::new();
+    if let Some(reach) = &node.reach {
+        let (reached, all) = (
+            reach.reached.len(),
+            reach.reached.len() + reach.not_reached.len(),
+        );
+        let mut line = format!(
+            "without the host, a stop would reach {reached} of the {all} remaining members"
+        );
+        if !reach.not_reached.is_empty() {
+            line += &format!(
+                ", not {}; `althing serve --url URL` makes a member a peer",
+                reach.not_reached.join(", ")
+            );
+        }
+        lines.push(line);
+        lines.extend(reach.problems.iter().cloned());
+    }
+    if !node.outdated_replicas.is_empty() {
+        lines.push(format!(
+            "outdated, so please upgrade: {}",
+            node.outdated_replicas.join(", ")
+        ));
+    }
+    lines
+        .iter()
+        .map(|line| dim(&escaped(line)) + "\n")
+        .collect()
+}
 
 /// Everything that waits for somebody.
 fn waiting(sections: &[StatusSection], now: Timestamp) -> String {
@@ -277,15 +346,32 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let ledger = session.ledger()?;
-    session.compare_published(&ledger.authorizer()?.view().state)?;
-    let authorizer = ledger.authorizer()?;
-    let found = StateAsOf::of(&authorizer, authorizer.now());
+    let synced = session.sync_once(SyncOptions {
+        is_brief: false,
+        asks_everyone: true,
+    });
+    let node = synced
+        .and_then(|()| session.node())
+        .map_err(|error| with_blocks(error, session))?;
+    session.compare_published()?;
+    if !session.is_offline() {
+        super::stop::approve_identical_unasked(session)?;
+    }
+    let authorizer = node.authorizer()?;
+    let found = Moment::of(authorizer.clone());
     let member = match &status.member {
         Some(text) => Some(resolve::member(&found.state, text)?),
         None => own(&found.state, session)?,
     };
-    let since = session.memory().looked_at(found.state.ledger);
+    // After a failover, the same number may be another entry.
+    let since =
+        session
+            .memory()
+            .looked_at(found.state.ledger)
+            .map(|seen| match node.has_entry(seen) {
+                Ok(true) => seen.seq,
+                _ => node.last_shared_entry().unwrap_or(0).min(seen.seq),
+            });
     let mut uses = UseCounts::default();
     let uses = uses.update(session.ledger_dir(), found.at).map(|()| uses);
     let settled = found.settled();
@@ -296,12 +382,42 @@ pub fn run(
         &settled,
         stops.unwrap_or_default(),
         &authorizer,
+        node.report()?,
         session,
     ))?;
-    session
-        .memory()
-        .note_look(&ReadLedger::of(&found.state, found.head), found.at);
+    for id in member
+        .into_iter()
+        .flat_map(|member| node.unsigned_stops(member))
+    {
+        let id = id.short();
+        output.note(&format!(
+            "{id} is identical to a stop that you approved: run `althing vote {id} approve`"
+        ));
+    }
+    if !session.is_offline() {
+        let state = &found.state;
+        session.memory().note_look(&PinnedHead::new(
+            state.ledger,
+            found.head,
+            state.term,
+            found.at,
+        ));
+    }
     Ok(ExitReason::Ok)
+}
+
+/// Blocks hold even while the ledger can't be read, so the operator has to see them.
+fn with_blocks(mut error: CliError, session: &CliSession) -> CliError {
+    for block in althing::authorization::Installation::at(session.ledger_dir())
+        .blocks()
+        .unwrap_or_default()
+    {
+        let subject = block
+            .subject
+            .map_or_else(|| block.digest.to_string(), |subject| subject.to_string());
+        error.causes.push(format!("{subject} stays blocked here"));
+    }
+    error
 }
 
 /// The member whose voting key is in the key directory; `None` where there are several, or none.

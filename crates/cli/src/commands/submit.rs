@@ -46,17 +46,26 @@ pub fn run(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     let commands = statement_file::read(&submit.file)?;
-    let mut writer = session.writer()?;
+    let node = session.writable_node()?;
     let mut results = Vec::new();
-    for command in &commands {
-        let submitted = session.submit(&mut writer, command);
+    for (index, command) in commands.iter().enumerate() {
+        let submitted = match node.submit(std::slice::from_ref(command)) {
+            // What follows a kept statement is kept too.
+            Err(kept) if kept.is_kept() => {
+                let rest = &commands[index + 1..];
+                let refused = (!rest.is_empty())
+                    .then(|| node.submit(rest).err())
+                    .flatten();
+                Err(session.not_recorded(refused.unwrap_or(kept), &commands[index..]))
+            }
+            submitted => submitted.map_err(CliError::from),
+        };
         let result = submitted
-            .and_then(|recorded| StatementReport::of(writer.state(), command, &recorded))
+            .and_then(|recorded| StatementReport::of(&session.view()?.state, command, &recorded))
             .map_err(|failure| stopped_behind(failure, &results))?;
         results.push(result);
     }
     output.report(&SubmitReport { results });
-    session.close(&writer.view());
     Ok(ExitReason::Ok)
 }
 

@@ -112,9 +112,10 @@ pub fn run(
         return explain::run(seq, session, output);
     }
     if verify.forget {
+        session.expect_online()?;
         session.forget_all(output)?;
     }
-    let verified = session.view_anew().and_then(|view| {
+    let verified = session.view_verifying_all().and_then(|view| {
         if let Some(file) = &verify.checkpoint {
             checkpoint::check_head(checkpoint::read(file)?.head(), &view, session)?;
         }

@@ -42,6 +42,13 @@ pub struct Decision {
 }
 
 impl Decision {
+    fn read(answer: Value) -> Result<Self, CliError> {
+        serde_json::from_value(answer).map_err(|error| {
+            let message = format!("the server returned an invalid decision: {error}");
+            CliError::new(ExitReason::Failure, "host.malformed", message)
+        })
+    }
+
     /// The reason in a word, such as `revoked` or `blocked`.
     pub fn cause(&self) -> &str {
         self.local_denial.as_deref().unwrap_or(self.reason.name())
@@ -73,8 +80,8 @@ impl Authority {
             return Ok((Self::Remote(Server { client, token }), None));
         }
         session.sync_briefly()?;
-        let ledger = session.ledger_for_records()?;
-        let follower = session.follower(&ledger)?;
+        let node = session.node_for_records()?;
+        let (ledger, follower) = (node.ledger().clone(), node.follow()?);
         let records = Records::open(&ledger)?;
         let denials = DenialLog::start(records.clone())?;
         Ok((
@@ -101,38 +108,39 @@ impl Authority {
         subject: &Subject,
         context: &Context,
     ) -> Result<Decision, CliError> {
-        let own = self.ask(kind, subject, context)?;
+        let server = match self {
+            Self::Local { ledger, .. } => {
+                let (authorizer, question) = (
+                    ledger.authorizer_or_last()?,
+                    Question::new(kind, subject, context),
+                );
+                let question = if kind == GrantKind::Agent {
+                    question.with_delegations()
+                } else {
+                    question
+                };
+                let answer = authorizer.authorize(question)?;
+                return Decision::read(json!(AnswerView::check(&authorizer, question, &answer)));
+            }
+            Self::Remote(server) => server,
+        };
+        let ask = |kind| {
+            Decision::read(server.send("/v1/check", &query(kind, subject, context), None)?)
+        };
+        let own = ask(Some(kind))?;
         if own.allowed || kind != GrantKind::Agent {
             return Ok(own);
         }
-        match self.ask(GrantKind::Delegation, subject, context) {
+        let shared = match ask(None) {
+            // Servers of 0.1.0 need a kind, and so does a name that is also a model's.
+            Ok(shared) if shared.kind != GrantKind::Model => Ok(shared),
+            _ => ask(Some(GrantKind::Delegation)),
+        };
+        match shared {
             Ok(delegated) if delegated.allowed || delegated.reason > own.reason => Ok(delegated),
             Err(error) if own.reason == CheckReason::NoGrant => Err(error),
             _ => Ok(own),
         }
-    }
-
-    fn ask(
-        &self,
-        kind: GrantKind,
-        subject: &Subject,
-        context: &Context,
-    ) -> Result<Decision, CliError> {
-        let answer = match self {
-            Self::Local { ledger, .. } => {
-                let (authorizer, question) =
-                    (ledger.authorizer()?, Question::new(kind, subject, context));
-                let answer = authorizer.authorize(question)?;
-                json!(AnswerView::check(&authorizer, question, &answer))
-            }
-            Self::Remote(server) => {
-                server.send("/v1/check", &query(Some(kind), subject, context), None)?
-            }
-        };
-        serde_json::from_value(answer).map_err(|error| {
-            let message = format!("the server returned an invalid decision: {error}");
-            CliError::new(ExitReason::Failure, "host.malformed", message)
-        })
     }
 
     /// Counts a denied call of a process that goes on running.

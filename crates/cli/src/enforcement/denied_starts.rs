@@ -20,7 +20,7 @@ struct Tally {
 
 /// Counts one denied start. At most once a minute for each subject, returns the number to record.
 pub fn count(ledger: &Path, subject: &Subject, now: Timestamp) -> io::Result<Option<u64>> {
-    let path = ledger.join("denied-starts.v1.json");
+    let path = althing::side_files::DENIED_STARTS.path(ledger);
     let lock = files::open_lock(&path.with_extension("lock"), 0o600)?;
     lock.lock()?;
     let stored = files::read_if_there(&path, 1 << 20)?.unwrap_or_default();

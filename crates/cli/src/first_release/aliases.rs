@@ -15,18 +15,18 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport as _};
 use crate::resolve;
-use crate::session::{CliSession, LedgerDesk, PastArgs};
+use crate::session::{CliSession, PastArgs};
 use crate::statement_file::read_text;
 use crate::style::fields;
 use althing::authorization::Question;
 use althing::chain::note::SignedNote;
-use althing::ledger::WriteTime;
 use althing::receipts::{ReceiptError, ReceiptQuestion, ReceiptTrust};
 use althing::values::merkle::TreeRoot;
 use althing::values::scope::ScopeDimension;
 use althing::values::time::Seconds;
 use althing::{Context, Digest, GrantKind, LedgerId, MlDsaVerifier, Subject};
 use althing_legacy::{check_answer, proposal_outcome, status_name, why_answer};
+use althing_views::moment::MomentViews as _;
 
 json_report!(Checked, "althing.authorization-check/1");
 json_report!(Explained, "althing.authorization-why/1");
@@ -116,7 +116,8 @@ fn authorize(
 ) -> Result<ExitReason, CliError> {
     let context = check::context_of(&args.context, None)?;
     let question = Question::new(args.kind, &args.subject, &context);
-    let (answer, found) = check::ask_ledger(question, args.past, None, session)?;
+    let found = check::moment(args.past, None, session)?;
+    let answer = check::ask(question, &found, session)?;
     let (state, exit) = (found.settled(), check::exit(answer.allowed));
     if args.verb == "why" {
         let answer = answer.why(&state);
@@ -153,18 +154,14 @@ fn apply_deadlines(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<(), CliError> {
-    let mut desk = session.writer()?;
-    let before = desk.state().entries;
-    // A replica's host applies its deadlines by itself.
-    if let LedgerDesk::Here(writer) = &mut desk {
-        let now = session.now().max(writer.state().now);
-        writer.submit_each(&[], WriteTime::At(now))?;
-    }
-    session.close(&desk.view());
-    let proposal = resolve::proposal(desk.state(), id)?;
+    let node = session.writable_node()?;
+    let before = session.view()?.head.seq;
+    node.record_deadlines()?;
+    let state = session.view()?.state;
+    let proposal = resolve::proposal(&state, id)?;
     let status = proposal_outcome(proposal, must_pass)
         .map_err(|error| CliError::from(error).detail("status", status_name(proposal.status)))?;
-    let entries: Vec<u64> = (before + 1..=desk.state().entries).collect();
+    let entries: Vec<u64> = (before + 1..=state.entries).collect();
     let text = fields(&[
         ("proposal", proposal.id.to_string()),
         ("status", status.to_owned()),

@@ -77,7 +77,11 @@ pub(super) fn copy_predictions(old: &OldLedger, new: &CliSession) -> Result<(), 
 /// Copies the tokens, with the scope `predict` renamed to `record`.
 pub(super) fn copy_tokens(old: &OldLedger, to: &Path) -> Result<(), CliError> {
     let tokens = TokenFile::of_ledger(&old.local_dir).list()?;
-    write(&to.join("tokens.json"), 0o600, &json!({"tokens": tokens}))
+    write(
+        &althing::side_files::TOKENS.path(to),
+        0o600,
+        &json!({"tokens": tokens}),
+    )
 }
 
 pub(super) fn write(

@@ -32,7 +32,7 @@ use grants::GrantRow;
 
 const ARCHIVE: &str = "first-release";
 const FOUNDING: &str = "founding.json";
-const REPORT: &str = "migration.json";
+const REPORT: &str = althing::side_files::MIGRATION.name();
 
 /// Arguments of `migrate`.
 #[derive(Debug, Args)]
@@ -299,7 +299,7 @@ fn found(
         new.now(),
         Arc::new(MlDsaVerifier),
     )?;
-    new.close(&LedgerView::of(&writer));
+    new.pin_created(&LedgerView::of(&writer));
     Ok(None)
 }
 

@@ -69,7 +69,7 @@ fn record_all(
     report: &mut PredictReport,
     session: &CliSession,
 ) -> Result<(), CliError> {
-    let ledger = session.ledger_for_records()?;
+    let ledger = session.node_for_records()?.ledger().clone();
     let mut log = PredictionLog::open(session.dir()?, session.wait())?;
     let (mut batch, mut line) = (Vec::new(), 0);
     loop {

@@ -10,10 +10,10 @@ use crate::error::CliError;
 use crate::output::CliOutput;
 use crate::style::escaped;
 use crate::upstream;
-use althing::Ledger;
 use althing::chain::line::Head;
 use althing::storage::upstream::compare;
 use althing::storage::{EntryStore as _, FileStore, LedgerReader, OpenError, OpenOptions};
+use althing_hosting::internal::SyncOptions;
 
 impl CliSession {
     /// Holds what the ledger is a copy of to the copy, byte by byte, if it is one; its name.
@@ -52,33 +52,40 @@ impl CliSession {
         match &self.upstream {
             Some(upstream) => {
                 upstream.wait_for_more(at_most)?;
-                self.take_what_is_new()
+                self.fetch_database()
             }
             None => {
                 std::thread::sleep(at_most);
+                if let Some(node) = self.node.get().filter(|node| !node.is_host()) {
+                    self.sync(node, SyncOptions::default());
+                }
                 Ok(())
             }
         }
     }
 
-    /// Takes what others appended, where the ledger is a copy, once in a command: it is one look at the
-    /// ledger.
+    /// Fetches new entries once, for commands that read files which the rules may refuse.
     pub fn catch_up(&self) -> Result<(), CliError> {
+        self.fetch_database_once()?;
+        if self.followed()?.is_some() {
+            // The caller reports a ledger that can't be opened, if that matters to it.
+            let _ = self.sync_once(SyncOptions::default());
+        }
+        Ok(())
+    }
+
+    pub(super) fn fetch_database_once(&self) -> Result<(), CliError> {
         if !self.is_caught_up.get() {
-            self.take_what_is_new()?;
+            self.fetch_database()?;
             self.is_caught_up.set(true);
         }
         Ok(())
     }
 
-    /// Takes what others appended, where the ledger is a copy. While another process of this user does
-    /// so, what that has taken is what there is.
-    pub fn take_what_is_new(&self) -> Result<(), CliError> {
-        let Some(upstream) = &self.upstream else {
-            return match self.followed()? {
-                Some(_) => self.follow(),
-                None => Ok(()),
-            };
+    /// Updates the cache of a database. While another process of this user does so, its entries have to do.
+    fn fetch_database(&self) -> Result<(), CliError> {
+        let Some(upstream) = self.upstream.as_ref().filter(|_| !self.is_offline()) else {
+            return Ok(());
         };
         upstream.check()?;
         if !self.is_caught_up.get() {
@@ -92,26 +99,6 @@ impl CliSession {
             Err(OpenError::InUse { .. }) => Ok(()),
             Err(error) => Err(error.into()),
         }
-    }
-
-    /// Keeps `ledger` up to date with its database, if it has one.
-    pub(super) fn follow_database(&self, ledger: Ledger) -> Result<Ledger, CliError> {
-        if let Some(database) = self.upstream.clone() {
-            let (dir, wait) = (self.ledger.clone(), self.wait());
-            let mut cache = None;
-            ledger.refresh_with(move || {
-                // Reopening would read the whole cache each time.
-                let mut store = cache.take();
-                store.take_if(|store: &mut FileStore| store.resume(wait).is_err());
-                cache = store.or_else(|| upstream::open_copy(&dir, OpenOptions::from(wait)).ok());
-                cache.as_mut().is_some_and(|store| {
-                    let caught_up = store.catch_up(database.as_ref());
-                    store.release();
-                    caught_up.is_ok()
-                })
-            })?;
-        }
-        Ok(ledger)
     }
 
     /// Refuses a place with a ledger, before anybody signs the founding of another one there.

@@ -1,207 +1,54 @@
-//! The one way to the ledger: whatever is read there is held to what this user saw of it before.
-//!
-//! Only `verify`, which lists what is wrong, looks first and holds the ledger to it afterwards.
+//! The ledger's files, for commands that create them or read them without the rules.
 
-use std::io;
 use std::path::Path;
-use std::sync::Arc;
 
-use super::{Answer, CliSession, LedgerDesk, ask};
+use super::CliSession;
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use crate::remembered::{ReadLedger, gone};
+use crate::state_directory::gone;
 use crate::style::escaped;
-use althing::authorization::PinnedHead;
-use althing::chain::entry::Entry;
-use althing::chain::line::{Head, Line};
+use althing::authorization::{HeadError, PinnedHead};
+use althing::chain::line::Line;
 use althing::chain::lines::{LineEnding, LineReader};
-use althing::keys::MlDsaVerifier;
+use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
-use althing::ledger::{ClockError, LedgerView, LedgerWriter};
-use althing::rules::{Command, Event};
-use althing::storage::{
-    FileStore, LedgerFiles, LedgerReader, OpenError, OpenOptions, check_exists,
-};
+use althing::rules::Event;
+use althing::storage::{LedgerFiles, LedgerReader, OpenError, check_exists};
 use althing::values::id::LedgerId;
-use althing::values::time::{Seconds, Timestamp};
-use althing_hosting::internal::check_journal;
+
+fn head_of(view: &LedgerView) -> PinnedHead {
+    PinnedHead::new(view.state.ledger, view.head, view.state.term, system_time())
+}
 
 impl CliSession {
-    /// The ledger as it is, with every entry judged by the rules. Signatures that were checked before are not checked
-    /// again.
-    ///
-    /// # Errors
-    /// Exit 12 where it is not what it was, or is gone.
-    pub fn view(&self) -> Result<LedgerView, CliError> {
-        self.catch_up()?;
-        let known = self.memory.of_path(&self.ledger)?;
-        self.view_behind(known.and_then(|it| it.checked()))
+    /// Verifies the ledger in `dir`, which is about to be imported, against the heads that are pinned here.
+    pub fn check_import(&self, dir: &Path, view: &LedgerView) -> Result<(), CliError> {
+        self.check_pinned(dir, &head_of(view))
     }
 
-    /// As [`view`](Self::view), with every signature checked, whatever was checked before.
-    ///
-    /// # Errors
-    /// As [`view`](Self::view).
-    pub fn view_anew(&self) -> Result<LedgerView, CliError> {
-        self.catch_up()?;
-        self.view_behind(None)
+    fn check_pinned(&self, dir: &Path, head: &PinnedHead) -> Result<(), CliError> {
+        self.memory
+            .with_heads(|heads| heads.verify(&self.ledger, head, &LedgerFiles::of_dir(dir)))
     }
 
-    fn view_behind(&self, checked: Option<Head>) -> Result<LedgerView, CliError> {
-        let view = LedgerView::open_checked(&self.ledger, &MlDsaVerifier, checked);
-        let mut view = view.map_err(|error| self.unless_gone(error.into()))?;
-        while let Err(mismatch) = self.hold(&ReadLedger::of(&view.state, view.head)) {
-            // Another process may have appended and pinned more while this one was reading.
-            let longer = view.read_on(&LedgerFiles::of_dir(&self.ledger), &MlDsaVerifier);
-            view = longer.ok().flatten().ok_or(mismatch)?;
-        }
-        self.remember(&ReadLedger::of(&view.state, view.head));
-        Ok(view)
+    /// Pins the head of a ledger that this command has created.
+    pub fn pin_created(&self, view: &LedgerView) {
+        let pinned = self
+            .memory
+            .heads()
+            .map(|heads| heads.advance(&self.ledger, &head_of(view)));
+        self.warn_unpinned(pinned.and_then(Result::err));
     }
 
-    /// The way to have something recorded: here, or by the host that this ledger is a copy from.
-    pub fn writer(&self) -> Result<LedgerDesk, CliError> {
-        if let Some(desk) = self.host_desk()? {
-            return Ok(desk);
-        }
-        let writer = self.writer_here()?;
-        if self.check_host(writer.state())? {
-            check_journal(&self.ledger, &self.keys, &LedgerView::of(&writer))?;
-            return Ok(LedgerDesk::Here(Box::new(writer)));
-        }
-        drop(writer);
-        self.writer()
-    }
-
-    /// Opens the ledger for writing, once it is clear what time it is: before anything is signed. Where the last entry
-    /// is old, the user is asked.
-    fn writer_here(&self) -> Result<LedgerWriter<FileStore>, CliError> {
-        let writer = self.writer_at_any_time()?;
-        self.hold(&ReadLedger::of(writer.state(), *writer.head()))?;
-        if self.global.now.is_some() {
-            // The rules alone bind what a person says.
-            return Ok(writer);
-        }
-        match writer.timestamp(system_time()) {
-            Ok(_) => Ok(writer),
-            Err(ClockError::Unconfirmed { head, now }) if self.may_ask() && is_time(head, now) => {
-                writer.confirm_time(now);
-                Ok(writer)
-            }
-            Err(error) => Err(error.into()),
-        }
-    }
-
-    /// Opens the ledger for a program that runs on without anybody to ask: it reads whatever the time is, and writes
-    /// once that is clear.
-    /// There is none where another member writes the ledger.
-    pub fn unattended_writer(&self) -> Result<Option<LedgerWriter<FileStore>>, CliError> {
-        self.catch_up()?;
-        if self.followed()?.is_some() {
-            return Ok(None);
-        }
-        let writer = self.writer_at_any_time()?;
-        if let Err(mismatch) = self.hold(&ReadLedger::of(writer.state(), *writer.head())) {
-            let has_replicas = writer.state().host.url.is_some() && self.upstream.is_none();
-            if mismatch.code != "checkpoint.truncated" || !has_replicas {
-                return Err(mismatch);
-            }
-            // Replicas can supply the missing entries, but only to a running server. It verifies the pinned head
-            // before it opens a writer, and is unavailable until then.
-            self.warn(&mismatch.message);
-            return self.check_host(writer.state()).map(|_| None);
-        }
-        if !self.check_host(writer.state())? {
-            return Ok(None);
-        }
-        if let Some(now) = self.global.now {
-            writer.confirm_time(now);
-        }
-        Ok(Some(writer))
-    }
-
-    /// Opens the ledger for writing, whatever the machine's clock says.
-    fn writer_at_any_time(&self) -> Result<LedgerWriter<FileStore>, CliError> {
-        self.catch_up()?;
-        // What was seen here before was acknowledged: no torn tail may hold it. A copy is not synced as it grows:
-        // what a loss of power takes of it is fetched again.
-        let known = self.memory.of_path(&self.ledger)?;
-        let checked = known.as_ref().and_then(PinnedHead::checked);
-        let known = known.filter(|_| self.upstream.is_none());
-        let options = OpenOptions {
-            acknowledged: known.map(|seen| seen.seq),
-            ..OpenOptions::from(self.wait())
-        };
-        let store = FileStore::open_with(&self.ledger, options);
-        let store = store.map_err(|error| self.unless_gone(error.into()))?;
-        let mut writer = LedgerWriter::open_checked(store, Arc::new(MlDsaVerifier), checked)?;
-        if let Some(upstream) = &self.upstream {
-            writer.follow(Arc::clone(upstream), self.wait())?;
-        }
-        Ok(writer)
-    }
-
-    /// The time for the next entries.
-    fn write_time(
-        &self,
-        writer: &LedgerWriter<FileStore>,
-        command: &Command,
-    ) -> Result<Timestamp, CliError> {
-        let Some(now) = self.global.now else {
-            return Ok(writer.timestamp(system_time())?);
-        };
-        // Of two ballots with one `--now` the second is dated a microsecond later, and so is what follows. Any other time
-        // before the head is for the rules to refuse.
-        let earliest = command.dated().max(Some(writer.state().now));
-        let is_close = |it: &Timestamp| *it < now.saturating_add(Seconds::MINUTE);
-        Ok(earliest.filter(is_close).map_or(now, |it| it.max(now)))
-    }
-
-    /// Decides a command and records what follows.
-    pub fn submit(&self, desk: &mut LedgerDesk, command: &Command) -> Result<Vec<Entry>, CliError> {
-        let writer = match desk {
-            LedgerDesk::Here(writer) => writer,
-            LedgerDesk::Host(host) => return host.submit(command),
-        };
-        loop {
-            match writer.submit(command, self.write_time(writer, command)?) {
-                // After a change of servers the turn may be another's, too: decide again on what it left.
-                Err(error) if error.is_overtaken() && self.upstream.is_some() => {
-                    writer.release();
-                    writer.resume(self.wait())?;
-                }
-                submitted => return Ok(submitted?),
-            }
-        }
-    }
-
-    /// Ends a command that wrote, after its report: remembers how far the ledger has grown.
-    pub fn close(&self, view: &LedgerView) {
-        self.remember(&ReadLedger::of(&view.state, view.head));
-    }
-
-    /// Holds the ledger, as it was just read, to what was seen of it before.
-    pub fn hold(&self, reading: &ReadLedger) -> Result<(), CliError> {
-        self.hold_other(&self.ledger, reading)
-    }
-
-    /// Holds a ledger that is to be taken over from `dir` to what was seen of it, and in the place where it is to stand.
-    pub fn hold_other(&self, dir: &Path, reading: &ReadLedger) -> Result<(), CliError> {
-        let entries = LedgerFiles::of_dir(dir);
-        self.memory.check(&self.ledger, reading, &entries)
-    }
-
-    /// Remembers how far the ledger has grown. Where that can't be done it is said, once, and no more: what was asked
-    /// for is done.
-    pub fn remember(&self, reading: &ReadLedger) {
-        let remembered = self.memory.remember(&self.ledger, reading, system_time());
-        if let Err(reason) = remembered
+    /// Says once that the head can't be pinned. What was asked for is done anyway.
+    pub(super) fn warn_unpinned(&self, error: Option<HeadError>) {
+        let reason = error.map(|error| error.to_string());
+        if let Some(reason) = reason.as_deref().or(self.memory.problem())
             && !self.is_forgetful.replace(true)
         {
             self.warn(&format!(
-                "the ledger's head can't be pinned: {}; name another directory with --state DIR or \
-                 ALTHING_STATE",
-                escaped(&reason)
+                "the ledger's head can't be pinned: {}; name another directory with --state DIR or ALTHING_STATE",
+                escaped(reason)
             ));
         }
     }
@@ -234,12 +81,8 @@ impl CliSession {
         let reader = self.reader_to_examine()?;
         check_intact(&reader)?;
         if let (Some(ledger), Some(tip)) = (ledger_of(&reader)?, reader.tip()) {
-            let read = ReadLedger {
-                ledger,
-                head: tip.head,
-                term: None,
-            };
-            if self.hold(&read).is_err() {
+            let read = PinnedHead::new(ledger, tip.head, 0, system_time());
+            if self.check_pinned(&self.ledger, &read).is_err() {
                 // Only the rules can tell whether there is another host.
                 self.view()?;
             }
@@ -265,13 +108,6 @@ impl CliSession {
         check_exists(&self.ledger).map_err(|error: OpenError| self.unless_gone(error.into()))?;
         Ok(&self.ledger)
     }
-}
-
-fn is_time(head: Timestamp, now: Timestamp) -> bool {
-    let question = format!(
-        "The last entry is dated {head}.\nThis machine's clock says {now}.\nIs this clock correct?"
-    );
-    ask(&question, Answer::No, io::stdin().lock(), io::stderr()).unwrap_or(false)
 }
 
 /// Refuses a ledger of which anything that was looked at is damaged.

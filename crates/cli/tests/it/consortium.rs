@@ -1,6 +1,7 @@
 //! A year of five organizations, each with a machine, a clock and keys of its own. They share nothing but HTTP.
 
 mod following;
+mod stopping;
 
 use std::cell::{Cell, RefCell};
 use std::fs;
@@ -177,6 +178,16 @@ impl Year {
         for one in running {
             self.serve(one.name);
         }
+        // If a vote ended meanwhile, the first host waits for the ballots that its replicas may have kept.
+        let host = &self.all[0];
+        following::eventually(|| {
+            let waits = host.server.borrow().is_some()
+                && self.json(host.name, "status")["awaits_replicas"] == true;
+            for one in self.all.iter().skip(1).filter(|_| waits) {
+                self.run(one.name, "status");
+            }
+            !waits
+        });
     }
 
     /// Somebody proposes something, and others look what waits for them and vote, until it has passed.

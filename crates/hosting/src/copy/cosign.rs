@@ -1,13 +1,16 @@
 //! Storing the host's checkpoint, and adding this member's signature where that is safe.
 
 use super::{CopyStatus, LedgerCopy, Synced};
+use crate::connection::HostConnection;
+use crate::error::CopyError;
 use crate::heads::{merge, sign_head};
-use crate::place::{self, CHECKPOINT, Lock, SETTLED};
+use crate::place::{self, Lock};
 use crate::time::{TOLERANCE, from_seconds, seconds};
-use crate::{CopyError, HostConnection, failover, keyring};
+use crate::{candidacy, keyring};
 use althing::authorization::host_signature;
 use althing::chain::line::Line;
 use althing::keys::JournalError;
+use althing::side_files::{CHECKPOINT, SETTLED};
 use althing::{Checkpoint, State, Timestamp};
 
 /// The greatest age of a host signature that is still cosigned, in seconds.
@@ -67,7 +70,7 @@ impl LedgerCopy {
         else {
             return Ok(());
         };
-        if let Some(term) = failover::promised_term(&self.dir)?.filter(|term| *term > state.term) {
+        if let Some(term) = candidacy::promised_term(&self.dir)?.filter(|term| *term > state.term) {
             return Err(CopyError::Sign(JournalError::Promised { term }.into()));
         }
         let own = shown.cosignature_of(node, key.key.public_key());
@@ -89,7 +92,7 @@ impl LedgerCopy {
     }
 
     /// Merges signatures of the head of `shown` and stores them, unless a later head is stored already.
-    fn keep_checkpoint(
+    pub(crate) fn keep_checkpoint(
         &mut self,
         mut all: Vec<Checkpoint>,
         shown: &Checkpoint,
@@ -109,9 +112,9 @@ impl LedgerCopy {
                     .is_none_or(|settled| settled.head() != all.head())
             };
             if has_majority(&all, state) && is_new() {
-                place::write(&self.dir, SETTLED, &text)?;
+                SETTLED.write(&self.dir, &text)?;
             }
-            place::write(&self.dir, CHECKPOINT, &text)?;
+            CHECKPOINT.write(&self.dir, &text)?;
         }
         Ok(self.verified.insert(all).clone())
     }
@@ -149,7 +152,7 @@ fn has_majority(verified: &Checkpoint, state: &State) -> bool {
     endorsement.is_ok_and(|endorsement| endorsement.is_settled())
 }
 
-const fn check_not_future(time: u64, now: Timestamp) -> Result<(), CopyError> {
+pub(crate) const fn check_not_future(time: u64, now: Timestamp) -> Result<(), CopyError> {
     let seconds = time.saturating_sub(seconds(now));
     if seconds > TOLERANCE {
         return Err(CopyError::FromTheFuture { seconds });

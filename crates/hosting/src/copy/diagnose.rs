@@ -8,9 +8,11 @@ use std::time::Duration;
 
 use super::LedgerCopy;
 use super::fetch::split_lines;
-use crate::{CopyError, HostConnection};
+use crate::connection::HostConnection;
+use crate::error::CopyError;
+use crate::history::{replay_after, tip};
 use althing::authorization::{Fault, host_signature};
-use althing::chain::verify::{ChainVerifier, DatedHead};
+use althing::chain::verify::ChainVerifier;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::{LedgerError, LedgerView};
 use althing::replay::{Replay, ReplayError};
@@ -131,17 +133,4 @@ fn read_signed(
         state,
         refused,
     })
-}
-
-fn tip(view: &LedgerView) -> DatedHead {
-    DatedHead {
-        head: view.head,
-        timestamp: Some(view.state.now),
-    }
-}
-
-/// A replay, in memory, of lines that continue `view`.
-pub(crate) fn replay_after(view: &LedgerView) -> Replay<'static> {
-    let (state, merkle) = (Arc::clone(&view.state), view.merkle.clone());
-    Replay::behind(&MlDsaVerifier, state, merkle, tip(view), 0)
 }

@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
-use crate::place::{self, CHECKPOINT};
-use crate::{CopyError, HostConnection, LedgerCopy};
+use super::LedgerCopy;
+use crate::connection::HostConnection;
+use crate::error::CopyError;
+use crate::place;
 use althing::authorization::{Fault, host_signature};
 use althing::chain::line::Line;
 use althing::ledger::proofs::{consistency, root_at};
 use althing::rules::evidence::{ContradictingHeads, Evidence, SignedHead, TreeDivergence};
 use althing::rules::tree_head::LedgerOrigin;
+use althing::side_files::{CHECKPOINT, EVIDENCE};
 use althing::storage::LedgerFiles;
 use althing::values::merkle::{ConsistencyProver, LeafHash, TreeRoot, WholeTree};
 use althing::{Checkpoint, Command, State};
-
-const PROOF: &str = "evidence.json";
 
 impl LedgerCopy {
     /// Holds a head that another member published to this copy: both come from one host.
@@ -51,9 +52,9 @@ impl LedgerCopy {
         let heads = self.contradiction(host, theirs, state);
         let proof = heads.map(|heads| Command::Accuse(Box::new(Evidence::Heads(heads))));
         let text = proof.and_then(|proof| serde_json::to_string(&proof).ok());
-        let kept = text.map(|text| place::write(&self.dir, PROOF, &(text + "\n")));
+        let kept = text.map(|text| EVIDENCE.write(&self.dir, &(text + "\n")));
         CopyError::OtherHistory {
-            proof: matches!(kept, Some(Ok(()))).then(|| self.dir.join(PROOF)),
+            proof: matches!(kept, Some(Ok(()))).then(|| EVIDENCE.path(&self.dir)),
         }
     }
 

@@ -3,8 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{LedgerCopy, Writer, contains};
-use crate::{CopyError, HostConnection, known_checkpoint, restore};
+use super::{LedgerCopy, Writer};
+use crate::connection::HostConnection;
+use crate::error::CopyError;
+use crate::history::contains;
+use crate::place::known_checkpoint;
+use crate::restore;
 use althing::authorization::host_signature;
 use althing::chain::line::{Head, Line};
 use althing::keys::MlDsaVerifier;

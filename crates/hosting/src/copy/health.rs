@@ -1,7 +1,9 @@
 //! Telling the authorization path how the last sync went.
 
 use super::{LedgerCopy, Synced, check_offset};
-use crate::{CopyError, keyring};
+use crate::error::CopyError;
+use crate::keyring;
+use crate::peers::Book;
 use althing::State;
 use althing::authorization::Fault;
 use althing::ledger::LedgerView;
@@ -47,6 +49,18 @@ impl LedgerCopy {
     }
 
     pub(crate) fn check_membership(&self, view: &LedgerView) -> Result<(), CopyError> {
+        if let Some(upstream) = Book::upstream(&self.dir)
+            && view.state.members.present(upstream).is_none()
+        {
+            let name = view.state.members.name_of(upstream);
+            let detail = format!(
+                "this replica follows {name}, which no longer receives the group's decisions"
+            );
+            self.local()
+                .report(Fault::Removed, &view.tree_head(), &detail);
+            let hint = "get a read token from a current member, and run `althing join URL --token-file FILE`";
+            return Err(CopyError::coded(REMOVED, detail, hint));
+        }
         match self.is_removed(&view.state) {
             Some(true) => {
                 let detail = "this member was removed from the group";

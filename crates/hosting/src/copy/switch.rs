@@ -7,14 +7,18 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
+use super::LedgerCopy;
 use super::diagnose::may_succeed;
-use super::{LedgerCopy, contains};
-use crate::place::{self, CHECKPOINT, Lock, SETTLED};
-use crate::{CopyError, HostConnection, dropped};
+use crate::connection::HostConnection;
+use crate::dropped;
+use crate::error::CopyError;
+use crate::history::contains;
+use crate::place::{self, Lock};
 use althing::authorization::{Fault, host_signature};
 use althing::chain::line::Line;
 use althing::ledger::LedgerView;
 use althing::ledger::proofs::leaves;
+use althing::side_files::{CHECKPOINT, LAST_SHARED, OLD_HISTORY, SETTLED};
 use althing::storage::{FileStore, files};
 use althing::{Checkpoint, Command, Entry, LedgerError, Timestamp};
 
@@ -145,11 +149,12 @@ impl LedgerCopy {
         }
         // What the switch drops is made durable first, so that no crash can lose a revocation.
         self.local().keep_dropped(&old.state, &new.state)?;
-        let lost = self.statements_missing_from(&staged.copy, old, &new)?;
+        let (shared, lost) = self.statements_missing_from(&staged.copy, old, &new)?;
+        LAST_SHARED.store(&self.dir, &shared)?;
         dropped::add_from_history(&self.dir, lost, &old.state, now)?;
         if self.discards_history {
-            place::remove(&self.dir, CHECKPOINT)?;
-            place::remove(&self.dir, SETTLED)?;
+            CHECKPOINT.remove(&self.dir)?;
+            SETTLED.remove(&self.dir)?;
         }
         let (verified, ledger) = (self.dir.join(VERIFIED), self.dir.join(LEDGER));
         if files::exists(&verified)? {
@@ -160,7 +165,7 @@ impl LedgerCopy {
         (self.view, self.writer, self.checked) = (None, None, Some(new.head));
         self.began_anew.set(true);
         self.has_switched = true;
-        let archive = format!("ledger-of-term-{}", old.state.term);
+        let archive = format!("{OLD_HISTORY}{}", old.state.term);
         if exchange(&verified, &ledger).is_ok() {
             self.set_aside(&verified, &archive)?;
         } else {
@@ -189,13 +194,13 @@ impl LedgerCopy {
         fs::rename(history, target)
     }
 
-    /// The signed statements after the last entry that both histories share.
+    /// The last entry that both histories share, and the signed statements after it.
     fn statements_missing_from(
         &self,
         other: &Self,
         old: &LedgerView,
         new: &LedgerView,
-    ) -> io::Result<Vec<Command>> {
+    ) -> io::Result<(u64, Vec<Command>)> {
         let (files, size) = (self.files(), old.head.seq.min(new.head.seq));
         let pairs = leaves(&files, size)?
             .into_iter()
@@ -210,7 +215,7 @@ impl LedgerCopy {
         }
         statements
             .retain(|command| !matches!(command, Command::RecordState | Command::ChangeHost(_)));
-        Ok(statements)
+        Ok((shared, statements))
     }
 }
 

@@ -1,197 +1,327 @@
-//! When a host may write.
-//!
-//! Entries can't be taken back, so a host with replicas writes nothing while its history may be an old backup or its
-//! clock may have jumped.
+//! Gathering the facts that decide whether this installation may write. [`admit`] decides.
 
-use std::io;
-use std::path::Path;
-
-use serde::{Deserialize, Serialize};
+use std::sync::atomic::Ordering::SeqCst;
 
 use super::{Node, NodeError};
-use crate::time::{agree, from_seconds, seconds};
-use crate::{Candidacy, CopyError, keyring, known_checkpoint, lock, place, restore};
-use althing::authorization::{Fault, Installation, host_signature};
-use althing::keys::{JournalError, MlDsaVerifier};
+use crate::candidacy::Candidacy;
+use crate::error::CopyError;
+use crate::installation::admit::{Admission, Facts, Reason, admit};
+use crate::installation::guards::{self, TrustedClock};
+use crate::installation::roster::{ReplicaId, Roster};
+use crate::installation::start::{Phase, Start};
+use crate::lock;
+use crate::place::{self, Lock};
+use crate::time::{agree, seconds};
+use althing::authorization::{Fault, Role};
+use althing::keys::JournalError;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
-use althing::rules::tree_head::TreeHead;
-use althing::values::time::Seconds;
-use althing::{Command, KeyStore, NodeId, State, Timestamp};
-
-pub(super) const STARTING: &str = "host.starting";
-
-/// How long a starting host waits for replicas that are ahead of it. They retry at least every two seconds.
-const GRACE_MICROS: u64 = 3_000_000;
-
-/// Exists once the host has had a replica.
-const CLOCK: &str = "host-clock.json";
-
-#[derive(Serialize, Deserialize)]
-struct TrustedClock {
-    /// When the clock was last trusted. A running host renews this every hour.
-    at: Timestamp,
-}
-
-/// Notes that the host of the ledger in `dir` may trust its clock at `now`.
-pub fn confirm_time(dir: &Path, now: Timestamp) -> io::Result<()> {
-    Installation::at(dir).clear(Fault::ClockSkew);
-    place::store(dir, CLOCK, &TrustedClock { at: now })
-}
-
-/// Returns whether `dir` has ever been the directory of a host with replicas.
-#[must_use]
-pub fn has_hosted(dir: &Path) -> bool {
-    dir.join(CLOCK).exists()
-}
-
-/// Refuses while the host in `dir` knows that it lacks entries which it signed.
-pub fn check_history(dir: &Path, state: &State) -> Result<(), NodeError> {
-    let local = Installation::at(dir);
-    if [Fault::HostBehind, Fault::Fork]
-        .into_iter()
-        .any(|fault| local.is_active(fault, state))
-    {
-        let detail = "the host lacks entries that it signed earlier";
-        return Err(NodeError::refused(
-            503,
-            "host.behind",
-            detail,
-            Some(restore::HINT),
-        ));
-    }
-    Ok(())
-}
-
-/// As [`check_history`], for a command that writes without a server. After a restore, only the journal may know that
-/// the host signed more. Call it under the write lock.
-pub fn check_journal(dir: &Path, keys: &KeyStore, view: &LedgerView) -> Result<(), NodeError> {
-    if has_hosted(dir)
-        && let Some((signed, detail)) = signed_beyond(keys, view)
-    {
-        Installation::at(dir).report(Fault::HostBehind, &signed, &detail);
-    }
-    check_history(dir, &view.state)
-}
-
-/// The furthest head after `view` that any of these keys has signed, with a description. A backup can predate a key
-/// rotation, so the journal of the key that the ledger names is not enough.
-pub(crate) fn signed_beyond(keys: &KeyStore, view: &LedgerView) -> Option<(TreeHead, String)> {
-    let mut head = view.tree_head();
-    let (ledger, here) = (head.origin.ledger, head.tree.size);
-    // A journal that can't be read proves nothing, and must not stop a revocation.
-    let last_signed = |key| {
-        keys.open_journal(&key)
-            .ok()?
-            .last_signed_tree(ledger)
-            .ok()?
-    };
-    let signed = keyring::public_keys(keys)
-        .into_iter()
-        .filter_map(last_signed);
-    let (term, tree) = signed.max_by_key(|(term, tree)| (*term, tree.size))?;
-    if (term, tree.size) <= (head.origin.term, here) {
-        return None;
-    }
-    (head.origin.term, head.tree) = (term, tree);
-    let size = tree.size;
-    let detail = format!("it signed {size} entries in term {term}, and its ledger has {here}");
-    Some((head, detail))
-}
+use althing::side_files::{HOSTING_LOCK, REPLICAS};
+use althing::{Command, LedgerError, NodeId, Seconds, State, Timestamp};
 
 #[derive(Default)]
 pub(super) struct Gate {
     is_hosting: bool,
-    /// When the wait for replicas began, while it lasts.
-    waiting_since: Option<Timestamp>,
-    /// `None` for a host without replicas.
+    /// A server's wait for its replicas, while it lasts.
+    start: Option<Start>,
+    /// Tells commands in other processes that the kept ballots are in. It is marked while replicas may be ahead.
+    serving: Option<Lock>,
+    /// `None` for a host that no member has replicated.
     trusted_at: Option<Timestamp>,
     /// The last verdict on the clock.
     is_trusted: Option<bool>,
+    /// Loaded by a server only.
+    pub(super) roster: Roster,
 }
 
 impl Node {
-    /// Refuses while this host must not record `commands`. `host.starting` ends by itself within seconds.
-    pub fn check_open(&self, commands: &[Command]) -> Result<(), NodeError> {
-        let view = self.ledger.view()?;
-        self.start_hosting(&view, true);
-        if self.check_clock(&view).is_err() {
-            for (member, at) in commands
-                .iter()
-                .filter_map(|command| signed_time(command, &view.state))
-            {
-                self.heard_from(member, at, &view);
+    /// Examines the clock and the history before a server gives its first answer.
+    pub(super) fn start_serving(&self) -> Result<(), NodeError> {
+        let (view, now) = (self.ledger.view()?, self.now());
+        let mut roster = Roster::load(self.dir());
+        roster.forget_silent(self.dir(), now, now);
+        lock(&self.gate).roster = roster;
+        self.announce();
+        if !self.is_host() {
+            return Ok(());
+        }
+        match self.admission(&[])? {
+            Admission::Refuse(reason) if !reason.is_temporary() => {
+                Err(self.declined(reason, &view.state))
+            }
+            // Serving a copy joins its host. The host's own directory never gets here, whatever keys are given.
+            Admission::Forward => match &view.state.host.url {
+                Some(url) => self.follow_winner(url.as_str()),
+                None => Err(self.declined(Reason::Copy, &view.state)),
+            },
+            _ => match (self.ledger.submit_all(Vec::new(), None), self.pin()) {
+                // Replicas can supply missing entries, but only to a running server.
+                (_, Err(error))
+                    if error.is_rollback()
+                        && (self.is_cache || !self.may_have_replicas(&view.state)) =>
+                {
+                    Err(error.into())
+                }
+                (Ok(_) | Err(LedgerError::Behind | LedgerError::OtherHistory(_)), _) => Ok(()),
+                (Err(error), _) => Err(error.into()),
+            },
+        }
+    }
+
+    fn may_have_replicas(&self, state: &State) -> bool {
+        state.host.url.is_some() || guards::has_replicas(self.dir())
+    }
+
+    /// What happens to `commands` now. This also lets a server's writer record deadlines, or keeps it from doing so.
+    pub(super) fn admission(&self, commands: &[Command]) -> Result<Admission, NodeError> {
+        let (role, view) = (self.role(), self.ledger.view());
+        // A replica keeps statements even while its own ledger can't be read.
+        let view = view.or_else(|error| {
+            self.ledger
+                .last_view()
+                .filter(|_| role == Role::Replica)
+                .ok_or(error)
+        })?;
+        let mut facts = Facts {
+            role,
+            is_offline: self.options.is_offline,
+            is_entitled: false,
+            is_cache: self.is_cache,
+            host_has_address: view.state.host.url.is_some(),
+            doubt: None,
+            phase: Phase::Running,
+        };
+        if matches!(role, Role::Host | Role::Copy)
+            && !facts.is_offline
+            && self.claim(role, &view.state)?
+        {
+            self.start_hosting(&view, true);
+            (facts.is_entitled, facts.doubt) = (true, self.doubt(commands, &view)?);
+            facts.phase = self.phase(&view.state);
+            if self.server.is_some() {
+                self.ledger.pause_deadlines(
+                    facts.doubt.is_some()
+                        || facts.phase != Phase::Running
+                        || self.holds_ballots(&view.state),
+                );
             }
         }
-        let open = check_history(self.dir(), &view.state)
-            .and_then(|()| self.check_clock(&view))
-            .and_then(|()| self.check_turn());
-        self.ledger.pause_deadlines(open.is_err());
-        open
+        let is_anchor = commands
+            .iter()
+            .any(|command| matches!(command, Command::AnchorRecords(_)));
+        Ok(admit(facts, is_anchor))
+    }
+
+    pub(super) fn declined(&self, reason: Reason, state: &State) -> NodeError {
+        let host = state.members.name_of(state.host.node);
+        reason.because(match reason {
+            Reason::Offline => "nothing is recorded offline".to_owned(),
+            Reason::ClusterNode => "this is a cluster node's ledger, and only the cluster appends to it".to_owned(),
+            Reason::Behind => "the host lacks entries that it signed earlier".to_owned(),
+            Reason::Clock => {
+                let last = lock(&self.gate).trusted_at.map_or(state.now, |at| at.max(state.now));
+                format!("the host's clock has advanced by more than a day since {last}, and no member has confirmed it")
+            }
+            Reason::Standing => "the host is standing for re-election and records nothing until that is decided".to_owned(),
+            Reason::Starting if is_overdue(state, self.now()) => {
+                "a vote ended while the host's server was down, and replicas may hold ballots for it".to_owned()
+            }
+            Reason::Starting => "the host has just started and is waiting for replicas to report their heads".to_owned(),
+            _ => format!("this is a copy: {host} writes the ledger, and its machine key is not here"),
+        })
+    }
+
+    /// Returns whether this process may write as the host. Writing to the host's own export or import resumes it.
+    fn claim(&self, role: Role, state: &State) -> Result<bool, CopyError> {
+        let Some(keys) = &self.settings.keys else {
+            return Ok(role == Role::Host);
+        };
+        for keys in std::iter::once(keys).chain(&self.options.other_keys) {
+            if !self.is_entitled.load(SeqCst) && self.local().claim_host(state, keys)? {
+                self.is_entitled.store(true, SeqCst);
+            }
+        }
+        Ok(self.is_entitled.load(SeqCst))
+    }
+
+    fn doubt(&self, commands: &[Command], view: &LedgerView) -> Result<Option<Reason>, NodeError> {
+        if !self.trusts_clock(view) {
+            for (member, at) in commands
+                .iter()
+                .filter_map(|command| guards::signed_time(command, &view.state))
+            {
+                self.heard_from(member, at, view);
+            }
+        }
+        Ok(if guards::is_behind(self.dir(), &view.state) {
+            Some(Reason::Behind)
+        } else if !self.trusts_clock(view) {
+            Some(Reason::Clock)
+        } else {
+            Candidacy::of(self.dir())?.map(|_| Reason::Standing)
+        })
+    }
+
+    pub(super) fn check_history(&self, state: &State) -> Result<(), NodeError> {
+        match guards::is_behind(self.dir(), state) {
+            true => Err(self.declined(Reason::Behind, state)),
+            false => Ok(()),
+        }
+    }
+
+    pub(super) fn phase(&self, state: &State) -> Phase {
+        let (mut gate, now) = (lock(&self.gate), self.now());
+        let is_overdue = is_overdue(state, now);
+        if self.server.is_none() {
+            // Ballots can only be collected by a server.
+            let is_served = || !matches!(Lock::attempt(self.dir(), HOSTING_LOCK), Ok(Some(_)));
+            let is_gathering = Lock::is_marked(self.dir(), HOSTING_LOCK);
+            let may_wait = (is_overdue || is_gathering)
+                && self.options.given_time.is_none()
+                && REPLICAS.exists(self.dir());
+            return match may_wait.then(is_served) {
+                Some(false) if is_overdue => Phase::Collecting,
+                Some(true) if is_gathering => Phase::Gathering,
+                _ => Phase::Running,
+            };
+        }
+        if let Some(start) = &mut gate.start {
+            if state.now > start.at {
+                // Somebody has written since, so there is nothing left to protect.
+                start.unreported.clear();
+            }
+            let is_confirmed = TrustedClock::load(self.dir(), state)
+                .is_some_and(|clock| clock.by_operator && clock.at >= start.at);
+            if is_confirmed || start.is_over(now) {
+                gate.start = None;
+            }
+        }
+        let phase = gate
+            .start
+            .as_ref()
+            .map_or(Phase::Running, |start| start.phase(is_overdue, now));
+        if phase == Phase::Collecting {
+            gate.serving = None;
+        } else if gate.serving.is_none() && REPLICAS.exists(self.dir()) {
+            gate.serving = Lock::attempt(self.dir(), HOSTING_LOCK).ok().flatten();
+        }
+        if let Some(serving) = &gate.serving {
+            serving.mark(phase != Phase::Running);
+        }
+        phase
+    }
+
+    /// Ends the wait for replicas that may be ahead, because a member's statement is about to be recorded.
+    pub(super) fn stop_gathering(&self) {
+        if let Some(start) = &mut lock(&self.gate).start {
+            start.unreported.clear();
+        }
     }
 
     pub(super) fn start_hosting(&self, view: &LedgerView, waits: bool) {
         let mut gate = lock(&self.gate);
-        if gate.is_hosting {
-            gate.waiting_since = gate.waiting_since.filter(|_| waits);
+        if std::mem::replace(&mut gate.is_hosting, true) {
+            gate.start.take_if(|_| !waits);
             return;
         }
-        let trusted_at = self.stored_time(&view.state);
-        *gate = Gate {
-            is_hosting: true,
-            waiting_since: (waits && trusted_at.is_some()).then(|| self.ledger.now()),
-            trusted_at,
-            is_trusted: None,
+        (gate.trusted_at, gate.is_trusted) = (
+            TrustedClock::load(self.dir(), &view.state).map(|clock| clock.at),
+            None,
+        );
+        let has_replicas = guards::has_replicas(self.dir());
+        let known = || {
+            gate.roster
+                .current(&view.state)
+                .filter(|(_, member)| *member != Some(view.state.host.node))
         };
+        let start = Start {
+            at: self.now(),
+            unreported: known().map(|(key, _)| key.clone()).collect(),
+            undelivered: known()
+                .filter(|(_, member)| member.is_some())
+                .map(|(key, _)| key.clone())
+                .collect(),
+        };
+        gate.start = (waits && has_replicas && self.server.is_some()).then_some(start);
         drop(gate);
-        if trusted_at.is_some() {
-            if let Some(keys) = &self.settings.keys {
-                // This only reports the fault, which `check_open` then finds.
-                let _ = check_journal(self.dir(), keys, view);
-            }
-            // Signing shows whether the journal knows a fork or an election.
-            if let Err(NodeError::Copy(CopyError::Sign(SignError::Journal(
-                JournalError::Promised { term },
-            )))) = self.sign_head(None)
-                && matches!(Candidacy::of(self.dir()), Ok(None))
-            {
-                // The directory knows nothing of an election that its key took part in.
-                let mut later = view.tree_head();
-                (later.origin.term, later.tree.size) = (view.state.term + 1, 1);
-                let detail = format!("its key has signed for the host of term {term}");
-                Installation::at(self.dir()).report(Fault::HostBehind, &later, &detail);
-            }
+        if has_replicas {
+            self.consult_journal(view);
+        }
+        if self.server.is_some() {
             // The writer records deadlines. If it can't start, the next submission says why.
             let _ = self.ledger.submit_then(Vec::new(), drop);
         }
     }
 
+    /// After a restore, only the journal may know that the host signed more.
+    fn consult_journal(&self, view: &LedgerView) {
+        let signed = self
+            .settings
+            .keys
+            .as_ref()
+            .and_then(|keys| guards::signed_beyond(keys, view));
+        if let Some((signed, detail)) = signed {
+            // If another process has appended and signed meanwhile, the fault no longer applies.
+            self.local().report(Fault::HostBehind, &signed, &detail);
+        }
+        if self.server.is_none() {
+            return;
+        }
+        // Signing shows whether the journal knows a fork or an election. The old date leaves room for kept ballots.
+        let at = place::last_signed(self.dir(), &view.state).unwrap_or(view.state.now);
+        let at = if is_overdue(&view.state, self.now()) {
+            at
+        } else {
+            self.now()
+        };
+        if let Err(NodeError::Copy(CopyError::Sign(SignError::Journal(JournalError::Promised {
+            term,
+        })))) = self.sign_head(None, at)
+            && matches!(Candidacy::of(self.dir()), Ok(None))
+        {
+            // The directory knows nothing of an election that its key took part in.
+            let mut later = view.tree_head();
+            (later.origin.term, later.tree.size) = (view.state.term + 1, 1);
+            let detail = format!("its key has signed for the host of term {term}");
+            self.local().report(Fault::HostBehind, &later, &detail);
+        }
+    }
+
     pub(super) fn stop_hosting(&self) {
-        if std::mem::take(&mut *lock(&self.gate)).is_hosting {
+        let mut gate = lock(&self.gate);
+        if std::mem::take(&mut gate.is_hosting) {
+            (gate.start, gate.serving) = (None, None);
+            self.is_entitled.store(false, SeqCst);
             self.ledger.pause_deadlines(true);
             self.ledger.rest();
         }
     }
 
-    fn stored_time(&self, state: &State) -> Option<Timestamp> {
-        match place::load::<TrustedClock>(self.dir(), CLOCK) {
-            Ok(Some(clock)) => Some(clock.at),
-            Err(_) => Some(state.now),
-            // An earlier version left only its last checkpoint, which the next signature replaces.
-            Ok(None) => {
-                let cosigned = known_checkpoint(self.dir())
-                    .filter(|known| known.note().signatures().len() > 1)?;
-                let signed = host_signature(&cosigned, state);
-                let at = signed.map_or(state.now, |signed| from_seconds(signed.posix_seconds));
-                let _ = confirm_time(self.dir(), at);
-                Some(at)
-            }
+    /// Notes that a replica has synced, with its version if it reports one. With `entries`, it has no more than that.
+    #[doc(hidden)]
+    pub fn note_replica(&self, replica: &ReplicaId, version: Option<&str>, entries: Option<u64>) {
+        let (mut gate, now) = (lock(&self.gate), self.now());
+        gate.roster.note(self.dir(), replica, version, now);
+        let here = self.ledger.last_view().map(|view| view.head.seq);
+        if let Some(start) = gate
+            .start
+            .as_mut()
+            .filter(|_| entries.is_some() && entries <= here)
+        {
+            start.unreported.remove(&replica.key());
+        }
+    }
+
+    /// Notes that a member has handed over the ballots that it kept.
+    pub(super) fn note_delivery(&self, member: NodeId) {
+        if let Some(start) = &mut lock(&self.gate).start {
+            start.undelivered.remove(&ReplicaId::Member(member).key());
         }
     }
 
     /// Takes a verified signature of a member, dated `at`, as confirmation of this host's clock.
     pub(super) fn heard_from(&self, member: NodeId, at: Timestamp, view: &LedgerView) {
-        let now = self.ledger.now();
+        let now = self.now();
         if member != view.state.host.node && agree(at, now) && self.is_host() {
             self.start_hosting(view, true);
             self.trust(&mut lock(&self.gate), now);
@@ -206,90 +336,47 @@ impl Node {
         {
             gate.trusted_at = Some(now);
             // If this is lost, a member confirms the time again after the next restart.
-            let _ = confirm_time(self.dir(), now);
+            let _ = guards::trust_clock(self.dir(), now);
         }
         if gate.is_trusted.replace(true) != Some(true) {
             self.ledger.confirm_time();
-            Installation::at(self.dir()).clear(Fault::ClockSkew);
+            self.local().clear(Fault::ClockSkew);
         }
     }
 
-    pub(super) fn check_clock(&self, view: &LedgerView) -> Result<(), NodeError> {
-        let (mut gate, now) = (lock(&self.gate), self.ledger.now());
-        let Some(last) = gate.trusted_at.map(|at| at.max(view.state.now)) else {
-            return Ok(());
+    pub(super) fn trusts_clock(&self, view: &LedgerView) -> bool {
+        let (mut gate, now) = (lock(&self.gate), self.now());
+        let Some(last) = gate
+            .trusted_at
+            .map(|at| at.max(view.state.now))
+            .filter(|_| self.options.given_time.is_none())
+        else {
+            return true;
         };
         let is_recent = |at: Timestamp| now <= at.saturating_add(Seconds::DAY);
-        // The operator confirms through the file.
-        if is_recent(last) || self.stored_time(&view.state).is_some_and(is_recent) {
+        if is_recent(last) {
             self.trust(&mut gate, now);
-            return Ok(());
+            return true;
         }
-        let detail = format!(
-            "the host's clock has advanced by more than a day since {last}, and no member has confirmed it"
-        );
-        if gate.is_trusted.replace(false) != Some(false) {
-            Installation::at(self.dir()).report(Fault::ClockSkew, &view.tree_head(), &detail);
+        // The operator, or a server beside this command, confirms through the file.
+        if let Some(stored) =
+            TrustedClock::load(self.dir(), &view.state).filter(|stored| is_recent(stored.at))
+        {
+            gate.trusted_at = Some(stored.at);
+            self.trust(&mut gate, now);
+            return true;
         }
-        let hint = "correct the host's clock; if it is right, run `althing status` at another member, or `althing host \
-                    confirm-time` on the host";
-        Err(NodeError::refused(
-            503,
-            "clock.unconfirmed",
-            detail,
-            Some(hint),
-        ))
-    }
-
-    fn check_turn(&self) -> Result<(), NodeError> {
-        if Candidacy::of(self.dir())?.is_some() {
-            let detail =
-                "the host is standing for re-election and records nothing until that is decided";
-            return Err(NodeError::refused(
-                503,
-                "host.standing",
-                detail,
-                Some("other members run `althing host sign URL`"),
-            ));
+        if gate.is_trusted.replace(false) != Some(false) && self.server.is_some() {
+            drop(gate);
+            let detail = self.declined(Reason::Clock, &view.state).to_string();
+            self.local()
+                .report(Fault::ClockSkew, &view.tree_head(), &detail);
         }
-        let (mut gate, now) = (lock(&self.gate), self.ledger.now().as_micros());
-        gate.waiting_since = gate
-            .waiting_since
-            .filter(|since| since.as_micros().abs_diff(now) < GRACE_MICROS);
-        if gate.waiting_since.is_some() {
-            let detail =
-                "the host has just started and is waiting for replicas to report their heads";
-            return Err(NodeError::refused(503, STARTING, detail, None));
-        }
-        Ok(())
+        false
     }
 }
 
-/// The signer and date of a proposal or ballot, if a current member really signed it for this ledger.
-fn signed_time(command: &Command, state: &State) -> Option<(NodeId, Timestamp)> {
-    let key_of = |node, ledger| {
-        state
-            .members
-            .present(node)
-            .filter(|_| ledger == state.ledger)?
-            .voting_key()
-    };
-    let (member, is_signed) = match command {
-        Command::Propose(signed) => {
-            let (member, ledger) = (signed.content().proposer, signed.content().ledger);
-            (
-                member,
-                signed.is_signed_by(key_of(member, ledger)?, &MlDsaVerifier),
-            )
-        }
-        Command::Vote(signed) => {
-            let (member, ledger) = (signed.content().voter, signed.content().ledger);
-            (
-                member,
-                signed.is_signed_by(key_of(member, ledger)?, &MlDsaVerifier),
-            )
-        }
-        _ => return None,
-    };
-    is_signed.then_some((member, command.dated()?))
+/// Returns whether a deadline has passed that is not recorded.
+pub(super) fn is_overdue(state: &State, now: Timestamp) -> bool {
+    althing::rules::due(state, now).is_some()
 }

@@ -1,25 +1,25 @@
 //! The server's side of the replication protocol.
 
-use super::{CHUNK, Node, NodeError, check_history};
-use crate::copy::contains;
+use super::{Node, NodeError};
+use crate::error::CopyError;
+use crate::history::{REPLY_BYTES, RestoredEntries, contains, read_batches};
+use crate::installation::admit::Reason;
+use crate::installation::roster::ReplicaId;
 use crate::login::{self, HostLogin};
-use crate::replica::Replica;
-use crate::restore::read_batches;
+use crate::place::known_checkpoint;
 use crate::time::{agree, from_seconds};
-use crate::{
-    Candidacy, CopyError, RestoredEntries, keyring, known_checkpoint, lock, set_followed_host,
-};
+use crate::{keyring, lock};
 use althing::authorization::{Fault, Installation, host_signature};
 use althing::keys::{JournalError, MlDsaVerifier};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
-use althing::rules::statements::HostElection;
 use althing::rules::tree_head::TreeHead;
 use althing::storage::LedgerFiles;
-use althing::{Action, Checkpoint, Command, NodeId, ProposalStatus, Signed};
+use althing::{Action, Checkpoint, NodeId, ProposalStatus, Signed, Timestamp};
 
+#[doc(hidden)]
 impl Node {
-    fn files(&self) -> LedgerFiles {
+    pub(super) fn files(&self) -> LedgerFiles {
         LedgerFiles::of_dir(self.dir())
     }
 
@@ -28,9 +28,9 @@ impl Node {
         let head = self.ledger.view()?.head.seq;
         if after > head {
             let detail = format!("expected an entry up to {head}, found {after}");
-            return Err(NodeError::refused(409, "entries.after", detail, None));
+            return Err(Reason::Ahead.because(detail));
         }
-        Ok(read_batches(&self.files(), after, head, head, CHUNK)?.0)
+        Ok(read_batches(&self.files(), after, head, head, REPLY_BYTES)?.0)
     }
 
     /// As [`entries`](Self::entries), for a member that may have been removed: it reads up to its removal.
@@ -50,7 +50,7 @@ impl Node {
         });
         let decided = removal.and_then(|proposal| proposal.ended.as_ref());
         let until = decided.map_or(0, |decided| decided.entry + 1);
-        Ok(read_batches(&self.files(), after, until, head, CHUNK)?.0)
+        Ok(read_batches(&self.files(), after, until, head, REPLY_BYTES)?.0)
     }
 
     /// The current member that signed a login. The caller checks the audience.
@@ -67,12 +67,7 @@ impl Node {
     fn identify(&self, login: &Signed<HostLogin>, view: &LedgerView) -> Result<NodeId, NodeError> {
         let (HostLogin { at, key, .. }, now) = (login.content(), self.ledger.now());
         if !agree(*at, now) {
-            return Err(NodeError::refused(
-                401,
-                login::WRONG_CLOCK,
-                login::clock_refusal(*at, now),
-                None,
-            ));
+            return Err(Reason::RequestClock.because(login::clock_refusal(*at, now)));
         }
         let member = view
             .state
@@ -88,9 +83,11 @@ impl Node {
         if !self.is_host() {
             let detail = "this replica has no checkpoint from the host yet";
             return known_checkpoint(self.dir())
-                .ok_or_else(|| NodeError::refused(503, "host.trouble", detail, None));
+                .ok_or_else(|| Reason::NoCheckpoint.because(detail));
         }
-        let signed = self.sign_head(cosigned.clone());
+        let signed = self
+            .collect_ballots()
+            .and_then(|()| self.sign_head(cosigned.clone(), self.now()));
         if let (Some(given), Ok(all)) = (cosigned, &signed) {
             let view = self.ledger.view()?;
             for member in view.state.head_signers() {
@@ -99,24 +96,34 @@ impl Node {
                     && all.cosignature_of(member.node, &member.key).as_ref() == Some(&signature)
                 {
                     self.heard_from(member.node, from_seconds(signature.posix_seconds), &view);
+                    self.note_replica(
+                        &ReplicaId::Member(member.node),
+                        None,
+                        Some(given.head().tree.size),
+                    );
                 }
             }
         }
         match signed {
-            // A fresh signature would vouch for an outdated history. The last one still lets a replica prove a fork.
-            Err(error) if error.code() == "host.behind" => {
+            // A fresh signature would vouch for an outdated history, or rule out the ballots that are being collected.
+            // The last one still lets a replica prove a fork.
+            Err(error) if matches!(error.reason(), Some(Reason::Behind | Reason::Starting)) => {
                 known_checkpoint(self.dir()).ok_or(error)
             }
             signed => signed,
         }
     }
 
-    pub(super) fn sign_head(&self, cosigned: Option<Checkpoint>) -> Result<Checkpoint, NodeError> {
+    pub(super) fn sign_head(
+        &self,
+        cosigned: Option<Checkpoint>,
+        now: Timestamp,
+    ) -> Result<Checkpoint, NodeError> {
         // The view is read under the lock: a request with an older view would be refused by the journal.
         let mut heads = lock(&self.heads);
         loop {
-            let (view, now) = (self.ledger.view()?, self.ledger.now());
-            check_history(self.dir(), &view.state)?;
+            let view = self.ledger.view()?;
+            self.check_history(&view.state)?;
             keyring::refresh(&mut heads.key, self.settings.keys.as_ref(), &view.state)?;
             if self.is_host() {
                 keyring::follow_host(&mut heads.key, self.settings.keys.as_ref(), &view.state)?;
@@ -148,7 +155,7 @@ impl Node {
                     },
                     &view,
                 );
-                check_history(self.dir(), &view.state)?;
+                self.check_history(&view.state)?;
             }
             if self.settings.keys.is_some() {
                 // Its journal may have been replaced: open it again next time.
@@ -187,87 +194,24 @@ impl Node {
         else {
             return Ok(view.head.seq);
         };
-        let lines = offered.verified(&view);
+        // The lines may include this host's re-election, but another host's entries belong in a replica.
+        let lines = offered
+            .verified(&view)
+            .filter(|(_, state)| state.host == view.state.host)
+            .map(|(lines, _)| lines);
         if lines.is_some() || host_signature(&shown, &view.state).is_some() {
             self.report_missing(shown.head(), &view);
         }
         if let Some(lines) = lines.filter(|_| !self.is_cache) {
-            let mut replica = Replica::new(self.settings.clone());
+            let mut replica = self.replica();
             self.with(&mut replica, |replica| {
                 Ok(replica.copy.store(view.head, lines)?)
             })?;
         }
         Ok(self.ledger.view()?.head.seq)
     }
-
-    /// Adds signatures to this member's candidacy, and takes over once they are a majority. A node that is shown a
-    /// majority for another member follows that one.
-    pub fn elect(&self, given: &HostElection) -> Result<HostElection, NodeError> {
-        let _changing = lock(&self.changing);
-        let (current, now) = (self.ledger.view()?, self.ledger.now());
-        let (change, mut replica) = (
-            given.statement.content(),
-            Replica::new(self.settings.clone()),
-        );
-        let other = || {
-            NodeError::refused(
-                409,
-                "host.other-candidacy",
-                "these signatures are for no open candidacy of this member",
-                None,
-            )
-        };
-        if change.term <= current.state.term {
-            return Err(other());
-        }
-        let is_own = Candidacy::of(self.dir())?.is_some_and(|own| own.statement == given.statement);
-        if !is_own {
-            // Judged by the current members: keys that were a majority long ago must not depose a host.
-            let mut valid = given.clone();
-            let (message, signers) = (given.statement.message(), current.state.head_signers());
-            valid.signatures.retain(|node, signature| {
-                let signer = signers.iter().find(|signer| signer.node == *node);
-                signer.is_some_and(|signer| {
-                    althing::SignatureVerifier::verify(
-                        &MlDsaVerifier,
-                        &signer.key,
-                        &message,
-                        signature,
-                    )
-                })
-            });
-            let url = change
-                .host
-                .url
-                .as_ref()
-                .filter(|_| Candidacy::is_won(&valid, &current.state, now));
-            set_followed_host(self.dir(), Some(url.ok_or_else(other)?.as_str()))?;
-            self.stop_hosting();
-            return Ok(given.clone());
-        }
-        let state = self.with(&mut replica, |replica| replica.electorate(given))?;
-        let election = Candidacy::add(self.dir(), given, &state)?.ok_or_else(other)?;
-        if Candidacy::is_won(&election, &state, now) {
-            if self.is_cache {
-                self.ledger
-                    .submit(Command::ChangeHost(Box::new(election.clone())))?;
-                replica.become_host(&election, &state, now)?;
-            } else {
-                self.with(&mut replica, |replica| replica.take_over(&election, now))?;
-            }
-            // Nobody can be ahead in a new term.
-            self.start_hosting(&*self.ledger.view()?, false);
-        }
-        Ok(election)
-    }
 }
 
-fn no_member() -> NodeError {
-    let hint = "use the member's current machine key, or a read token: `althing join URL --token-file FILE`";
-    NodeError::refused(
-        401,
-        login::NO_MEMBER,
-        "no member signs heads of this ledger with this key",
-        Some(hint),
-    )
+pub(super) fn no_member() -> NodeError {
+    Reason::NoMember.because("no member signs heads of this ledger with this key")
 }

@@ -8,8 +8,7 @@ use althing::authorization::{Fault, Installation};
 use althing::testing::actions::{authorize, freeze, model, revoke};
 use althing::values::time::Seconds;
 use althing::{Action, Command, Decision, GrantTerms};
-use althing_hosting::internal::{confirm_time, dismiss_lost};
-use althing_hosting::{dropped_statements, followed_host, known_checkpoint, sent};
+use althing_hosting::{Node, dropped_statements, followed_host, known_checkpoint, sent};
 
 use crate::network::url;
 use crate::world::{DAY, World, copy_dir};
@@ -68,8 +67,10 @@ fn a_failover_resends_a_dropped_freeze_and_names_a_dropped_grant() {
     world.join(4, 1, false).unwrap();
     assert_eq!(
         (world.answer(1, "x"), world.answer(4, "x")),
-        ("granted", "frozen")
+        ("frozen", "frozen")
     );
+    // The new host can't write, so the freeze is pending there.
+    assert_eq!(world.view(1).state.proposals.iter().count(), 1);
     assert!(world.dir(4).join("ledger-of-term-0").is_dir());
     world.fill_disk(1, false);
     world.settle();
@@ -82,7 +83,7 @@ fn a_failover_resends_a_dropped_freeze_and_names_a_dropped_grant() {
             notices(&world, 4)
         );
     }
-    assert_eq!(dismiss_lost(world.dir(4)).unwrap(), 6);
+    assert_eq!(world.cli(4, Node::dismiss_lost).unwrap(), 6);
     assert_eq!(notices(&world, 4), "");
 }
 
@@ -121,8 +122,10 @@ fn a_crash_at_any_stage_of_the_switch_leaves_a_whole_history() {
         if stage == "between two renames" {
             fs::rename(dir.join("ledger"), dir.join("ledger-of-term-0")).unwrap();
         }
-        // With the old host gone, this can only recover from what is on disk.
-        world.cli(4).sync(world.clock(4)).unwrap_err();
+        // Without a connection, this can only recover from what is on disk.
+        world.cut_off(4, true);
+        world.cli(4, Node::sync).unwrap_err();
+        world.cut_off(4, false);
         world.start(4);
         assert_eq!(world.answer(4, "x"), "frozen", "{stage}");
         world.join(4, 1, false).unwrap();
@@ -192,7 +195,7 @@ fn a_restore_that_nobody_corrects_is_a_fork_with_a_way_out() {
     );
     fs::remove_file(world.dir(1).join("evidence.json")).unwrap();
     world.join(1, 0, true).unwrap();
-    world.cli(0).resume_hosting(world.clock(0)).unwrap();
+    world.cli(0, Node::resume_hosting).unwrap();
     world.settle();
     assert_everyone(&world, "x", "revoked");
     assert_everyone(&world, "y", "granted");
@@ -237,7 +240,7 @@ fn a_host_restored_to_before_its_key_rotation_knows_that_it_is_behind() {
     world.settle();
     world.restore(0, false);
     assert_eq!(world.answer(0, "x"), "host.behind");
-    let refused = world.cli(0).resume_hosting(world.clock(0)).unwrap_err();
+    let refused = world.cli(0, Node::resume_hosting).unwrap_err();
     assert_eq!(refused.code(), "host.behind");
     world.settle();
     assert_everyone(&world, "x", "revoked");
@@ -251,7 +254,7 @@ fn a_host_whose_journal_outlived_its_entries_is_told_to_fail_over() {
     world.node(0).unwrap().checkpoint(None).unwrap();
     world.restore(0, false);
     assert_eq!(world.answer(0, "x"), "host.behind");
-    let refused = world.cli(0).resume_hosting(world.clock(0)).unwrap_err();
+    let refused = world.cli(0, Node::resume_hosting).unwrap_err();
     assert_eq!(refused.code(), "already-signed");
     let health = world
         .node(0)
@@ -349,15 +352,23 @@ fn a_full_disk_loses_no_vote_and_hides_no_revocation() {
         )
         .unwrap();
     world.fill_disk(0, true);
+    world.cut_off(2, true);
     let ballot = world.ballot(1, 1, &proposal, Decision::Approve).unwrap();
     assert_eq!(world.submit(1, &ballot).unwrap_err().code(), "host.kept");
     world.fill_disk(0, false);
     world.fill_disk(2, true);
-    world.settle();
+    for member in [1, 0] {
+        world.step(member).unwrap();
+    }
+    world.cut_off(2, false);
+    world.step(2).unwrap_err();
     assert_eq!(
         (world.answer(0, "x"), world.answer(2, "x")),
         ("revoked", "replica.cannot-store")
     );
+    // A peer's statements need no room in the ledger.
+    world.gossip(2);
+    assert_eq!(world.answer(2, "x"), "revoked");
     assert_eq!(sent(world.dir(1)).unwrap(), []);
     world.fill_disk(2, false);
     world.settle();
@@ -431,7 +442,7 @@ fn a_hundred_quiet_days_end_with_any_confirmation() {
                     .submit(0, &world.proposal(2, 2, authorize("y")).unwrap())
                     .unwrap(),
             ),
-            _ => confirm_time(world.dir(0), world.clock(0)).unwrap(),
+            _ => world.cli(0, Node::confirm_time).unwrap(),
         }
         world.pass_at(0, &[0, 1], freeze("x", 1));
         assert_eq!(world.answer(0, "x"), "frozen", "{by}");

@@ -19,5 +19,6 @@ mod elections;
 mod incidents;
 mod network;
 mod random;
+mod stops;
 mod untrusted;
 mod world;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::SeqCst};
-use std::sync::{Arc, Mutex, mpsc};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use althing::ledger::proofs::{consistency, leaves};
@@ -11,9 +11,9 @@ use althing::rules::statements::HostElection;
 use althing::rules::tree_head::TreeHead;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::{ConsistencyProof, LeafHash};
-use althing::{Checkpoint, Command, KeyStore, LedgerError, Timestamp};
-use althing_hosting::internal::{Node, NodeError};
-use althing_hosting::{Candidacy, CopyError, HostConnection, HostError, RestoredEntries};
+use althing::{Checkpoint, Command, Digest, KeyStore, LedgerError, NodeId, Timestamp};
+use althing_hosting::internal::{Parcel, PeerRequest, ReplicaId, StopFeed};
+use althing_hosting::{CopyError, HostConnection, HostError, Node, NodeError, RestoredEntries};
 
 pub struct Machine {
     pub dir: PathBuf,
@@ -23,11 +23,16 @@ pub struct Machine {
     /// Seconds by which its clock is ahead.
     pub skew: AtomicI64,
     pub is_cut_off: AtomicBool,
+    /// False if it neither announces an address nor takes connections.
+    pub has_address: bool,
 }
 
 #[derive(Default)]
 pub struct Network {
     pub machines: Vec<Machine>,
+    pub ids: Vec<NodeId>,
+    /// Statements that every peer adds to its replies.
+    pub planted: Mutex<Vec<Command>>,
     /// The true time, in POSIX seconds.
     pub time: AtomicI64,
     /// If positive, the number of the next reply that gets lost.
@@ -98,17 +103,7 @@ pub fn unreachable(problem: &str) -> HostError {
 
 /// Submits as the server does.
 pub fn submit(node: &Node, command: &Command) -> Result<Vec<u64>, NodeError> {
-    let commands = vec![command.clone()];
-    let entries = if node.is_host() {
-        node.check_open(&commands)?;
-        let (sender, results) = mpsc::channel();
-        node.ledger()
-            .submit_then(commands, move |results| sender.send(results).unwrap())
-            .map_err(Arc::new)?;
-        results.recv().unwrap().remove(0)?
-    } else {
-        node.forward(&commands)?.concat()
-    };
+    let entries = node.submit(std::slice::from_ref(command))?;
     Ok(entries.iter().map(|entry| entry.seq).collect())
 }
 
@@ -123,6 +118,7 @@ impl Wire {
         let node = self
             .network
             .node(self.to)
+            .filter(|_| self.network.machines[self.to].has_address)
             .filter(|_| self.network.connects(self.from, self.to));
         let reply = request(&*node.ok_or_else(|| unreachable("no connection"))?);
         if self.network.lost_reply.fetch_sub(1, SeqCst) == 1 {
@@ -130,22 +126,20 @@ impl Wire {
         }
         reply.map_err(|error| {
             let is_refusal = match &error {
-                NodeError::Refused { status, .. } => *status < 500,
                 NodeError::Ledger(error) => matches!(**error, LedgerError::Refused(_)),
-                NodeError::Copy(error) => {
-                    matches!(error, CopyError::Host(error) if !error.is_transient())
+                NodeError::Copy(CopyError::Host(error)) => {
+                    matches!(error, HostError::Refused { .. })
                 }
+                error => error.reason().is_some_and(|reason| !reason.is_temporary()),
             };
-            let (url, code, detail) = (url(self.to), error.code().to_owned(), error.to_string());
-            if is_refusal {
-                HostError::Refused {
-                    url,
-                    code,
-                    detail,
-                    hint: None,
-                }
-            } else {
-                unreachable(&detail)
+            if !is_refusal {
+                return unreachable(&format!("{error} [{}] {:?}", error.code(), error.hint()));
+            }
+            HostError::Refused {
+                url: url(self.to),
+                code: error.code().to_owned(),
+                detail: error.to_string(),
+                hint: error.hint().map(str::to_owned),
             }
         })
     }
@@ -161,7 +155,13 @@ impl Wire {
 
 impl HostConnection for Wire {
     fn entries(&self, after: u64, _: Duration) -> Result<Vec<u8>, HostError> {
-        self.call(|node| node.entries(after))
+        self.call(|node| {
+            if after > 0 {
+                let replica = ReplicaId::Member(self.network.ids[self.from]);
+                node.note_replica(&replica, None, Some(after));
+            }
+            node.entries(after)
+        })
     }
 
     fn checkpoint(&self) -> Result<Checkpoint, HostError> {
@@ -187,7 +187,7 @@ impl HostConnection for Wire {
     }
 
     fn candidacy(&self) -> Result<HostElection, HostError> {
-        let election = self.call(|_| Ok(Candidacy::of(&self.network.machines[self.to].dir)?))?;
+        let election = self.call(Node::candidacy)?;
         election.ok_or_else(|| unreachable("no candidacy"))
     }
 
@@ -202,6 +202,18 @@ impl HostConnection for Wire {
     fn instance(&self) -> Option<String> {
         self.call(|node| Ok(node.instance().map(str::to_owned)))
             .ok()?
+    }
+
+    fn exchange(&self, request: &PeerRequest) -> Result<Parcel, HostError> {
+        let mut reply = serde_json::to_value(self.call(|node| node.exchange(request))?).unwrap();
+        let planted = self.network.planted.lock().unwrap();
+        let planted = planted.iter().map(|it| serde_json::to_value(it).unwrap());
+        reply["stops"].as_array_mut().unwrap().extend(planted);
+        Ok(serde_json::from_str(&reply.to_string()).unwrap())
+    }
+
+    fn stops(&self, _: Option<Digest>) -> Result<StopFeed, HostError> {
+        self.call(Node::stop_feed)
     }
 
     fn clock_offset(&self) -> Option<i64> {

@@ -1,4 +1,4 @@
-//! Random lives with operator events. Five invariants hold:
+//! Random lives with operator events. Six invariants hold:
 //!
 //! 1. Nobody allows what the group never granted.
 //! 2. An installation that an honest host serves stops allowing a revoked or frozen model within one step, and never
@@ -6,6 +6,7 @@
 //! 3. No acknowledged statement disappears without its signer being told.
 //! 4. Nobody is accused without two conflicting signatures.
 //! 5. Once the faults end, the group can decide again using only the commands that the errors name.
+//! 6. A stop with enough approvals denies wherever it has arrived, with or without the host.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::SeqCst;
@@ -16,8 +17,9 @@ use althing::rules::grants::CheckReason;
 use althing::storage::LedgerFiles;
 use althing::testing::actions::{authorize, freeze, model, revoke};
 use althing::{Action, Command, Context, Decision, Entry, GrantKind, State};
-use althing_hosting::internal::NodeError;
-use althing_hosting::{CopyError, HostConnection, dropped_statements, followed_host, sent};
+use althing_hosting::{
+    CopyError, HostConnection, Node, NodeError, dropped_statements, followed_host, sent,
+};
 
 use crate::elections::Chance;
 use crate::network::{machine_at, url};
@@ -76,7 +78,7 @@ impl Life {
         let target = self.models[self.random.below(self.models.len())].clone();
         let name = match roll {
             _ if self.world.node(who).is_none() => {
-                self.world.start(who);
+                self.note("start", who, self.world.try_start(who));
                 "restart"
             }
             0..10 => {
@@ -100,6 +102,7 @@ impl Life {
             42..54 => self.election(who),
             // A second restore could destroy every copy of entries that a majority's journals insist on.
             54..64 if !self.happened.contains("restore") => self.restore(who),
+            64..70 => self.stop_without_host(who, host, &target),
             _ => self.disturb(who),
         };
         self.happened.insert(name);
@@ -124,7 +127,8 @@ impl Life {
             1 => each(&|member, is_hit| world.fill_disk(member, is_hit)),
             2 => each(&|member, is_hit| world.cut_off(member, is_hit)),
             3 => world.stop(who),
-            4 => world.start(who),
+            // A host with a full disk doesn't start.
+            4 => drop(world.try_start(who)),
             5 => world.back_up(who),
             6 => world.wait([3_600, 2 * DAY, 8 * DAY][random.below(3)]),
             _ => world.lost_reply.store(1 + random.below(12) as i64, SeqCst),
@@ -141,6 +145,53 @@ impl Life {
         ][roll]
     }
 
+    /// Hands a complete revocation to `who` while the host is down, and checks invariant 6.
+    fn stop_without_host(&mut self, who: usize, host: Option<usize>, target: &str) -> &'static str {
+        if let Some(host) = host.filter(|host| *host != who) {
+            self.world.stop(host);
+        }
+        let (world, view) = (&self.world, self.world.view(who));
+        let is_member = |member: &usize| view.state.members.present(world.ids[*member]).is_some();
+        let voters: Vec<_> = world.members().filter(is_member).collect();
+        // The others need the same keys and members, and a clock that peers accept.
+        let is_sound = |member: &usize| {
+            is_member(member)
+                && world.machines[*member].skew.load(SeqCst) == 0
+                && world.view(*member).head == view.head
+        };
+        let mut reached: Vec<_> = self.running().into_iter().filter(is_sound).collect();
+        let signed = reached
+            .contains(&who)
+            .then(|| world.approved(who, &voters, revoke(target)));
+        let Some(Ok(commands)) = signed else {
+            return "unsigned stop";
+        };
+        world.lost_reply.store(0, SeqCst);
+        let outcome = world.node(who).unwrap().submit(&commands);
+        reached.retain(|member| world.connects(who, *member));
+        for member in &reached {
+            world.gossip(*member);
+        }
+        let is_kept = outcome.as_ref().is_err_and(NodeError::is_kept);
+        if is_kept || outcome.is_ok() {
+            self.acknowledged
+                .extend(commands.into_iter().map(|command| (who, command)));
+        }
+        self.note("stop", who, outcome);
+        for member in reached {
+            assert_ne!(
+                self.world.answer(member, target),
+                "granted",
+                "invariant 6: {target} at {member}"
+            );
+        }
+        if is_kept {
+            "pending stop"
+        } else {
+            "stop at the host"
+        }
+    }
+
     fn restore(&mut self, who: usize) -> &'static str {
         // A key that forgets its election promises is a dishonest member.
         let has_promised = ["abandoned election", "failover"]
@@ -148,7 +199,8 @@ impl Life {
             .any(|name| self.happened.contains(name));
         let loses_journal = self.is_host(who) && !has_promised && self.random.below(2) == 0;
         self.log.push(format!("loses journal: {loses_journal}"));
-        self.world.restore(who, loses_journal);
+        self.world.restore_files(who, loses_journal);
+        self.note("start", who, self.world.try_start(who));
         self.acknowledged.retain(|(signer, _)| *signer != who);
         self.seen_revoked.retain(|(member, _)| *member != who);
         "restore"
@@ -200,11 +252,7 @@ impl Life {
     fn send(&mut self, member: usize, signed: Result<Command, NodeError>) -> Option<Command> {
         let command = signed.ok()?;
         let outcome = self.world.submit(member, &command);
-        if outcome
-            .as_ref()
-            .err()
-            .is_none_or(|error| error.code() == "host.kept")
-        {
+        if outcome.as_ref().err().is_none_or(NodeError::is_kept) {
             self.acknowledged.push((member, command.clone()));
         }
         self.note("submit", member, outcome)
@@ -220,10 +268,9 @@ impl Life {
         outcome: Result<T, impl Into<NodeError>>,
     ) -> Option<String> {
         let error = outcome.err().map(Into::into);
-        let text = error.as_ref().map(|error| match error {
-            NodeError::Refused { detail, hint, .. } => format!("{detail} {hint:?}"),
-            error => error.to_string(),
-        });
+        let text = error
+            .as_ref()
+            .map(|error| format!("{error} {:?}", error.hint()));
         let view = self.world.view(member);
         self.log.push(format!(
             "{what} at {member} (term {}, {} entries): {text:?}",
@@ -283,9 +330,7 @@ impl Life {
             return None;
         }
         let view = world.view(host);
-        let signed =
-            HostConnection::checkpoint(&*world.settings(member).connect(&url(host)).unwrap())
-                .ok()?;
+        let signed = world.connect(member, host).checkpoint().ok()?;
         let is_honest = *signed.head() == view.tree_head() && !world.has_forked.load(SeqCst);
         (is_honest && view.state.term >= world.view(member).state.term).then(|| view.state.clone())
     }
@@ -365,6 +410,7 @@ impl Life {
             .filter(|member| *member != host)
             .chain([host])
         {
+            self.world.gossip(member);
             let mut advice = self.step(member);
             if member != host && followed_host(self.world.dir(member)).unwrap() != Some(url(host)) {
                 advice = self.note("join", member, self.world.join(member, host, false));
@@ -379,9 +425,7 @@ impl Life {
                 self.note(
                     "resume",
                     member,
-                    self.world
-                        .cli(member)
-                        .resume_hosting(self.world.clock(member)),
+                    self.world.cli(member, Node::resume_hosting),
                 );
             }
         }
@@ -493,6 +537,10 @@ impl Life {
                 if self.is_host(member) || self.random.below(3) == 0 {
                     self.step(member);
                 }
+                if self.random.below(4) == 0 {
+                    self.log.push(format!("gossip at {member}"));
+                    self.world.gossip(member);
+                }
             }
             self.check_answers();
         }
@@ -503,7 +551,7 @@ impl Life {
 }
 
 #[test]
-fn random_lives_keep_the_five_invariants() {
+fn random_lives_keep_the_invariants() {
     let number = |name| env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
     let first = number("ALTHING_SEED");
     let lives = number("ALTHING_LIVES").unwrap_or(if first.is_some() { 1 } else { 12 });
@@ -529,6 +577,7 @@ fn random_lives_keep_the_five_invariants() {
         "failover",
         "removal",
         "restart",
+        "pending stop",
     ] {
         assert!(
             counts.get(name).copied().unwrap_or(0) >= lives / 20,

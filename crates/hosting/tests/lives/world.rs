@@ -5,6 +5,7 @@ use std::ops::{Deref, Range};
 use std::path::Path;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 use althing::authorization::Question;
 use althing::ledger::signing::{JournaledKey, ProposalDraft, SignError, claim};
@@ -13,11 +14,11 @@ use althing::rules::statements::hash_of;
 use althing::storage::FileStore;
 use althing::testing::{SignatureMode, actions, genesis};
 use althing::{
-    Action, Command, Context, Decision, Digest, Genesis, GrantKind, KeyAlgorithm, KeyStore, Ledger,
-    MlDsaVerifier, NodeId, Policy, Refusal, SigningKey, State, Statement, Timestamp,
+    Action, Command, Context, Decision, Digest, Event, Genesis, GrantKind, KeyAlgorithm, KeyStore,
+    MlDsaVerifier, Policy, Refusal, SigningKey, State, Statement, Timestamp,
 };
-use althing_hosting::internal::{Connection, Node, NodeError, Replica, Settings, Synced};
-use althing_hosting::{Candidacy, CopyError, MachineKey};
+use althing_hosting::internal::{Connection, JoinOptions, Serving};
+use althing_hosting::{CopyError, MachineKey, Node, NodeBuilder, NodeError, SyncReport};
 use tempfile::TempDir;
 
 use crate::network::{self, Machine, Network, Wire, url};
@@ -49,9 +50,17 @@ fn founding(size: usize) -> Genesis {
     }
 }
 
+pub fn draft(action: Action) -> ProposalDraft {
+    ProposalDraft {
+        action,
+        title: "Title".parse().unwrap(),
+        description: Default::default(),
+        parameters: Default::default(),
+    }
+}
+
 pub struct World {
     network: Arc<Network>,
-    pub ids: Vec<NodeId>,
     _dir: TempDir,
 }
 
@@ -70,10 +79,15 @@ impl Drop for World {
 }
 
 impl World {
-    /// Three or five members, who all know that the model `x` may run.
+    /// Three to five members, who all know that the model `x` may run.
     pub fn new(size: usize) -> Self {
-        static FOUNDINGS: LazyLock<[Genesis; 2]> = LazyLock::new(|| [3, 5].map(founding));
-        let genesis = &FOUNDINGS[usize::from(size == 5)];
+        Self::with_addresses(size, size)
+    }
+
+    /// As [`new`](Self::new), but only the first `addresses` members can be connected to.
+    pub fn with_addresses(size: usize, addresses: usize) -> Self {
+        static FOUNDINGS: LazyLock<[Genesis; 3]> = LazyLock::new(|| [3, 4, 5].map(founding));
+        let genesis = &FOUNDINGS[size - 3];
         let dir = tempfile::tempdir_in("/dev/shm")
             .or_else(|_| tempfile::tempdir())
             .unwrap();
@@ -87,6 +101,7 @@ impl World {
                 node: None.into(),
                 skew: 0.into(),
                 is_cut_off: false.into(),
+                has_address: member < addresses,
             }
         });
         let founding = genesis.statement.content();
@@ -95,13 +110,13 @@ impl World {
             network: Arc::new(Network {
                 machines: machines.collect(),
                 time,
+                ids: founding
+                    .founders
+                    .iter()
+                    .map(|founder| founder.node())
+                    .collect(),
                 ..Network::default()
             }),
-            ids: founding
-                .founders
-                .iter()
-                .map(|founder| founder.node())
-                .collect(),
             _dir: dir,
         };
         let store = FileStore::create(world.dir(0)).unwrap();
@@ -111,6 +126,10 @@ impl World {
         for member in 1..size {
             world.join(member, 0, false).unwrap();
             world.start(member);
+        }
+        // The servers announce their addresses, and then everybody learns them.
+        for member in (1..size).chain(1..size) {
+            world.gossip(member);
         }
         world
     }
@@ -145,7 +164,15 @@ impl World {
         }
     }
 
-    pub fn settings(&self, from: usize) -> Settings {
+    pub fn connect(&self, from: usize, to: usize) -> Wire {
+        Wire {
+            network: Arc::clone(&self.network),
+            from,
+            to,
+        }
+    }
+
+    fn builder(&self, from: usize) -> NodeBuilder {
         let network = Arc::clone(&self.network);
         let connect = move |url: &str| -> Connection {
             Arc::new(Wire {
@@ -154,32 +181,43 @@ impl World {
                 to: network::machine_at(url),
             })
         };
-        Settings {
-            connector: Some(Arc::new(connect)),
-            ..Settings::new(self.dir(from), Some(self.machines[from].keys.clone()))
-        }
+        let network = Arc::clone(&self.network);
+        Node::builder(self.dir(from))
+            .keys(self.machines[from].keys.clone())
+            .ledger_options(LedgerOptions {
+                clock: Arc::new(move || network.clock(from)),
+                ..LedgerOptions::default()
+            })
+            .connector(Arc::new(connect))
+            .write_timeout(Duration::ZERO)
     }
 
-    /// The member's directory as a command sees it, beside the server.
-    pub fn cli(&self, member: usize) -> Replica {
-        let replica = Replica::new(self.settings(member));
-        match self.node(member).and_then(|node| node.ledger().view().ok()) {
-            Some(view) => replica.starting_at(&view),
-            None => replica,
-        }
+    /// Runs a command in the member's directory, beside the server.
+    pub fn cli<T>(
+        &self,
+        member: usize,
+        command: impl FnOnce(&Node) -> Result<T, NodeError>,
+    ) -> Result<T, NodeError> {
+        let node = self.builder(member).open()?;
+        let outcome = command(&node);
+        node.ledger().close();
+        outcome
     }
 
     pub fn start(&self, member: usize) {
+        self.try_start(member).unwrap();
+    }
+
+    /// `althing serve`
+    pub fn try_start(&self, member: usize) -> Result<(), NodeError> {
         self.stop(member);
-        let network = Arc::clone(&self.network);
-        let options = LedgerOptions {
-            clock: Arc::new(move || network.clock(member)),
-            ..LedgerOptions::default()
-        };
-        let ledger = Ledger::open_with(self.dir(member), options).unwrap();
-        let node = Node::serving(ledger, self.settings(member), None, false);
+        let node = self.builder(member).serve(Serving {
+            url: self.machines[member].has_address.then(|| url(member)),
+            ..Serving::default()
+        })?;
         flush(&node);
-        *self.machines[member].node.lock().unwrap() = Some(Arc::new(node));
+        *self.machines[member].node.lock().unwrap() = Some(node);
+        Ok(())
     }
 
     pub fn stop(&self, member: usize) {
@@ -196,10 +234,18 @@ impl World {
         self.node(member).map_or(Ok(None), |node| node.step())
     }
 
-    /// Lets every running server take two steps.
+    /// Lets a running server exchange with each of its peers once.
+    pub fn gossip(&self, member: usize) {
+        if let Some(node) = self.node(member) {
+            node.gossip(true);
+        }
+    }
+
+    /// Lets every running server take two steps, and exchange with its peers after each.
     pub fn settle(&self) {
         for member in self.members().chain(self.members()) {
             let _ = self.step(member);
+            self.gossip(member);
         }
     }
 
@@ -213,15 +259,13 @@ impl World {
     /// The reason of the member's answer, or the code that says why there is none.
     pub fn answer(&self, member: usize, model: &str) -> &'static str {
         let (subject, context) = (actions::model(model), Context::default());
-        let answer = self.node(member).unwrap().ledger().authorize(Question::new(
-            GrantKind::Model,
-            &subject,
-            &context,
-        ));
+        let authorizer = self.node(member).unwrap().authorizer();
+        let question = Question::new(GrantKind::Model, &subject, &context);
+        let answer = authorizer.and_then(|authorizer| authorizer.authorize(question));
         answer.map_or_else(|unavailable| unavailable.code(), |answer| answer.reason())
     }
 
-    fn key(&self, member: usize, state: &State) -> JournaledKey {
+    pub fn key(&self, member: usize, state: &State) -> JournaledKey {
         let key = state
             .members
             .get(self.ids[member])
@@ -243,18 +287,14 @@ impl World {
         make: impl FnOnce(&mut JournaledKey, &State, Timestamp) -> Result<Command, SignError>,
     ) -> Result<Command, NodeError> {
         self.wait(1);
-        let (now, view) = (self.node(at).unwrap().signing_time()?, self.view(at));
-        Ok(make(&mut self.key(member, &view.state), &view.state, now).map_err(CopyError::from)?)
+        let node = self.node(at).unwrap();
+        let now = node.signing_time()?;
+        let state = node.signing_state(now)?;
+        Ok(make(&mut self.key(member, &state), &state, now)?)
     }
 
     pub fn proposal(&self, member: usize, at: usize, action: Action) -> Result<Command, NodeError> {
-        let title = "Title".parse().unwrap();
-        let draft = ProposalDraft {
-            action,
-            title,
-            description: Default::default(),
-            parameters: Default::default(),
-        };
+        let draft = draft(action);
         self.sign(member, at, |key, state, now| {
             key.propose(draft, state, now).map(Command::Propose)
         })
@@ -278,6 +318,37 @@ impl World {
             key.vote((decision, Default::default()), proposal, state, now)
                 .map(Command::Vote)
         })
+    }
+
+    /// A proposal by the first voter and everyone's approval, signed on the machine `at` and sent to nobody.
+    pub fn approved(
+        &self,
+        at: usize,
+        voters: &[usize],
+        action: Action,
+    ) -> Result<Vec<Command>, NodeError> {
+        self.wait(1);
+        let now = self.node(at).unwrap().signing_time()?;
+        let mut state = State::clone(&self.view(at).state);
+        let proposal = self
+            .key(voters[0], &state)
+            .propose(draft(action), &state, now)?;
+        state.apply(
+            now.max(state.now),
+            &Event::ProposalCreated(proposal.clone()),
+        );
+        let vote = state
+            .proposals
+            .named(&hash_of(&proposal.statement))
+            .unwrap();
+        let mut commands = vec![Command::Propose(proposal)];
+        for voter in voters {
+            let approval = (Decision::Approve, Default::default());
+            commands.push(Command::Vote(
+                self.key(*voter, &state).vote(approval, vote, &state, now)?,
+            ));
+        }
+        Ok(commands)
     }
 
     pub fn rotation(&self, member: usize) -> Result<Command, NodeError> {
@@ -321,35 +392,32 @@ impl World {
         &self,
         member: usize,
         server: usize,
-        discard_history: bool,
-    ) -> Result<Synced, CopyError> {
-        self.cli(member)
-            .join(&url(server), None, discard_history, self.clock(member))
+        discards_history: bool,
+    ) -> Result<SyncReport, NodeError> {
+        let options = JoinOptions {
+            discards_history,
+            ..JoinOptions::default()
+        };
+        let (node, report) = self.builder(member).join_with(&url(server), options)?;
+        node.ledger().close();
+        Ok(report)
     }
 
     /// `althing host stand`
-    pub fn stand(&self, member: usize) -> Result<(), CopyError> {
-        let view = self.view(member);
-        let mut key = self.key(member, &view.state);
-        Candidacy::stand(
-            self.dir(member),
-            &view,
-            url(member).parse().unwrap(),
-            &mut key,
-        )
-        .map(drop)
+    pub fn stand(&self, member: usize) -> Result<(), NodeError> {
+        self.cli(member, |node| {
+            let mut key = self.key(member, &node.ledger().view()?.state);
+            node.stand(url(member).parse().unwrap(), &mut key).map(drop)
+        })
     }
 
     /// `althing host sign`
-    pub fn support(&self, member: usize, candidate: usize) -> Result<(), CopyError> {
-        let election = self
-            .settings(member)
-            .connect(&url(candidate))?
-            .candidacy()?;
-        let mut key = self.key(member, &self.view(member).state);
-        self.cli(member)
-            .support(&url(candidate), election, &mut key)
-            .map(drop)
+    pub fn support(&self, member: usize, candidate: usize) -> Result<(), NodeError> {
+        self.cli(member, |node| {
+            let election = node.candidacy_at(&url(candidate))?;
+            let mut key = self.key(member, &node.ledger().view()?.state);
+            node.support(&url(candidate), election, &mut key).map(drop)
+        })
     }
 
     pub fn elect(&self, candidate: usize, supporters: &[usize]) {
@@ -366,12 +434,16 @@ impl World {
 
     /// Restores the ledger directory and restarts. Without its journal, the key forgets what it has signed.
     pub fn restore(&self, member: usize, loses_journal: bool) {
+        self.restore_files(member, loses_journal);
+        self.start(member);
+    }
+
+    pub fn restore_files(&self, member: usize, loses_journal: bool) {
         self.stop(member);
         copy_dir(&self.dir(member).with_extension("backup"), self.dir(member));
         if loses_journal {
             fs::remove_dir_all(self.machines[member].keys.dir().join("journal")).unwrap();
         }
-        self.start(member);
     }
 }
 

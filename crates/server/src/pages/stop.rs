@@ -7,16 +7,18 @@ use maud::{Markup, html};
 use serde_json::json;
 use tokio::task::block_in_place;
 
-use super::{Content, PageContent, PageSource, login, proposing, wants_html};
+use super::{Content, PageContent, PageSource, login, wants_html};
 use crate::blocks;
 use crate::error::HttpError;
 use crate::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
-use crate::submit::{VoteRequest, cast};
+use crate::submit::{self, VoteRequest};
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, NodeId, State, Subject};
+use althing_hosting::internal::open_stop;
+use althing_views::SettledState;
 use althing_views::board::card::Card;
 use althing_views::board::inventory::systems;
 use althing_views::board::progress;
@@ -56,8 +58,14 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
             chooser(source),
         ));
     };
-    let (state, draft) = (&source.state, draft(&source.state, &subject)?);
-    let open = open_freeze(state, &subject, source.member);
+    // While the host is down, the open vote may be one that only the peers know.
+    let node = &source.asker.service.node;
+    let with_pending = node.signing_state(source.state.at)?;
+    let state = &SettledState::at_hand(source.state.recorded, &with_pending, source.state.at);
+    let draft = draft(state, &subject)?;
+    let open = open_stop(state, &draft.action, source.member);
+    let mut pending = node.report()?.pending_stops;
+    pending.retain(|stop| stop.subject == subject.as_str());
     let action = open.map_or(&draft.action, |open| &open.content.action);
     let can_block = source.asker.operator().is_ok() && !is_blocked(source, &subject);
     let mut signing = Signing::new(state, source.signer);
@@ -78,6 +86,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
                 None => p.lead { strong { (escaped(&source.names.plain(&state.preview(action).sentence))) } },
             }
             @if state.grants.is_frozen(&subject, state.at) { p.notice { "It is frozen already. Another freeze would only extend that." } }
+            @for stop in &pending { p.notice { (escaped(&stop.to_string())) } }
             (block_notice(source, &subject))
             p {
                 @if open.is_some() { "You approve the freeze that is already proposed." } @else { "You propose this freeze and approve it." }
@@ -187,11 +196,16 @@ pub(super) async fn sign(
             .ok()
             .map(|operator| blocks::change(&asker.service, &subject, true, &operator, REASON))
     });
-    let path = match open_freeze(state, &subject, asker.service.signs_for(state)) {
-        Some(open) => cast(&asker, &open.id.to_string(), vote)
-            .await
-            .map(|_| format!("/proposals/{}", open.id)),
-        None => proposing::open(&asker, draft, Some(vote)).await,
+    let path = match submit::stop(&asker, draft, vote.rationale).await {
+        Ok(Json(done)) => Ok(match done["proposals"][0]["proposal_id"].as_str() {
+            Some(id) if !done["recorded"].as_array().is_some_and(Vec::is_empty) => {
+                format!("/proposals/{id}")
+            }
+            _ => link("/stop", &subject),
+        }),
+        // The page says how far the stop has come.
+        Err(error) if error.code == "host.kept" => Ok(link("/stop", &subject)),
+        Err(error) => Err(error),
     };
     match (path, blocked) {
         (Err(error), Some(Ok(_))) => Err(error

@@ -12,12 +12,13 @@ use serde_json::{Value, json};
 
 use crate::access::TokenScope::{Check, Read, Record, Submit};
 use crate::error::HttpError;
-use crate::group::{self, Answer, Moment, find_proposal};
+use crate::group::{self, Answer, find_proposal};
 use crate::parameters::{Parameters, RequestBody};
 use crate::routes::gated;
 use crate::service::{Asker, Service};
 use althing::records::{Prediction, PredictionLog, RecordedPrediction};
 use althing_legacy::{check_answer, proposal_outcome, reported_prediction, why_answer};
+use althing_views::moment::MomentViews as _;
 use althing_views::proposals::ProposalView;
 
 const MAX_PREDICTIONS: usize = 1000;
@@ -79,8 +80,7 @@ async fn authorize(asker: Asker, parameters: Parameters, explains: bool) -> Answ
         false => group::check(asker.clone(), parameters).await?,
     };
     // The added fields never change, so the current state also serves for questions about the past.
-    let view = asker.service.view().await?;
-    let moment = Moment::now(&asker.service, &view);
+    let moment = althing::ledger::Moment::of(asker.service.authorizer_or_last().await?);
     let add_fields = if explains { why_answer } else { check_answer };
     asker
         .read(move || Ok(Json(add_fields(answer, &moment.settled()))))
@@ -89,8 +89,7 @@ async fn authorize(asker: Asker, parameters: Parameters, explains: bool) -> Answ
 
 /// A running host applies deadlines by itself, so this only reports.
 async fn outcome(asker: Asker, id: String, must_pass: bool) -> Answer {
-    let view = asker.service.view().await?;
-    let moment = Moment::now(&asker.service, &view);
+    let moment = asker.service.now().await?;
     let state = moment.settled();
     let proposal = find_proposal(&state, &id)?;
     let status = proposal_outcome(proposal, must_pass)

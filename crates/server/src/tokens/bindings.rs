@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::{ApiToken, TokenError, TokenFile, read_private, write_private};
 use althing::{Digest, NodeId};
 
-const FILE: &str = "token-bindings.json";
+const FILE: &str = althing::side_files::TOKEN_BINDINGS.name();
 const VERSION: u32 = 1;
 
 /// What a token is tied to besides its scopes. The default is no member and no operator permission.

@@ -143,7 +143,18 @@ fn every_route_answers_as_it_is_described() {
     let ballot = serde_json::to_string(&group.ballot(1, open, Decision::Approve)).unwrap();
     let question = "?kind=model&subject=urn:model:triage&context=environment=prod";
     let paths = description["paths"].as_object().unwrap();
-    for (path, methods) in paths.iter().filter(|(path, _)| *path != "/v1/events") {
+    // A token is no use on the peers' routes. The tests of `althing stop` call them with members' keys.
+    let as_token = [("authorization", token.as_str())];
+    server
+        .ask("POST", "/v1/peers/exchange", &as_token, &login)
+        .is(400);
+    let news = format!(
+        "/v1/peers/news?member={}&ticket={}",
+        view.state.host.node, view.head.hash
+    );
+    server.ask("GET", &news, &as_token, "").is(401);
+    let is_plain = |path: &str| path != "/v1/events" && !path.starts_with("/v1/peers/");
+    for (path, methods) in paths.iter().filter(|(path, _)| is_plain(path)) {
         for (method, operation) in methods.as_object().unwrap() {
             if path == "/v1/candidacy" {
                 stands().unwrap();

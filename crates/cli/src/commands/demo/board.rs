@@ -122,7 +122,8 @@ pub(super) fn serve(
         signer: Some(session.signer("visitor")?),
         ..ServerConfig::new(session.dir()?.to_owned())
     };
-    althing_server::serve(config, session.unattended_writer()?, |address| {
+    let open = |serving| Ok::<_, CliError>(session.builder().given_time(None).serve(serving)?);
+    althing_server::serve_node(config, Default::default(), open, |address| {
         let url = format!(
             "http://localhost:{}/login#token={}",
             address.port(),
@@ -172,7 +173,7 @@ impl Board<'_> {
         votes: &[Vote],
     ) -> Result<(), CliError> {
         let session = self.session(days_ago)?;
-        let (now, mut writer) = (session.now(), session.writer()?);
+        let now = session.now();
         let review = date(now.saturating_add(Seconds::days(180)));
         let facts = ["subject", "owner", "purpose", "risk"]
             .into_iter()
@@ -189,17 +190,17 @@ impl Board<'_> {
         );
         let signed = session.signer("medicine")?.propose(
             form.draft().map_err(failed)?,
-            writer.state(),
+            &session.view()?.state,
             now,
         )?;
-        session.submit(&mut writer, &Command::Propose(signed))?;
+        session.submit(&[Command::Propose(signed)])?;
         for (member, decision, reason) in votes {
-            let state = writer.state();
+            let state = &session.view()?.state;
             let latest = state.proposals.iter().next_back();
             if let Some(proposal) = latest {
                 let vote = (*decision, reason.parse().map_err(failed)?);
                 let signed = session.signer(member)?.vote(vote, proposal, state, now)?;
-                session.submit(&mut writer, &Command::Vote(signed))?;
+                session.submit(&[Command::Vote(signed)])?;
             }
         }
         Ok(())

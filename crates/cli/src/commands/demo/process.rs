@@ -8,6 +8,7 @@ use super::{DemoStage, off_script};
 use crate::error::CliError;
 use crate::session::PastArgs;
 use althing::records::UseCounts;
+use althing_views::moment::MomentViews as _;
 use althing_views::stops::StopReport;
 
 const TIMEOUT: Duration = Duration::from_secs(60);

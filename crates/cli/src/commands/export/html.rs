@@ -32,7 +32,7 @@ pub(super) fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let authorizer = session.ledger()?.authorizer()?;
+    let authorizer = session.node()?.ledger().authorizer()?;
     let view = authorizer.view();
     let checkpoint = export.checkpoint.as_deref();
     let checkpoint = checkpoint

@@ -133,7 +133,7 @@ fn judge(
         session.warn(&format!("the rows were not checked: {}", error.message));
         return Ok(LogReport::default());
     }
-    let ledger = session.ledger_for_records()?;
+    let ledger = session.node_for_records()?.ledger().clone();
     if path.is_file() {
         let importer = log.importer(options, &ledger, output)?;
         let report = importer

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::MigrateArgs;
 use crate::commands::preview;
 use crate::error::CliError;
-use crate::session::{CliSession, LedgerDesk};
+use crate::session::CliSession;
 use crate::style::escaped;
 use althing::ledger::signing::JournaledKey;
 use althing::rules::decide;
@@ -84,15 +84,14 @@ pub(super) fn advance(
         .iter()
         .map(|name| session.signer(name))
         .collect::<Result<Vec<_>, _>>()?;
-    let mut desk = session.writer()?;
+    session.writable_node()?;
     loop {
         let mut signed = 0;
         for key in &mut keys {
-            signed += round(args, history, key, &mut desk, session)?;
+            signed += round(args, history, key, session)?;
         }
         if signed == 0 {
-            session.close(&desk.view());
-            return Ok(Arc::clone(desk.state()));
+            return Ok(session.view()?.state);
         }
     }
 }
@@ -102,11 +101,11 @@ fn round(
     args: &MigrateArgs,
     history: &History,
     key: &mut JournaledKey,
-    desk: &mut LedgerDesk,
     session: &CliSession,
 ) -> Result<usize, CliError> {
     let clock = |state: &State| Ok::<Timestamp, CliError>(session.signing_time()?.max(state.now));
-    let (recorded, now) = (Arc::clone(desk.state()), clock(desk.state())?);
+    let recorded = session.view()?.state;
+    let now = clock(&recorded)?;
     let state = recorded.settled(now);
     let member = key.member(&state)?;
     let (mut steps, mut shown) = (Vec::new(), String::new());
@@ -134,14 +133,13 @@ fn round(
         steps.push(step);
     }
     if !steps.is_empty() {
-        desk.release();
         session.confirm(&shown)?;
-        desk.resume(session.wait())?;
     }
     let (mut signed, mut is_over_budget) = (0, false);
     for step in steps {
-        let now = clock(desk.state())?;
-        let state = desk.state().settled(now);
+        let recorded = session.view()?.state;
+        let now = clock(&recorded)?;
+        let state = recorded.settled(now);
         let command = match step {
             GrantStep::Propose(draft) if !is_over_budget => {
                 Command::Propose(key.propose(*draft, &state, now)?)
@@ -165,7 +163,7 @@ fn round(
         );
         drop(state);
         match verdict {
-            Ok(_) => signed += usize::from(!session.submit(desk, &command)?.is_empty()),
+            Ok(_) => signed += usize::from(!session.submit(&[command])?.is_empty()),
             Err(Refusal::BudgetSpent { .. }) => is_over_budget = true,
             Err(refusal) => session.warn(&escaped(&format!("a grant was skipped: {refusal}"))),
         }

@@ -1,5 +1,7 @@
 //! Every interface gives the same answer, and an unhealthy installation says so.
 
+#![allow(deprecated, reason = "these tests follow a host without joining it")]
+
 mod operator;
 mod table;
 

@@ -1,5 +1,7 @@
 //! Every interface against every situation in `docs/authorization.md`.
 
+#![allow(deprecated, reason = "these tests follow a host without joining it")]
+
 use std::fs;
 
 use althing::authorization::{Fault, Installation, PinnedHeads, Question};

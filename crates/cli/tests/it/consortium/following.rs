@@ -1,6 +1,8 @@
 //! Replication between real processes: logins, proxies, timeouts and certificates. The incidents that don't depend on
 //! HTTP are tested in `althing-hosting`.
 
+#![allow(deprecated, reason = "these tests follow a host without joining it")]
+
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -8,8 +10,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use althing::{Context, GrantKind, KeyStore};
-use althing_hosting::Follower;
-use althing_hosting::internal::{Replica, Settings};
+use althing_hosting::{Follower, Node};
 
 use super::{Year, read_request};
 use crate::harness::{copy_dir, ran};
@@ -17,7 +18,7 @@ use crate::harness::{copy_dir, ran};
 const CHECK: &str = "check urn:m:x --kind model";
 
 /// Members `a` (the host), `b` and `c`, who have granted `urn:m:x`, and the outsider `z`.
-fn group() -> Year {
+pub(super) fn group() -> Year {
     let group = Year::begin(&["a", "b", "c", "z"]);
     for name in ["a", "b", "c"] {
         group.ok(name, &format!("key new {name}"));
@@ -43,7 +44,7 @@ fn group() -> Year {
 }
 
 #[track_caller]
-fn eventually(mut holds: impl FnMut() -> bool) {
+pub(super) fn eventually(mut holds: impl FnMut() -> bool) {
     let start = Instant::now();
     while !holds() {
         assert!(
@@ -165,16 +166,11 @@ fn a_join_works_through_a_slow_proxy_that_rewrites_the_host_header() {
     group.stop("a");
     group.serve_with("a", &format!("--url {proxy}"));
     let home = &group.one("b").home;
-    let settings = Settings {
-        timeout: Duration::from_secs(1),
-        ..Settings::new(
-            &home.join("second"),
-            Some(KeyStore::new(home.join(".local/share/althing/keys"))),
-        )
-    };
     eventually(|| {
-        Replica::new(settings.clone())
-            .join(&proxy, None, false, althing::ledger::clock::system_time())
+        Node::builder(home.join("second"))
+            .keys(KeyStore::new(home.join(".local/share/althing/keys")))
+            .timeout(Duration::from_secs(1))
+            .join(&proxy, None)
             .is_ok()
     });
 }

@@ -4,54 +4,28 @@
 //! So a winner's ledger can be longer than the history it was elected on. It then drops the rest, like any replica.
 
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
-use crate::copy::{Synced, check_offset, contains};
-use crate::place::{self, SETTLED};
-use crate::replica::Replica;
-use crate::restore::{self, read_batches};
-use crate::{Candidacy, CopyError, followed_host, node, set_followed_host};
+use super::Replica;
+use crate::candidacy::{Candidacy, Endorsed};
+use crate::copy::{LedgerCopy, Synced, check_offset};
+use crate::error::CopyError;
+use crate::history::{REPLY_BYTES, contains, read_batches};
+use crate::installation::guards;
+use crate::place::{self, change_role, followed_host};
+use crate::restore;
 use althing::authorization::Fault;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;
 use althing::replay::{Replay, UncheckedSignatures};
 use althing::rules::statements::{HostChange, HostElection};
+use althing::side_files::{ELECTION, SETTLED};
 use althing::values::merkle::TreeRoot;
 use althing::{Command, Head, LedgerError, Refusal, State, Timestamp};
 
-const VOTE: &str = "election.json";
-
-/// The candidate that this member signed for.
-#[derive(Serialize, Deserialize)]
-struct Vote {
-    url: String,
-    term: u64,
-    size: u64,
-}
-
-pub(crate) fn forget_vote(dir: &Path) -> io::Result<()> {
-    place::remove(dir, VOTE)
-}
-
-/// The term of the pending election that this member has signed for. The journal knows it too, but only for one key,
-/// and the promise has to outlast a key rotation.
-pub(crate) fn promised_term(dir: &Path) -> io::Result<Option<u64>> {
-    let own = Candidacy::of(dir)?.map(|own| own.statement.content().term);
-    Ok(own.max(place::load::<Vote>(dir, VOTE)?.map(|vote| vote.term)))
-}
-
 impl Replica {
-    /// Returns whether a sync also asks a candidate.
-    #[must_use]
-    pub fn awaits_election(dir: &Path) -> bool {
-        dir.join(VOTE).exists()
-    }
-
     /// Signs for the candidate at `url`, and returns the election with all its signatures.
-    pub fn support(
+    pub(crate) fn support(
         &mut self,
         url: &str,
         election: HostElection,
@@ -65,10 +39,9 @@ impl Replica {
         let signed = Candidacy::sign(dir, &state, election, Some(candidate.as_ref()), key)?;
         let HostChange { term, size, .. } = *signed.statement.content();
         // Stored first: the signature may arrive although the reply doesn't.
-        place::store(
+        ELECTION.store(
             dir,
-            VOTE,
-            &Vote {
+            &Endorsed {
                 url: url.to_owned(),
                 term,
                 size,
@@ -78,14 +51,14 @@ impl Replica {
             Candidacy::withdraw(dir)?;
             if followed_host(dir)?.is_none() {
                 // A host that has signed for a successor can't sign heads any more.
-                set_followed_host(dir, Some(url))?;
+                change_role(dir, Some(url))?;
             }
         }
         Ok(candidate.elect(&signed)?)
     }
 
     /// Syncs with the supported candidate if it claims to have won, and forgets elections that can't be won any more.
-    pub fn follow_winner(
+    pub(crate) fn follow_winner(
         &mut self,
         now: Timestamp,
     ) -> Result<Option<Result<Synced, CopyError>>, CopyError> {
@@ -94,7 +67,7 @@ impl Replica {
         let is_outgrown = |size| {
             place::checkpoint(&dir, SETTLED).is_some_and(|settled| settled.head().tree.size > size)
         };
-        let Some(vote) = place::load::<Vote>(&dir, VOTE)? else {
+        let Some(vote) = ELECTION.load::<Endorsed>(&dir)? else {
             return Ok(None);
         };
         let candidate = self.settings.connect(&vote.url)?;
@@ -105,18 +78,18 @@ impl Replica {
         if claimed >= vote.term.max(term) {
             let synced = self.copy.refresh(candidate.as_ref(), now);
             if self.copy.current()?.state.term >= vote.term && followed_host(&dir)?.is_some() {
-                set_followed_host(&dir, Some(&vote.url))?;
+                change_role(&dir, Some(&vote.url))?;
             }
             outcome = Some(synced);
         }
         if self.copy.current()?.state.term >= vote.term || is_outgrown(vote.size) {
-            forget_vote(&dir)?;
+            ELECTION.remove(&dir)?;
         }
         Ok(outcome)
     }
 
     /// The state that an election is judged by: the one it continues, or the current one if that is not here.
-    pub fn electorate(&mut self, election: &HostElection) -> Result<Arc<State>, CopyError> {
+    pub(crate) fn electorate(&mut self, election: &HostElection) -> Result<Arc<State>, CopyError> {
         let (view, files) = (self.copy.current()?, self.copy.files());
         let HostChange { root, size, .. } = *election.statement.content();
         if size >= view.head.seq || !contains(&view, &files, TreeRoot { size, root })? {
@@ -130,7 +103,11 @@ impl Replica {
     }
 
     /// Records this member's election, and makes the directory the host's.
-    pub fn take_over(&mut self, election: &HostElection, now: Timestamp) -> Result<(), CopyError> {
+    pub(crate) fn take_over(
+        &mut self,
+        election: &HostElection,
+        now: Timestamp,
+    ) -> Result<(), CopyError> {
         let old = self.copy.current()?;
         let HostChange { size, term, .. } = *election.statement.content();
         if term <= old.state.term {
@@ -140,7 +117,7 @@ impl Replica {
             .into());
         }
         let change = Command::ChangeHost(Box::new(election.clone()));
-        let record = |copy: &mut crate::LedgerCopy, command: &Command| {
+        let record = |copy: &mut LedgerCopy, command: &Command| {
             copy.write(|writer| writer.submit(command, now.max(writer.state().now)))
         };
         if old.head.seq <= size {
@@ -149,7 +126,7 @@ impl Replica {
             let (mut staged, mut head) = (self.copy.stage()?, Head::GENESIS);
             while head.seq < size {
                 let (lines, _) =
-                    read_batches(&self.copy.files(), head.seq, size, size, node::CHUNK)?;
+                    read_batches(&self.copy.files(), head.seq, size, size, REPLY_BYTES)?;
                 staged.copy.store(head, &lines)?;
                 head = staged.copy.current()?.head;
             }
@@ -157,11 +134,11 @@ impl Replica {
             self.copy.adopt(staged, &old, now)?;
         }
         self.become_host(election, &old.state, now)?;
-        for command in self.copy.reconcile(now)? {
+        for command in self.copy.reconcile(now, now)? {
             // The next line reports what the rules refuse.
             let _ = record(&mut self.copy, &command);
         }
-        self.copy.reconcile(now).map(drop)
+        self.copy.reconcile(now, now).map(drop)
     }
 
     pub(crate) fn become_host(
@@ -171,7 +148,7 @@ impl Replica {
         now: Timestamp,
     ) -> io::Result<()> {
         self.stop_following()?;
-        node::confirm_time(&self.settings.dir, now)?;
+        guards::trust_clock(&self.settings.dir, now)?;
         Candidacy::finish(&self.settings.dir, election, &old.host)
     }
 
@@ -191,25 +168,30 @@ impl Replica {
     }
 
     pub(crate) fn stop_following(&self) -> io::Result<()> {
-        for fault in [Fault::Unreachable, Fault::LoginRefused, Fault::ClockSkew] {
+        for fault in [
+            Fault::Unreachable,
+            Fault::LoginRefused,
+            Fault::ClockSkew,
+            Fault::Omitted,
+        ] {
             self.copy.local().clear(fault);
         }
-        forget_vote(&self.settings.dir)
+        ELECTION.remove(&self.settings.dir)
     }
 
     /// Makes this directory the host's again, on the operator's word that no other machine hosts and that no replica
     /// will return missing entries.
-    pub fn resume_hosting(&mut self, now: Timestamp) -> Result<LedgerView, CopyError> {
+    pub(crate) fn resume_hosting(&mut self, now: Timestamp) -> Result<LedgerView, CopyError> {
         let view = self.copy.current()?;
         self.check_can_host(now)?;
         let keys = self.settings.keys.as_ref();
-        if let Some((_, detail)) = keys.and_then(|keys| node::signed_beyond(keys, &view)) {
+        if let Some((_, detail)) = keys.and_then(|keys| guards::signed_beyond(keys, &view)) {
             let detail = format!("the host lacks entries: {detail}");
             return Err(CopyError::coded("host.behind", detail, restore::HINT));
         }
         self.stop_following()?;
-        node::confirm_time(&self.settings.dir, now)?;
-        set_followed_host(&self.settings.dir, None)?;
+        guards::trust_clock(&self.settings.dir, now)?;
+        change_role(&self.settings.dir, None)?;
         self.copy.local().clear(Fault::HostBehind);
         self.copy.local().clear(Fault::Fork);
         Ok(view)

@@ -138,12 +138,20 @@ impl LedgerWriter<FileStore> {
         upstream: Arc<dyn Upstream>,
         wait: LockTimeout,
     ) -> Result<(), LedgerError> {
-        self.store.follow(upstream);
-        self.resume(wait)
+        self.attach(upstream, wait)
     }
 }
 
 impl<S: Storage> LedgerWriter<FileStore<S>> {
+    pub(crate) fn attach(
+        &mut self,
+        upstream: Arc<dyn Upstream>,
+        wait: LockTimeout,
+    ) -> Result<(), LedgerError> {
+        self.store.follow(upstream);
+        self.resume(wait)
+    }
+
     /// Begins a copy of a ledger that somebody else writes, with its first lines.
     ///
     /// # Errors
@@ -228,7 +236,7 @@ impl<L: EntryStore> LedgerWriter<L> {
         Ok(Self::of(store, replayed, verifier))
     }
 
-    pub(super) fn of(store: L, replayed: ReplayResult, verifier: SharedVerifier) -> Self {
+    pub(crate) fn of(store: L, replayed: ReplayResult, verifier: SharedVerifier) -> Self {
         Self {
             store,
             state: replayed.state,
@@ -282,7 +290,7 @@ impl<L: EntryStore> LedgerWriter<L> {
     }
 
     /// As [`confirm_time`](Self::confirm_time), whatever the clock said before.
-    pub(super) fn reset_clock(&mut self, now: Timestamp) {
+    pub(crate) fn reset_clock(&mut self, now: Timestamp) {
         self.clock = FirstBelieved::default();
         self.clock.note(now);
     }

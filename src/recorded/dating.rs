@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use crate::ledger::clock::running_time;
+use crate::recorded::clock::running_time;
 use crate::values::time::{Seconds, Timestamp};
 
 /// Distance that a ledger's head may lie ahead of the writer's clock.
@@ -113,17 +113,17 @@ pub fn time_behind(
 
 /// When the machine's clock was first believed, and what the running clock said then.
 #[derive(Debug, Default)]
-pub(super) struct FirstBelieved(OnceLock<(Timestamp, Duration)>);
+pub(crate) struct FirstBelieved(OnceLock<(Timestamp, Duration)>);
 
 impl FirstBelieved {
     /// Holds the machine's clock to `now` and the time that passes from here on, unless it is held to
     /// something already.
-    pub(super) fn note(&self, now: Timestamp) {
+    pub(crate) fn note(&self, now: Timestamp) {
         self.0.get_or_init(|| (now, running_time()));
     }
 
     /// Returns what the machine's clock should say.
-    pub(super) fn expected(&self) -> Option<Timestamp> {
+    pub(crate) fn expected(&self) -> Option<Timestamp> {
         let (then, running) = self.0.get()?;
         let passed = running_time().saturating_sub(*running);
         Some(then.saturating_add(Seconds::new(passed.as_secs())?))

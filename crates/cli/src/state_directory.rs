@@ -8,43 +8,13 @@ use std::path::{Path, PathBuf};
 use super::error::CliError;
 use super::exit::ExitReason;
 use althing::authorization::{HeadError, PinnedHead, PinnedHeads};
-use althing::chain::line::Head;
-use althing::rules::State;
-use althing::storage::LedgerFiles;
 use althing::storage::files;
 use althing::values::id::LedgerId;
-use althing::values::time::Timestamp;
 
 /// The state directory, or the reason why there is none.
-pub struct LedgerMemory(Result<PathBuf, String>);
+pub struct StateDirectory(Result<PathBuf, String>);
 
-/// A ledger as it was just read: every link from its first entry to its head holds.
-#[derive(Debug, Clone, Copy)]
-pub struct ReadLedger {
-    /// The ledger.
-    pub ledger: LedgerId,
-    /// Its last entry.
-    pub head: Head,
-    /// The term of its host; none where the rules have judged nothing.
-    pub term: Option<u64>,
-}
-
-impl ReadLedger {
-    /// Returns what was read where it led to `state`.
-    pub const fn of(state: &State, head: Head) -> Self {
-        Self {
-            ledger: state.ledger,
-            head,
-            term: Some(state.term),
-        }
-    }
-
-    fn to_pinned(self, at: Timestamp) -> PinnedHead {
-        PinnedHead::new(self.ledger, self.head, self.term.unwrap_or_default(), at)
-    }
-}
-
-impl LedgerMemory {
+impl StateDirectory {
     /// Returns what is remembered below `dir`, which need not exist. A place that this user can't reach holds
     /// nothing of theirs.
     pub fn new(dir: Option<PathBuf>) -> Self {
@@ -63,7 +33,7 @@ impl LedgerMemory {
         }
     }
 
-    /// The directory, where there can be one.
+    /// The directory, if there can be one.
     pub fn dir(&self) -> Option<&Path> {
         self.0.as_deref().ok()
     }
@@ -73,20 +43,18 @@ impl LedgerMemory {
         self.dir().map(PinnedHeads::new)
     }
 
-    fn with_heads<T: Default>(
+    /// Why no head can be pinned, if none can.
+    pub fn problem(&self) -> Option<&str> {
+        self.0.as_ref().err().map(String::as_str)
+    }
+
+    /// Runs `work` on the pinned heads, if there are any.
+    pub fn with_heads<T: Default>(
         &self,
         work: impl FnOnce(PinnedHeads) -> Result<T, HeadError>,
     ) -> Result<T, CliError> {
         let result = self.heads().map(work).transpose();
-        result.map(Option::unwrap_or_default).map_err(|error| {
-            let hint = if error.is_mismatch() {
-                "get the complete ledger from another member; after a deliberate rollback, `althing verify --forget` \
-                 accepts this one"
-            } else {
-                "`althing verify --forget` pins the ledger as it is now; --state DIR selects another state directory"
-            };
-            CliError::from(error).hint(hint)
-        })
+        Ok(result?.unwrap_or_default())
     }
 
     /// The head pinned for the directory `ledger`.
@@ -99,24 +67,6 @@ impl LedgerMemory {
         self.with_heads(|heads| heads.of_ledger(ledger))
     }
 
-    /// Verifies what was read from `entries` against the heads pinned for it and for the directory `ledger`.
-    pub fn check(
-        &self,
-        ledger: &Path,
-        read: &ReadLedger,
-        entries: &LedgerFiles,
-    ) -> Result<(), CliError> {
-        self.with_heads(|heads| heads.verify(ledger, &read.to_pinned(Timestamp::EARLIEST), entries))
-    }
-
-    /// Pins the head of a verified ledger, or says why it can't.
-    pub fn remember(&self, ledger: &Path, read: &ReadLedger, at: Timestamp) -> Result<(), String> {
-        let heads = PinnedHeads::new(self.0.clone()?);
-        heads
-            .advance(ledger, &read.to_pinned(at))
-            .map_err(|error| error.to_string())
-    }
-
     /// Removes the heads pinned for a directory and for a ledger.
     pub fn forget(&self, ledger: &Path, id: Option<LedgerId>) -> Result<(), CliError> {
         self.dir().map_or(Ok(()), |dir| {
@@ -126,20 +76,21 @@ impl LedgerMemory {
         })
     }
 
-    /// The number of the last entry that `althing status` showed.
-    pub fn looked_at(&self, ledger: LedgerId) -> Option<u64> {
+    /// The last entry that `althing status` showed.
+    pub fn looked_at(&self, ledger: LedgerId) -> Option<althing::Head> {
         let text = files::read_if_there(&self.look_file(ledger)?, 4096).ok()??;
-        Some(serde_json::from_str::<PinnedHead>(&text).ok()?.seq)
+        let PinnedHead { seq, hash, .. } = serde_json::from_str(&text).ok()?;
+        Some(althing::Head { seq, hash })
     }
 
     /// Notes what `althing status` showed. If that fails, the next one shows it again.
-    pub fn note_look(&self, read: &ReadLedger, at: Timestamp) {
+    pub fn note_look(&self, read: &PinnedHead) {
         let write = |file: PathBuf| {
             DirBuilder::new()
                 .recursive(true)
                 .mode(0o700)
                 .create(files::parent_of(&file))?;
-            files::replace(&file, 0o600, &serde_json::to_vec(&read.to_pinned(at))?)
+            files::replace(&file, 0o600, &serde_json::to_vec(read)?)
         };
         let _ = self.look_file(read.ledger).map(write);
     }
@@ -162,11 +113,18 @@ pub fn gone(pinned: &PinnedHead) -> CliError {
 
 impl From<HeadError> for CliError {
     fn from(error: HeadError) -> Self {
-        let exit = if error.is_mismatch() {
-            ExitReason::Mismatch
+        let (exit, hint) = if error.is_mismatch() {
+            (
+                ExitReason::Mismatch,
+                "get the complete ledger from another member; after a deliberate rollback, `althing verify --forget` \
+                 accepts this one",
+            )
         } else {
-            ExitReason::Failure
+            (
+                ExitReason::Failure,
+                "`althing verify --forget` pins the ledger as it is now; --state DIR selects another state directory",
+            )
         };
-        Self::new(exit, error.code(), error.to_string())
+        Self::new(exit, error.code(), error.to_string()).hint(hint)
     }
 }

@@ -4,16 +4,17 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::history::{replay_if_good, replay_on_all_cores};
-use super::{LedgerError, LedgerOptions, LedgerWriter};
+use super::{LedgerError, LedgerWriter, SharedVerifier};
 use crate::chain::line::Head;
 use crate::chain::verify::DatedHead;
-use crate::ledger::clock::system_time;
+use crate::recorded::clock::system_time;
 use crate::replay::{Replay, ReplayResult};
 use crate::rules::State;
 use crate::rules::tree_head::{LedgerOrigin, TreeHead};
 use crate::storage::backend::Storage;
 use crate::storage::{
-    Bookmark, FileStore, KnownPart, LedgerFiles, LedgerReader, OpenOptions, UnreadLedger,
+    Bookmark, FileStore, KnownPart, LedgerFiles, LedgerReader, LockTimeout, OpenOptions,
+    UnreadLedger,
 };
 use crate::values::key::SignatureVerifier;
 use crate::values::merkle::MerkleAccumulator;
@@ -167,18 +168,18 @@ impl LedgerView {
 
 impl<S: Storage + Clone> LedgerWriter<FileStore<S>> {
     /// Opens for writing what `view` knows already: only what came behind it is replayed.
-    pub(super) fn open_behind(
+    pub(crate) fn open_behind(
         view: &LedgerView,
         files: &LedgerFiles<S>,
-        options: &LedgerOptions,
+        wait: LockTimeout,
+        verifier: SharedVerifier,
     ) -> Result<Self, LedgerError> {
         let prefix = files.prefix_of(view.bookmark())?;
         let store = files.open_store(OpenOptions {
             acknowledged: Some(view.head.seq),
             known: prefix.map_or(KnownPart::Nothing, KnownPart::Prefix),
-            ..OpenOptions::from(options.wait)
+            ..OpenOptions::from(wait)
         })?;
-        let verifier = Arc::clone(&options.verifier);
         let Some(known) = prefix.filter(|known| store.prefix() == Some(known)) else {
             return Self::open(store, verifier);
         };

@@ -1,0 +1,74 @@
+//! The server's log. A reader that stalls must not hold up an answer, so lines are queued, and dropped when it is full.
+
+use std::io::{self, Write};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::thread;
+use std::time::Duration;
+
+const QUEUED_LINES: usize = 16_384;
+
+enum Message {
+    Line(Vec<u8>),
+    Flush(SyncSender<()>),
+}
+
+#[derive(Clone)]
+pub struct LogWriter {
+    queue: SyncSender<Message>,
+    dropped: Arc<AtomicU64>,
+}
+
+/// Gives the queue a moment to empty when it is dropped.
+pub struct Drain(SyncSender<Message>);
+
+pub fn start() -> (LogWriter, Drain) {
+    let ((queue, queued), dropped) = (sync_channel(QUEUED_LINES), Arc::<AtomicU64>::default());
+    let count = Arc::clone(&dropped);
+    // Without the thread every line is dropped, which is better than not serving.
+    let _ = thread::Builder::new()
+        .name("log".into())
+        .spawn(move || write_all(queued, &count));
+    (
+        LogWriter {
+            queue: queue.clone(),
+            dropped,
+        },
+        Drain(queue),
+    )
+}
+
+fn write_all(queued: Receiver<Message>, dropped: &AtomicU64) {
+    for message in queued {
+        match message {
+            Message::Line(line) => drop(io::stderr().write_all(&line)),
+            Message::Flush(done) => drop(done.send(())),
+        }
+        if let lines @ 1.. = dropped.swap(0, Relaxed) {
+            tracing::warn!(lines, "log lines were dropped because nobody read them");
+        }
+    }
+}
+
+impl Write for LogWriter {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        if self.queue.try_send(Message::Line(line.to_vec())).is_err() {
+            self.dropped.fetch_add(1, Relaxed);
+        }
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Drop for Drain {
+    fn drop(&mut self) {
+        let (done, flushed) = sync_channel(1);
+        if self.0.try_send(Message::Flush(done)).is_ok() {
+            let _ = flushed.recv_timeout(Duration::from_secs(1));
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! The command's one node: opened once, synced once, and verified against its pinned head.
+
+use std::io;
+use std::sync::Arc;
+
+use super::{Answer, CliSession, ask};
+use crate::error::CliError;
+use crate::style::escaped;
+use althing::authorization::Authorizer;
+use althing::ledger::{ClockError, LedgerOptions, LedgerView};
+use althing::{Command, Entry, LedgerError, Timestamp};
+use althing_hosting::internal::SyncOptions;
+use althing_hosting::{Node, NodeBuilder, NodeError, SyncReport};
+
+impl CliSession {
+    /// A node with the global options.
+    pub fn builder(&self) -> NodeBuilder {
+        let options = LedgerOptions {
+            wait: self.wait(),
+            clock: self.clock(),
+            ..LedgerOptions::default()
+        };
+        Node::builder(&self.ledger)
+            .keys(self.keys.clone())
+            .other_keys(super::default_keys())
+            .ledger_options(options)
+            .given_time(self.global.now)
+            .pinned_heads(self.memory.heads())
+            .max_staleness(self.global.max_staleness)
+            .database(self.upstream.clone())
+            .offline(self.global.offline)
+            .private_peers(self.global.private_peers)
+    }
+
+    /// The node as it is on disk.
+    pub fn unsynced_node(&self) -> Result<&Arc<Node>, CliError> {
+        self.open(self.builder())
+    }
+
+    fn open(&self, builder: NodeBuilder) -> Result<&Arc<Node>, CliError> {
+        if let Some(node) = self.node.get() {
+            return Ok(node);
+        }
+        self.fetch_database_once()?;
+        let node = builder
+            .open()
+            .map_err(|error| self.unless_gone(error.into()))?;
+        Ok(self.node.get_or_init(|| node))
+    }
+
+    /// The node after the command's one sync.
+    ///
+    /// # Errors
+    /// Exit 12 if the ledger contradicts its pinned head, or is gone.
+    pub fn node(&self) -> Result<&Arc<Node>, CliError> {
+        self.sync_once(SyncOptions::default())?;
+        let node = self.unsynced_node()?;
+        self.pin(node)?;
+        Ok(node)
+    }
+
+    /// As [`node`](Self::node), but after a rollback its answers are unavailable instead: uses are still recorded.
+    pub fn node_for_records(&self) -> Result<&Arc<Node>, CliError> {
+        self.sync_once(SyncOptions::default())?;
+        let node = self.unsynced_node()?;
+        match node.pin() {
+            Err(error) if error.is_rollback() => self.warn(&error.to_string()),
+            _ => self.pin(node)?,
+        }
+        Ok(node)
+    }
+
+    /// The ledger, with every entry judged by the rules.
+    pub fn view(&self) -> Result<LedgerView, CliError> {
+        Ok(LedgerView::clone(
+            &*self.node()?.ledger().view().map_err(NodeError::from)?,
+        ))
+    }
+
+    /// As [`view`](Self::view), with every signature verified again. It has to be the command's first look.
+    pub fn view_verifying_all(&self) -> Result<LedgerView, CliError> {
+        self.open(self.builder().verify_all())?;
+        self.view()
+    }
+
+    /// The ledger and the installation's health now.
+    pub fn authorizer(&self) -> Result<Authorizer, CliError> {
+        Ok(self.node()?.authorizer()?)
+    }
+
+    fn pin(&self, node: &Node) -> Result<(), CliError> {
+        match node.pin() {
+            Err(error) if error.is_mismatch() => return Err(error.into()),
+            pinned => self.warn_unpinned(pinned.err()),
+        }
+        Ok(())
+    }
+
+    /// Does the command's one sync with a short timeout, for callers that someone is waiting on.
+    pub fn sync_briefly(&self) -> Result<(), CliError> {
+        self.sync_once(SyncOptions {
+            is_brief: true,
+            asks_everyone: false,
+        })
+    }
+
+    /// Does the command's one sync, unless it has been done.
+    pub fn sync_once(&self, options: SyncOptions) -> Result<(), CliError> {
+        if !self.has_synced.replace(true) {
+            self.sync(self.unsynced_node()?, options);
+        }
+        Ok(())
+    }
+
+    /// Syncs, and warns of what went wrong. Whatever the host does, the replica can be read.
+    pub(super) fn sync(&self, node: &Node, options: SyncOptions) {
+        match node.sync_with(options) {
+            Ok(synced) => self.report_sync(node, &synced),
+            Err(error) => {
+                self.warn(&format!(
+                    "{}; using the local replica",
+                    escaped(&error.to_string())
+                ));
+                self.trouble.replace(Some(error.to_string()));
+            }
+        }
+    }
+
+    /// Tells the user what a successful sync could not do, and what a new history lacks.
+    pub fn report_sync(&self, node: &Node, synced: &SyncReport) {
+        let warning = synced.warning.as_ref().map(ToString::to_string);
+        if let Some(warning) = &warning {
+            self.warn(&escaped(warning));
+        }
+        self.trouble.replace(warning);
+        if synced.has_switched {
+            self.warn(
+                "the host's history lacks this replica's last entries, which were set aside; the revocations, freezes \
+                 and ballots among them are resent",
+            );
+            for dropped in node
+                .report()
+                .iter()
+                .flat_map(|report| &report.dropped_statements)
+            {
+                self.warn(&escaped(dropped));
+            }
+        }
+    }
+
+    /// Compares the replica with the heads that other members publish.
+    pub fn compare_published(&self) -> Result<(), CliError> {
+        if let Err(error) = self.node_for_records()?.compare_published() {
+            self.warn(&escaped(&error.to_string()));
+            self.trouble.replace(Some(error.to_string()));
+        }
+        Ok(())
+    }
+
+    /// What went wrong in the last sync. It has been printed as a warning.
+    pub fn trouble(&self) -> Option<String> {
+        self.trouble.borrow().clone()
+    }
+
+    /// The date for a new statement.
+    pub fn signing_time(&self) -> Result<Timestamp, CliError> {
+        Ok(self.node()?.signing_time()?)
+    }
+
+    /// The node, if it would take a write: nobody should sign in vain. After a long pause the user confirms the clock.
+    pub fn writable_node(&self) -> Result<&Arc<Node>, CliError> {
+        let node = self.node()?;
+        let Err(error) = node.check_writable() else {
+            return Ok(node);
+        };
+        if let NodeError::Ledger(shared) = &error
+            && let LedgerError::Clock(ClockError::Unconfirmed { head, now }) = **shared
+            && self.may_ask()
+            && is_time(head, now)
+        {
+            node.ledger().confirm_time();
+            return Ok(node);
+        }
+        Err(error.into())
+    }
+
+    /// Has statements recorded together, and returns the entries that followed.
+    pub fn submit(&self, commands: &[Command]) -> Result<Vec<Entry>, CliError> {
+        let node = self.node()?;
+        let submitted = node.submit(commands);
+        self.warn_unpinned(node.pin().err());
+        submitted.map_err(|error| self.not_recorded(error, commands))
+    }
+
+    /// The error for statements that were not recorded, with what is true of a stop among them.
+    pub fn not_recorded(&self, error: NodeError, commands: &[Command]) -> CliError {
+        let node = self.node.get().filter(|_| error.is_kept());
+        let mut failure = CliError::from(error);
+        failure.causes.extend(
+            node.and_then(|node| node.stop_progress_of(commands))
+                .map(|stop| stop.to_string()),
+        );
+        failure
+    }
+}
+
+fn is_time(head: Timestamp, now: Timestamp) -> bool {
+    let question = format!(
+        "The last entry is dated {head}.\nThis machine's clock says {now}.\nIs this clock correct?"
+    );
+    ask(&question, Answer::No, io::stdin().lock(), io::stderr()).unwrap_or(false)
+}

@@ -1,0 +1,185 @@
+//! `althing stop` and `--offline` with real processes.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use rustix::process::{Pid, Signal, kill_process};
+
+use super::Year;
+use super::following::{eventually, group};
+
+const CHECK: &str = "check urn:m:x";
+
+/// The host `a` and the members `b`, `c` and `d`, who have granted `urn:m:x`. Besides the host, only `b` has a server.
+fn four_members() -> Year {
+    let names = ["a", "b", "c", "d"];
+    let group = Year::begin(&names);
+    let mut founders = String::new();
+    for name in names {
+        group.ok(name, &format!("key new {name}"));
+        group.ok(name, &format!("key show {name} --out ../{name}.pub.json"));
+        founders += &format!(" --founder ../{name}.pub.json");
+    }
+    let url = group.url("a");
+    group.ok(
+        "a",
+        &format!("init --name N{founders} --url {url} --out ../founding.json"),
+    );
+    for name in &names[1..] {
+        group.ok(name, "founding sign ../founding.json");
+    }
+    group.ok("a", "init --from ../founding.json");
+    group.serve("a");
+    for name in &names[1..] {
+        group.ok(name, &format!("join {url}"));
+    }
+    group.decide("authorize-model urn:m:x --duration 300d", &names);
+    group.serve_with("b", &format!("--url {}", group.url("b")));
+    for name in ["c", "d"] {
+        eventually(|| {
+            group.json(name, "status")["reach"]["reached"]
+                .to_string()
+                .contains("\"b\"")
+        });
+    }
+    group
+}
+
+fn signal_host(group: &Year, signal: Signal) {
+    let server = group.one("a").server.borrow();
+    kill_process(Pid::from_child(server.as_ref().unwrap()), signal).unwrap();
+}
+
+#[test]
+fn two_members_stop_a_process_at_a_third_while_the_host_is_killed_or_hung() {
+    for is_hung in [false, true] {
+        let group = four_members();
+        let started = group.one("d").home.join("started");
+        let line = format!(
+            "run urn:m:x -- sh -c 'touch {}; exec sleep 600'",
+            started.display()
+        );
+        let mut model = group
+            .command("d", &line)
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
+        eventually(|| started.exists());
+        if is_hung {
+            signal_host(&group, Signal::STOP);
+        } else {
+            group.stop("a");
+        }
+
+        let first = group.run("b", "stop urn:m:x --reason Incident").exits(3);
+        assert!(
+            first
+                .stdout
+                .contains("Not stopped yet: 1 more approval needed"),
+            "{}",
+            first.stdout
+        );
+        assert!(model.try_wait().unwrap().is_none());
+        let second = group.ok("c", "stop urn:m:x --reason Confirmed");
+        assert!(
+            second.stdout.contains("Stopped; not recorded yet"),
+            "{}",
+            second.stdout
+        );
+        eventually(|| model.try_wait().unwrap().is_some());
+        assert_eq!(model.wait().unwrap().code(), Some(3));
+        let denial = group.run("d", &format!("--json {CHECK}")).exits(3).json();
+        assert_eq!(
+            (&denial["reason"], &denial["local_denial"]),
+            (&"frozen".into(), &"pending".into())
+        );
+
+        if is_hung {
+            signal_host(&group, Signal::CONT);
+        } else {
+            group.serve("a");
+        }
+        for name in ["a", "d"] {
+            eventually(|| {
+                let denial = group.run(name, &format!("--json {CHECK}")).json();
+                denial["reason"] == "frozen" && denial["local_denial"].is_null()
+            });
+        }
+    }
+}
+
+#[test]
+fn a_revocation_is_joined_instead_of_proposed_twice() {
+    let group = group();
+    let revoke = "stop urn:m:x --revoke --reason Withdrawn";
+    for _ in 0..2 {
+        group.run("b", revoke).exits(3);
+    }
+    group.ok("a", CHECK);
+    assert_eq!(group.json("c", revoke)["sentence"], "Stopped and recorded.");
+    assert_eq!(
+        group.run("a", &format!("--json {CHECK}")).exits(3).json()["reason"],
+        "revoked"
+    );
+    assert_eq!(
+        group.json("a", "proposal list")["proposals"]
+            .as_array()
+            .unwrap()
+            .len(),
+        2
+    );
+}
+
+#[test]
+fn a_server_survives_a_hangup() {
+    let group = group();
+    signal_host(&group, Signal::HUP);
+    assert!(group.json("b", "status")["trouble"].is_null());
+    assert!(
+        group
+            .one("a")
+            .server
+            .borrow_mut()
+            .as_mut()
+            .unwrap()
+            .try_wait()
+            .unwrap()
+            .is_none()
+    );
+}
+
+fn contents(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let paths = fs::read_dir(dir)
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
+    let files = paths.flat_map(|path| match path.is_dir() {
+        true => contents(&path),
+        false => BTreeMap::from([(path.clone(), fs::read(path).unwrap())]),
+    });
+    files.collect()
+}
+
+#[test]
+fn offline_commands_change_no_file() {
+    let group = group();
+    group.decide("revoke-model urn:m:x", &["a", "b"]);
+    let before = contents(&group.one("c").home);
+    for line in ["verify", "status", "log", "grants", CHECK] {
+        group.ok("c", &format!("--offline {line}"));
+    }
+    for line in [
+        "block urn:m:x",
+        "stop urn:m:x --reason Test",
+        "token create t --scope read",
+    ] {
+        assert_ne!(
+            group.run("c", &format!("--offline {line}")).code,
+            0,
+            "{line}"
+        );
+    }
+    assert!(contents(&group.one("c").home) == before);
+    group.run("c", CHECK).exits(3);
+}

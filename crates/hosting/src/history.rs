@@ -1,0 +1,147 @@
+//! Reading, comparing and proving parts of a history.
+
+use std::io;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use althing::authorization::host_signature;
+use althing::chain::line::Line;
+use althing::chain::verify::DatedHead;
+use althing::keys::MlDsaVerifier;
+use althing::ledger::LedgerView;
+use althing::ledger::proofs::{consistency, root_at};
+use althing::replay::Replay;
+use althing::storage::LedgerFiles;
+use althing::values::merkle::{ConsistencyProof, TreeRoot};
+use althing::{Checkpoint, Digest, Entry, Head, State};
+
+/// Bytes of lines per request: well below the 1 MiB body limit of the server and of a default nginx.
+const CHUNK: usize = 384 << 10;
+
+/// Bytes of lines in one reply to a replica, unless a single batch is longer.
+pub(crate) const REPLY_BYTES: usize = 1 << 20;
+
+/// Entries with the proof that the host signed them, for a host that lost them or a peer that lacks them.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct RestoredEntries {
+    checkpoint: String,
+    /// Whole batches after the host's last entry. Empty to ask where that is.
+    lines: String,
+    /// The consistency proof from the end of `lines` to the checkpoint.
+    proof: Vec<Digest>,
+}
+
+impl RestoredEntries {
+    pub(crate) fn checkpoint(&self) -> Option<Checkpoint> {
+        Checkpoint::parse(self.checkpoint.as_bytes()).ok()
+    }
+
+    /// The batches after entry `after`, with the proof that `signed` covers them. `None` if it covers none.
+    pub(crate) fn covered_by(
+        signed: &Checkpoint,
+        files: &LedgerFiles,
+        after: u64,
+        head: u64,
+    ) -> Option<Self> {
+        let size = signed.head().tree.size;
+        let (lines, end) = read_batches(files, after, size, head, CHUNK).ok()?;
+        Some(Self {
+            checkpoint: signed.to_string(),
+            lines: String::from_utf8(lines)
+                .ok()
+                .filter(|lines| !lines.is_empty())?,
+            proof: consistency(files, end, size)
+                .map_or_else(Vec::new, |proof| proof.path().to_vec()),
+        })
+    }
+
+    /// Only the checkpoint, to ask a host how many entries it has.
+    pub(crate) fn none_of(signed: &Checkpoint) -> Self {
+        Self {
+            checkpoint: signed.to_string(),
+            lines: String::new(),
+            proof: Vec::new(),
+        }
+    }
+
+    /// The lines and the state that they lead to, if they continue `view` and the host of that state has signed them.
+    pub(crate) fn verified(&self, view: &LedgerView) -> Option<(&[u8], Arc<State>)> {
+        let lines = Some(self.lines.as_bytes()).filter(|lines| !lines.is_empty())?;
+        let checkpoint = self.checkpoint()?;
+        let replayed = replay_after(view).finish_with(lines).ok()?;
+        let (reached, signed) = (replayed.merkle.tree_root(), checkpoint.head().tree);
+        let proof = ConsistencyProof::new(reached.size, signed.size, self.proof.clone());
+        let is_covered =
+            reached == signed || proof.is_ok_and(|proof| proof.proves(&reached, &signed));
+        // The lines may include a change of the host or of its key.
+        host_signature(&checkpoint, &replayed.state)?;
+        let (origin, state) = (checkpoint.head().origin, replayed.state);
+        (is_covered && (origin.ledger, origin.term) == (state.ledger, state.term))
+            .then_some((lines, state))
+    }
+}
+
+/// Returns whether the history in `files`, which ends at `view`, starts with `tree`.
+pub(crate) fn contains(view: &LedgerView, files: &LedgerFiles, tree: TreeRoot) -> io::Result<bool> {
+    if tree.size >= view.head.seq {
+        return Ok(view.merkle.tree_root() == tree);
+    }
+    Ok(root_at(files, tree.size)? == tree)
+}
+
+/// Returns whether the history in `files`, which ends at `view`, has this entry.
+pub(crate) fn has_entry(view: &LedgerView, files: &LedgerFiles, wanted: Head) -> bool {
+    let is_earlier = || {
+        wanted.seq < view.head.seq
+            && entry(files, wanted.seq).is_some_and(|found| found.head() == wanted)
+    };
+    wanted == view.head || wanted == Head::GENESIS || is_earlier()
+}
+
+pub(crate) fn entry(files: &LedgerFiles, seq: u64) -> Option<Entry> {
+    let (_, raw) = files.find(seq).ok()??;
+    Entry::read(&Line::decode(&raw).ok()?).ok()
+}
+
+pub(crate) fn tip(view: &LedgerView) -> DatedHead {
+    DatedHead {
+        head: view.head,
+        timestamp: Some(view.state.now),
+    }
+}
+
+/// A replay, in memory, of lines that continue `view`.
+pub(crate) fn replay_after(view: &LedgerView) -> Replay<'static> {
+    let (state, merkle) = (Arc::clone(&view.state), view.merkle.clone());
+    Replay::behind(&MlDsaVerifier, state, merkle, tip(view), 0)
+}
+
+/// Reads whole batches after entry `after` of a ledger that ends at `head`, until they include entry `until` or fill
+/// `limit` bytes. Returns them with the number of their last entry.
+pub(crate) fn read_batches(
+    files: &LedgerFiles,
+    after: u64,
+    until: u64,
+    head: u64,
+    limit: usize,
+) -> io::Result<(Vec<u8>, u64)> {
+    let (mut lines, mut last) = (Vec::new(), after);
+    if after >= until {
+        return Ok((lines, last));
+    }
+    for raw in files.range(after + 1, head)? {
+        let raw = raw?;
+        let ends_batch = Line::decode(&raw)
+            .map_err(io::Error::other)?
+            .batch
+            .is_last();
+        lines.extend(raw);
+        lines.push(b'\n');
+        last += 1;
+        if ends_batch && (last >= until || lines.len() >= limit) {
+            break;
+        }
+    }
+    Ok((lines, last))
+}

@@ -1,0 +1,279 @@
+//! Whether a write is recorded, forwarded, kept or refused. This is pure.
+
+use super::start::Phase;
+use crate::restore;
+use althing::authorization::Role;
+
+/// Why a node turns a request down.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Reason {
+    /// The node was opened offline.
+    Offline,
+    /// Another member writes the ledger, and this directory does not follow it.
+    Copy,
+    /// The cluster decides what is written.
+    ClusterNode,
+    /// The host lacks entries that it signed.
+    Behind,
+    /// The host's clock has jumped.
+    Clock,
+    /// The host is a candidate in an election.
+    Standing,
+    /// The host is waiting for its replicas.
+    Starting,
+    /// The replica has no checkpoint yet.
+    NoCheckpoint,
+    /// The caller has more entries than this node.
+    Ahead,
+    /// The signatures are for no candidacy of this member.
+    OtherCandidacy,
+    /// The signer is not a member.
+    NoMember,
+    /// A login or peer request has the wrong date.
+    RequestClock,
+    /// A peer request is for another member or ledger.
+    Recipient,
+    /// A peer request can't be read.
+    Malformed,
+    /// A poll's ticket is not from this process.
+    Ticket,
+}
+
+impl Reason {
+    /// The stable code.
+    #[must_use]
+    pub const fn code(self) -> &'static str {
+        match self {
+            Self::Offline => "ledger.offline",
+            Self::Copy => "ledger.copy",
+            Self::ClusterNode => "ledger.cluster-node",
+            Self::Behind => "host.behind",
+            Self::Clock => "clock.unconfirmed",
+            Self::Standing => "host.standing",
+            Self::Starting => "host.starting",
+            Self::NoCheckpoint => "host.trouble",
+            Self::Ahead => "entries.after",
+            Self::OtherCandidacy => "host.other-candidacy",
+            Self::NoMember => crate::login::NO_MEMBER,
+            Self::RequestClock => crate::login::WRONG_CLOCK,
+            Self::Recipient => "peer.recipient",
+            Self::Malformed => "peer.malformed",
+            Self::Ticket => "peer.ticket",
+        }
+    }
+
+    pub(crate) const fn hint(self) -> Option<&'static str> {
+        Some(match self {
+            Self::Offline => "leave --offline out, or sign with --out FILE",
+            Self::Copy => {
+                "on the host's machine, name its key directory with --keys; elsewhere run `althing join URL`, or sign \
+                 with --out FILE and let the host submit the file"
+            }
+            Self::ClusterNode => {
+                "sign with --out FILE, and pass the file to `althing cluster submit`"
+            }
+            Self::Behind => restore::HINT,
+            Self::Clock => {
+                "correct the host's clock; if it is right, run `althing status` at another member, or `althing host \
+                 confirm-time` on the host"
+            }
+            Self::Standing => "other members run `althing host sign URL`",
+            Self::Starting => {
+                "keep `althing serve` running on the host, or end the wait with `althing host confirm-time` there"
+            }
+            Self::NoMember => {
+                "use the member's current machine key, or a read token: `althing join URL --token-file FILE`"
+            }
+            _ => return None,
+        })
+    }
+
+    /// Returns whether the same request may succeed later.
+    #[must_use]
+    pub const fn is_temporary(self) -> bool {
+        matches!(
+            self,
+            Self::Behind | Self::Clock | Self::Standing | Self::Starting | Self::NoCheckpoint
+        )
+    }
+}
+
+/// What an installation knows when it is asked to write.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Facts {
+    pub(crate) role: Role,
+    pub(crate) is_offline: bool,
+    /// The host's key is here, or the caller named no keys and vouches for the directory.
+    pub(crate) is_entitled: bool,
+    /// The files are a cache of a database that the host writes too.
+    pub(crate) is_cache: bool,
+    pub(crate) host_has_address: bool,
+    /// What keeps a host from writing at all, the most serious first.
+    pub(crate) doubt: Option<Reason>,
+    pub(crate) phase: Phase,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Admission {
+    Record,
+    Forward,
+    /// Store it in the outbox, to be recorded when the wait ends.
+    Keep,
+    Refuse(Reason),
+}
+
+/// `is_anchor` is for statements that servers sign by themselves, which no person has looked at.
+pub(crate) const fn admit(facts: Facts, is_anchor: bool) -> Admission {
+    use Admission::{Forward, Keep, Record, Refuse};
+    match facts {
+        Facts {
+            is_offline: true, ..
+        } => Refuse(Reason::Offline),
+        Facts {
+            role: Role::ClusterNode,
+            ..
+        } => Refuse(Reason::ClusterNode),
+        Facts {
+            role: Role::Replica,
+            ..
+        } => Forward,
+        Facts {
+            is_entitled: false,
+            host_has_address: true,
+            role: Role::Copy,
+            ..
+        }
+        | Facts {
+            is_entitled: false,
+            host_has_address: true,
+            is_cache: true,
+            ..
+        } => Forward,
+        // This may be the host's own directory with the wrong keys, which must not start following itself.
+        Facts {
+            is_entitled: false, ..
+        } => Refuse(Reason::Copy),
+        Facts {
+            doubt: Some(reason),
+            ..
+        } => Refuse(reason),
+        Facts { phase, .. } => match (phase, is_anchor) {
+            (Phase::Running, _) | (Phase::Gathering, false) => Record,
+            (Phase::Collecting, false) => Keep,
+            (Phase::Grace, _) | (_, true) => Refuse(Reason::Starting),
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Admission::{Forward, Keep, Record, Refuse};
+    use super::*;
+
+    #[test]
+    fn only_an_entitled_host_without_doubts_records() {
+        let host = Facts {
+            role: Role::Host,
+            is_offline: false,
+            is_entitled: true,
+            is_cache: false,
+            host_has_address: true,
+            doubt: None,
+            phase: Phase::Running,
+        };
+        let keyless = Facts {
+            is_entitled: false,
+            ..host
+        };
+        let starting = Refuse(Reason::Starting);
+        // The facts; then what happens to a vote, and to an anchor.
+        for (facts, expected) in [
+            (host, [Record; 2]),
+            (
+                Facts {
+                    role: Role::Copy,
+                    ..host
+                },
+                [Record; 2],
+            ),
+            (
+                Facts {
+                    is_offline: true,
+                    ..host
+                },
+                [Refuse(Reason::Offline); 2],
+            ),
+            (
+                Facts {
+                    role: Role::ClusterNode,
+                    ..host
+                },
+                [Refuse(Reason::ClusterNode); 2],
+            ),
+            (
+                Facts {
+                    role: Role::Replica,
+                    ..host
+                },
+                [Forward; 2],
+            ),
+            (keyless, [Refuse(Reason::Copy); 2]),
+            (
+                Facts {
+                    role: Role::Copy,
+                    ..keyless
+                },
+                [Forward; 2],
+            ),
+            (
+                Facts {
+                    is_cache: true,
+                    ..keyless
+                },
+                [Forward; 2],
+            ),
+            (
+                Facts {
+                    role: Role::Copy,
+                    host_has_address: false,
+                    ..keyless
+                },
+                [Refuse(Reason::Copy); 2],
+            ),
+            (
+                Facts {
+                    doubt: Some(Reason::Clock),
+                    ..host
+                },
+                [Refuse(Reason::Clock); 2],
+            ),
+            (
+                Facts {
+                    phase: Phase::Grace,
+                    ..host
+                },
+                [starting; 2],
+            ),
+            (
+                Facts {
+                    phase: Phase::Collecting,
+                    ..host
+                },
+                [Keep, starting],
+            ),
+            (
+                Facts {
+                    phase: Phase::Gathering,
+                    ..host
+                },
+                [Record, starting],
+            ),
+        ] {
+            assert_eq!(
+                [false, true].map(|is_anchor| admit(facts, is_anchor)),
+                expected,
+                "{facts:?}"
+            );
+        }
+    }
+}

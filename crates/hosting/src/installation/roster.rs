@@ -1,0 +1,156 @@
+//! The replicas that a server has heard from. They are stored with the ledger, so a restored host knows whom to wait for.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use crate::peers::VERSION;
+use althing::side_files::REPLICAS;
+use althing::{NodeId, Seconds, State, Timestamp};
+
+/// How long a silent replica stays known.
+const MEMORY: Seconds = Seconds::days(7);
+
+/// Who is syncing.
+#[derive(Debug, Clone)]
+pub enum ReplicaId {
+    /// A member's installation.
+    Member(NodeId),
+    /// A replica with a read token.
+    Token {
+        /// The token's id.
+        id: String,
+        /// The token's name.
+        name: String,
+    },
+}
+
+impl ReplicaId {
+    pub(crate) fn key(&self) -> String {
+        match self {
+            Self::Member(member) => member.to_string(),
+            Self::Token { id, .. } => id.clone(),
+        }
+    }
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Roster(BTreeMap<String, Seen>);
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+struct Seen {
+    /// Accurate to an hour.
+    at: Timestamp,
+    /// `None` for a member.
+    token: Option<String>,
+    /// Releases before 0.1.1 report none.
+    version: Option<String>,
+}
+
+impl Roster {
+    /// A damaged file reads as empty. Its presence alone still makes a starting host wait.
+    pub(crate) fn load(dir: &Path) -> Self {
+        REPLICAS.load(dir).ok().flatten().unwrap_or_default()
+    }
+
+    pub(crate) fn note(
+        &mut self,
+        dir: &Path,
+        replica: &ReplicaId,
+        version: Option<&str>,
+        now: Timestamp,
+    ) {
+        let known = self.0.get(&replica.key());
+        let version = version
+            .map(str::to_owned)
+            .or_else(|| known?.version.clone());
+        let is_current = |known: &Seen| {
+            known.version == version
+                && (known.at..known.at.saturating_add(Seconds::HOUR)).contains(&now)
+        };
+        if known.is_some_and(is_current) {
+            return;
+        }
+        let token = match replica {
+            ReplicaId::Member(_) => None,
+            ReplicaId::Token { name, .. } => Some(name.clone()),
+        };
+        self.0.insert(
+            replica.key(),
+            Seen {
+                at: now,
+                token,
+                version,
+            },
+        );
+        self.store(dir);
+    }
+
+    /// Forgets those that have been silent for a week of this server's running time.
+    pub(crate) fn forget_silent(&mut self, dir: &Path, started_at: Timestamp, now: Timestamp) {
+        let before = self.0.len();
+        let latest = self.0.values().map(|seen| seen.at).max().unwrap_or(now);
+        // An outage of this server says nothing about its replicas.
+        let reference = if now >= started_at.saturating_add(MEMORY) {
+            now
+        } else {
+            latest.min(now)
+        };
+        self.0
+            .retain(|_, seen| reference < seen.at.saturating_add(MEMORY));
+        if self.0.len() < before {
+            self.store(dir);
+        }
+    }
+
+    fn store(&self, dir: &Path) {
+        // If this is lost, the replicas are noted again within the hour.
+        let _ = if self.0.is_empty() {
+            REPLICAS.remove(dir)
+        } else {
+            REPLICAS.store(dir, self)
+        };
+    }
+
+    /// The key of each current replica, with its member if it is a member's.
+    pub(crate) fn current<'a>(
+        &'a self,
+        state: &'a State,
+    ) -> impl Iterator<Item = (&'a String, Option<NodeId>)> {
+        self.0.iter().filter_map(|(key, seen)| match seen.token {
+            Some(_) => Some((key, None)),
+            None => key
+                .parse()
+                .ok()
+                .filter(|member| state.members.present(*member).is_some())
+                .map(|member| (key, Some(member))),
+        })
+    }
+
+    /// The members that take part in the exchange between peers.
+    pub(crate) fn peers(&self, state: &State) -> Vec<NodeId> {
+        let reporting = self
+            .current(state)
+            .filter(|(key, _)| self.0[*key].version.is_some());
+        reporting.filter_map(|(_, member)| member).collect()
+    }
+
+    /// Names the replicas that run an earlier version than this one.
+    pub(crate) fn outdated(&self, state: &State) -> Vec<String> {
+        let parts = |version: &str| {
+            version
+                .split(['.', '-', '+'])
+                .map_while(|part| part.parse::<u64>().ok())
+                .collect::<Vec<_>>()
+        };
+        let named = self.current(state).filter_map(|(key, member)| {
+            let Seen { token, version, .. } = &self.0[key];
+            let name = member.map(|member| state.members.name_of(member));
+            let name = name.or_else(|| Some(format!("token {}", token.as_ref()?)))?;
+            let version = version.as_deref().unwrap_or("0.1.0");
+            (parts(version) < parts(VERSION)).then(|| format!("{name} ({version})"))
+        });
+        named.collect()
+    }
+}

@@ -1,0 +1,365 @@
+//! Opening an installation, or joining a group.
+
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use super::{Node, NodeError, SyncReport};
+use crate::connection::Connector;
+use crate::heads::SignedHeads;
+use crate::installation::pins::Pins;
+use crate::lock;
+use crate::machine_key::MachineKey;
+use crate::place::followed_host;
+use crate::replica::{Replica, Settings};
+use althing::authorization::PinnedHeads;
+use althing::ledger::{LedgerObserver, LedgerOptions, LedgerWriter};
+use althing::storage::{FileStore, Upstream};
+use althing::{Digest, KeyStore, Ledger, LedgerId, Seconds, Timestamp};
+
+/// The options of a [`Node`].
+#[must_use]
+pub struct NodeBuilder {
+    pub(crate) settings: Settings,
+    options: Options,
+    ledger_options: LedgerOptions,
+    pinned_heads: Option<PinnedHeads>,
+    max_staleness: Option<Seconds>,
+    pub(crate) group: Option<LedgerId>,
+    database: Option<Arc<dyn Upstream>>,
+    verifies_all: bool,
+    /// An open handle of the directory, to use instead of opening another.
+    pub(crate) ledger: Option<Ledger>,
+}
+
+pub(super) struct Options {
+    pub(super) is_offline: bool,
+    pub(super) allows_private_peers: bool,
+    /// The caller's word on what time it is.
+    pub(super) given_time: Option<Timestamp>,
+    /// Further stores in which to look for the host's key.
+    pub(super) other_keys: Option<KeyStore>,
+    /// How long a write waits for a starting host, or for its own date.
+    pub(super) write_timeout: Duration,
+}
+
+/// How to join a server.
+#[derive(Debug, Default)]
+pub struct JoinOptions<'a> {
+    /// A read token, instead of a member's key.
+    pub token: Option<&'a str>,
+    /// The machine key to cosign with, if not the one that the ledger names.
+    pub key: Option<MachineKey>,
+    /// Accept the server's history even if it lacks signed entries.
+    pub discards_history: bool,
+}
+
+/// What a server adds to its node.
+#[derive(Default)]
+pub struct Serving {
+    /// The address to announce to the other members.
+    pub url: Option<String>,
+    /// The machine key to start with.
+    pub key: Option<MachineKey>,
+    /// A writer that the caller has opened.
+    pub writer: Option<LedgerWriter<FileStore>>,
+    /// Is told of new entries and of failed writes.
+    pub observer: Option<Arc<dyn LedgerObserver>>,
+    /// Is called whenever peers or fleets have something new to fetch.
+    pub on_news: Option<Box<dyn Fn() + Send + Sync>>,
+}
+
+pub(super) struct Server {
+    pub(super) instance: String,
+    /// Makes the tickets for polls.
+    pub(super) secret: Digest,
+    pub(super) url: Option<String>,
+    pub(super) started_at: Timestamp,
+    pub(super) on_news: Option<Box<dyn Fn() + Send + Sync>>,
+}
+
+impl NodeBuilder {
+    pub(super) fn new(dir: &Path) -> Self {
+        Self {
+            settings: Settings::new(dir, None),
+            options: Options {
+                is_offline: false,
+                allows_private_peers: false,
+                given_time: None,
+                other_keys: None,
+                write_timeout: Duration::from_secs(15),
+            },
+            ledger_options: LedgerOptions::default(),
+            pinned_heads: None,
+            max_staleness: None,
+            group: None,
+            database: None,
+            verifies_all: false,
+            ledger: None,
+        }
+    }
+
+    /// A member's keys, to log in, cosign and reach peers with. A host's directory then takes writes only if the
+    /// host's machine key is among them.
+    pub fn keys(mut self, keys: KeyStore) -> Self {
+        self.settings.keys = Some(keys);
+        self
+    }
+
+    /// Detects a rollback of the ledger, and saves verifying signatures twice. Keep this out of the ledger's backups.
+    pub fn pinned_heads(mut self, heads: impl Into<Option<PinnedHeads>>) -> Self {
+        self.pinned_heads = heads.into();
+        self
+    }
+
+    /// Makes every grant unavailable once the host's last signature is older than `limit`.
+    pub fn max_staleness(mut self, limit: impl Into<Option<Seconds>>) -> Self {
+        self.max_staleness = limit.into();
+        self
+    }
+
+    /// The only ledger to accept.
+    pub fn group(mut self, ledger: impl Into<Option<LedgerId>>) -> Self {
+        self.group = ledger.into();
+        self
+    }
+
+    /// Contacts nobody and changes no file, as for reading a backup.
+    pub const fn offline(mut self, is_offline: bool) -> Self {
+        self.options.is_offline = is_offline;
+        self
+    }
+
+    /// Lets peers' addresses lead to loopback, link-local and private networks. By default they may only if the host
+    /// is on loopback.
+    pub const fn private_peers(mut self, are_allowed: bool) -> Self {
+        self.options.allows_private_peers = are_allowed;
+        self
+    }
+
+    /// The clock, the timeout for the write lock and the observer.
+    pub fn ledger_options(mut self, options: LedgerOptions) -> Self {
+        self.settings.wait = options.wait;
+        self.ledger_options = options;
+        self
+    }
+
+    /// Treats the directory as a cache of `database`, which takes the writes.
+    pub fn database(mut self, database: impl Into<Option<Arc<dyn Upstream>>>) -> Self {
+        self.database = database.into();
+        self
+    }
+
+    /// Opens the ledger and verifies it against its pinned head. Nobody is contacted, unless a replica has no entries.
+    ///
+    /// # Errors
+    /// If there is no ledger, it is damaged, or it is another one than was pinned or asked for. After a rollback the
+    /// node opens, so that it can catch up, but its grants are unavailable.
+    pub fn open(self) -> Result<Arc<Node>, NodeError> {
+        let replica = self.replica()?;
+        self.open_from(replica).map(Arc::new)
+    }
+
+    /// Makes the directory a replica of the server at `url`, and opens it. `token` needs the scope `read`; members use
+    /// their [keys](Self::keys) instead.
+    ///
+    /// # Errors
+    /// If the server can't be reached, or its history doesn't continue the one that is here.
+    pub fn join(self, url: &str, token: Option<&str>) -> Result<Arc<Node>, NodeError> {
+        Ok(self
+            .join_with(
+                url,
+                JoinOptions {
+                    token,
+                    ..JoinOptions::default()
+                },
+            )?
+            .0)
+    }
+
+    fn replica(&self) -> Result<Replica, NodeError> {
+        let mut replica = Replica::new(self.settings.clone());
+        replica.copy.group = self.group;
+        replica.copy.view = self
+            .ledger
+            .as_ref()
+            .and_then(Ledger::last_view)
+            .as_deref()
+            .cloned();
+        if let Some(heads) = self.pinned_heads.as_ref().filter(|_| !self.verifies_all) {
+            replica.copy.checked = heads
+                .of_path(&self.settings.dir)?
+                .and_then(|pinned| pinned.checked());
+        }
+        Ok(replica)
+    }
+
+    fn open_from(self, mut replica: Replica) -> Result<Node, NodeError> {
+        let Self {
+            settings,
+            options,
+            ledger_options,
+            ..
+        } = self;
+        let dir = &settings.dir;
+        let ledger = match self.ledger {
+            Some(ledger) => ledger,
+            None => {
+                if !options.is_offline
+                    && dir.is_dir()
+                    && followed_host(dir)?.is_some()
+                    && replica.copy.existing()?.is_none()
+                {
+                    replica.sync((ledger_options.clock)())?;
+                }
+                let ledger = Ledger::from_view(dir, replica.copy.current()?, ledger_options);
+                // Only a server records deadlines by itself, once it has examined its clock and its history.
+                ledger.pause_deadlines(true);
+                ledger
+            }
+        };
+        replica
+            .copy
+            .check_group(ledger.last_view().map(|view| view.state.ledger))?;
+        if self.max_staleness.is_some() {
+            ledger.set_max_staleness(self.max_staleness);
+        }
+        if let Some(database) = &self.database {
+            ledger.write_through(Arc::clone(database));
+        }
+        let mut pins = self.pinned_heads.map(Pins::new);
+        match pins.as_mut().map(|pins| pins.verify(&ledger, dir)) {
+            Some(Err(error)) if !error.is_rollback() => return Err(error.into()),
+            _ => {}
+        }
+        Ok(Node {
+            is_cache: self.database.is_some(),
+            database: self.database,
+            pins: pins.map(Mutex::new),
+            is_entitled: false.into(),
+            sender: Mutex::new(Replica::new(settings.clone())),
+            receiver: Mutex::new(Replica::new(settings.clone())),
+            collecting: Mutex::default(),
+            follower: Mutex::new(replica),
+            heads: Mutex::new(SignedHeads::open(dir, None)),
+            gate: Mutex::default(),
+            changing: Mutex::default(),
+            peers: super::gossip::Peers::default(),
+            server: None,
+            settings,
+            options,
+            ledger,
+        })
+    }
+}
+
+#[doc(hidden)]
+impl NodeBuilder {
+    /// Dates statements and entries `at`, whatever the clock says, and skips the checks of the clock.
+    pub fn given_time(mut self, at: Option<Timestamp>) -> Self {
+        self.options.given_time = at;
+        self
+    }
+
+    /// A second store in which the host's key may be.
+    pub fn other_keys(mut self, keys: Option<KeyStore>) -> Self {
+        self.options.other_keys = keys;
+        self
+    }
+
+    /// Verifies every signature again, whatever was verified before.
+    pub const fn verify_all(mut self) -> Self {
+        self.verifies_all = true;
+        self
+    }
+
+    /// How long a write waits for a starting host, or for its own date.
+    pub const fn write_timeout(mut self, timeout: Duration) -> Self {
+        self.options.write_timeout = timeout;
+        self
+    }
+
+    /// How long a server may stay silent.
+    pub const fn timeout(mut self, timeout: Duration) -> Self {
+        self.settings.timeout = timeout;
+        self
+    }
+
+    /// Replaces HTTP. Peers are then asked one after the other, so that a simulation repeats.
+    pub fn connector(mut self, connector: Connector) -> Self {
+        self.settings.connector = Some(connector);
+        self
+    }
+
+    /// As [`join`](Self::join).
+    pub fn join_with(
+        self,
+        url: &str,
+        join: JoinOptions<'_>,
+    ) -> Result<(Arc<Node>, SyncReport), NodeError> {
+        let mut replica = self.replica()?;
+        replica.copy.key = join.key.map(|key| key.open()).transpose()?;
+        let now = match self.options.given_time {
+            Some(_) => althing::ledger::clock::system_time(),
+            None => (self.ledger_options.clock)(),
+        };
+        let synced = replica.join(url, join.token, join.discards_history, now)?;
+        let has_switched = std::mem::take(&mut replica.copy.has_switched);
+        if let Some(heads) = self.pinned_heads.as_ref().filter(|_| has_switched) {
+            heads.forget(&self.settings.dir, Some(synced.status.view.state.ledger))?;
+        }
+        let node = self.open_from(replica)?;
+        node.gossip(true);
+        Ok((
+            Arc::new(node),
+            SyncReport {
+                warning: synced.warning,
+                has_switched,
+            },
+        ))
+    }
+
+    /// Opens the node behind a server.
+    pub fn serve(mut self, serving: Serving) -> Result<Arc<Node>, NodeError> {
+        if let Some(observer) = serving.observer {
+            self.ledger_options.observer = observer;
+        }
+        let has_writer = serving.writer.is_some();
+        let is_cache = serving
+            .writer
+            .as_ref()
+            .is_some_and(|writer| writer.store().is_copy());
+        if let Some(writer) = serving.writer {
+            let ledger = Ledger::with_writer(writer, self.ledger_options.clone())?;
+            ledger.pause_deadlines(true);
+            self.ledger = Some(ledger);
+        }
+        let replica = self.replica()?;
+        let mut node = self.open_from(replica)?;
+        node.is_cache |= is_cache;
+        // A caller that opened the writer vouches for the directory.
+        node.is_entitled = has_writer.into();
+        lock(&node.heads).key = match serving.key.map(|key| key.open()).transpose() {
+            // A replica can follow without signing.
+            Err(_) if !node.is_host() => None,
+            key => key?,
+        };
+        node.server = Some(Server {
+            instance: uuid::Uuid::new_v4().to_string(),
+            secret: Digest::of(uuid::Uuid::new_v4().as_bytes()),
+            url: serving.url,
+            started_at: node.now(),
+            on_news: serving.on_news,
+        });
+        node.start_serving()?;
+        Ok(Arc::new(node))
+    }
+}
+
+impl std::fmt::Debug for NodeBuilder {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("NodeBuilder")
+            .field("dir", &self.settings.dir)
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,211 @@
+//! A node's part in a failover, and the operator's other ways to change its role.
+
+use std::sync::Arc;
+
+use super::{Node, NodeError, SyncReport};
+use crate::candidacy::Candidacy;
+use crate::connection::HostError;
+use crate::error::CopyError;
+use crate::installation::admit::Reason;
+use crate::machine_key::MachineKey;
+use crate::place::change_role;
+use crate::{lock, transport};
+use althing::ledger::signing::JournaledKey;
+use althing::rules::statements::HostElection;
+use althing::values::label::Label;
+use althing::{Command, MlDsaVerifier, SignatureVerifier as _, State};
+
+/// An election as far as it has come.
+#[derive(Debug)]
+pub struct Election {
+    /// The change of host, with its signatures.
+    pub election: HostElection,
+    /// The members who decide it.
+    pub electorate: Arc<State>,
+    /// True if more than half of the weight has signed.
+    pub is_won: bool,
+    /// The sync with the winner, if there was one.
+    pub synced: Option<SyncReport>,
+}
+
+#[doc(hidden)]
+impl Node {
+    /// Stands for host at `url`, with the signatures of every member whose machine key is here.
+    pub fn stand(&self, url: Label, key: &mut JournaledKey) -> Result<Election, NodeError> {
+        check_address(url.as_str())?;
+        let (view, dir, now) = (self.ledger.view()?, self.dir(), self.ledger.now());
+        let mut election = Candidacy::stand(dir, &view, url, key)?;
+        for member in view.state.head_signers() {
+            if let Some(keys) = self
+                .settings
+                .keys
+                .as_ref()
+                .filter(|_| !election.signatures.contains_key(&member.node))
+                && let Some(other) = MachineKey::of(keys, &member.key).map_err(CopyError::from)?
+            {
+                election = Candidacy::sign(dir, &view.state, election, None, &mut other.open()?)?;
+            }
+        }
+        Candidacy::add(dir, &election, &view.state)?;
+        let is_won = Candidacy::is_won(&election, &view.state, now);
+        if is_won {
+            self.with(&mut self.replica(), |replica| {
+                replica.take_over(&election, now)
+            })?;
+        }
+        Ok(Election {
+            election,
+            electorate: Arc::clone(&view.state),
+            is_won,
+            synced: None,
+        })
+    }
+
+    /// This member's own open candidacy.
+    pub fn candidacy(&self) -> Result<Option<HostElection>, NodeError> {
+        Ok(Candidacy::of(self.dir())?)
+    }
+
+    /// What the candidate at `url` asks signatures for. It has to answer at the address in the election too, since
+    /// every member is sent there.
+    pub fn candidacy_at(&self, url: &str) -> Result<HostElection, NodeError> {
+        let election = self.settings.connect(url)?.candidacy()?;
+        let signed = election
+            .statement
+            .content()
+            .host
+            .url
+            .as_ref()
+            .map_or("", Label::as_str);
+        check_address(signed)?;
+        let answers_there = || {
+            Ok::<_, CopyError>(
+                self.settings.connect(signed)?.candidacy()?.statement == election.statement,
+            )
+        };
+        if !crate::place::is_same_url(signed, url) && !answers_there().unwrap_or(false) {
+            let problem = "the election names this address, but the candidate doesn't answer there; it should run \
+                           `althing host stand` again with the right one";
+            return Err(HostError::Address {
+                url: signed.to_owned(),
+                problem,
+            }
+            .into());
+        }
+        Ok(election)
+    }
+
+    /// Signs the election from [`candidacy_at`](Self::candidacy_at), and follows the candidate if it has won.
+    pub fn support(
+        &self,
+        url: &str,
+        election: HostElection,
+        key: &mut JournaledKey,
+    ) -> Result<Election, NodeError> {
+        let supported = self.with(&mut self.replica(), |replica| {
+            let election = replica.support(url, election, key)?;
+            // The winner's ledger is the proof, and shows who the members are by now.
+            let synced = replica.follow_winner(self.now())?.and_then(Result::ok);
+            let synced = synced.map(|synced| SyncReport {
+                warning: synced.warning,
+                has_switched: replica.copy.has_switched,
+            });
+            let electorate = replica.electorate(&election)?;
+            let is_won = Candidacy::is_won(&election, &electorate, self.ledger.now());
+            Ok(Election {
+                election,
+                electorate,
+                is_won,
+                synced,
+            })
+        })?;
+        if supported.is_won {
+            self.gossip(true);
+        }
+        Ok(supported)
+    }
+
+    /// Makes this directory the host's again, on the operator's word that no other machine hosts and that no replica
+    /// will return missing entries.
+    pub fn resume_hosting(&self) -> Result<(), NodeError> {
+        self.with(&mut self.replica(), |replica| {
+            replica.resume_hosting(self.ledger.now())
+        })?;
+        self.confirm_time()
+    }
+
+    /// Adds signatures to this member's candidacy, and takes over once they are a majority. A node that is shown a
+    /// majority for another member follows that one.
+    pub fn elect(&self, given: &HostElection) -> Result<HostElection, NodeError> {
+        let _changing = lock(&self.changing);
+        let (current, now) = (self.ledger.view()?, self.now());
+        let other = || {
+            Reason::OtherCandidacy
+                .because("these signatures are for no open candidacy of this member")
+        };
+        if given.statement.content().term <= current.state.term {
+            return Err(other());
+        }
+        if Candidacy::of(self.dir())?.is_none_or(|own| own.statement != given.statement) {
+            let url = given.statement.content().host.url.as_ref();
+            self.follow_winner(
+                url.filter(|_| self.is_won(given, &current.state))
+                    .ok_or_else(other)?
+                    .as_str(),
+            )?;
+            return Ok(given.clone());
+        }
+        let mut replica = self.replica();
+        let state = self.with(&mut replica, |replica| replica.electorate(given))?;
+        let election = Candidacy::add(self.dir(), given, &state)?.ok_or_else(other)?;
+        if Candidacy::is_won(&election, &state, now) {
+            if self.is_cache {
+                self.ledger
+                    .submit(Command::ChangeHost(Box::new(election.clone())))?;
+                replica.become_host(&election, &state, now)?;
+            } else {
+                self.with(&mut replica, |replica| replica.take_over(&election, now))?;
+            }
+            // Nobody can be ahead in a new term.
+            self.start_hosting(&*self.ledger.view()?, false);
+        }
+        Ok(election)
+    }
+}
+
+impl Node {
+    /// Judges by the current members: keys that were a majority long ago must not depose a host.
+    pub(super) fn is_won(&self, given: &HostElection, state: &State) -> bool {
+        let (mut valid, message, signers) = (
+            given.clone(),
+            given.statement.message(),
+            state.head_signers(),
+        );
+        valid.signatures.retain(|node, signature| {
+            let signer = signers.iter().find(|signer| signer.node == *node);
+            signer.is_some_and(|signer| MlDsaVerifier.verify(&signer.key, &message, signature))
+        });
+        Candidacy::is_won(&valid, state, self.now())
+    }
+
+    pub(super) fn follow_winner(&self, url: &str) -> Result<(), NodeError> {
+        change_role(self.dir(), Some(url))?;
+        self.stop_hosting();
+        Ok(())
+    }
+}
+
+/// Requires an address that every member can connect to.
+fn check_address(url: &str) -> Result<(), HostError> {
+    let uri = transport::parse(url)?;
+    let is_unspecified =
+        matches!(uri.host(), Some("0.0.0.0" | "[::]")) || uri.port_u16() == Some(0);
+    if is_unspecified || url.contains(['?', '#', '@']) {
+        let problem = "expected the address at which members reach the server, such as https://ledger.example";
+        return Err(HostError::Address {
+            url: url.to_owned(),
+            problem,
+        });
+    }
+    Ok(())
+}

@@ -1,0 +1,155 @@
+//! Why a node could not do what it was asked to.
+
+use std::io;
+use std::sync::Arc;
+
+use crate::connection::HostError;
+use crate::error::CopyError;
+use crate::installation::admit::Reason;
+use althing::LedgerError;
+use althing::authorization::{HeadError, Unavailable};
+use althing::ledger::past::NoSuchPoint;
+use althing::ledger::signing::SignError;
+use althing::names::NameError;
+
+/// Why a [`Node`](crate::Node) could not do what it was asked to.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum NodeError {
+    /// This installation doesn't do that in its role, or not now.
+    #[error(transparent)]
+    Declined(#[from] Declined),
+    /// The rules refuse a statement, or the ledger failed.
+    #[error(transparent)]
+    Ledger(#[from] Arc<LedgerError>),
+    /// Replication failed, or the host refuses a statement. See also [`is_kept`](Self::is_kept).
+    #[error(transparent)]
+    Copy(#[from] CopyError),
+    /// The ledger contradicts a pinned head, or that can't be read.
+    #[error(transparent)]
+    Pinned(#[from] HeadError),
+    /// This installation can't tell whether a subject may act.
+    #[error(transparent)]
+    Unavailable(#[from] Unavailable),
+    /// A name is ambiguous.
+    #[error(transparent)]
+    Name(#[from] NameError),
+    /// The history has no such point.
+    #[error(transparent)]
+    NoSuchPoint(#[from] NoSuchPoint),
+}
+
+/// A request that an installation turns down.
+#[derive(Debug, thiserror::Error)]
+#[error("{detail}")]
+pub struct Declined {
+    reason: Reason,
+    detail: String,
+}
+
+impl Reason {
+    pub(crate) fn because(self, detail: impl ToString) -> NodeError {
+        NodeError::Declined(Declined {
+            reason: self,
+            detail: detail.to_string(),
+        })
+    }
+}
+
+impl NodeError {
+    /// The stable code.
+    #[must_use]
+    pub fn code(&self) -> &str {
+        match self {
+            Self::Declined(declined) => declined.reason.code(),
+            Self::Ledger(error) => error.code(),
+            Self::Copy(error) => error.code(),
+            Self::Pinned(error) => error.code(),
+            Self::Unavailable(error) => error.code(),
+            Self::Name(error) => error.code(),
+            Self::NoSuchPoint(error) => error.code(),
+        }
+    }
+
+    /// What the operator can do about it, if the message doesn't say.
+    #[must_use]
+    pub fn hint(&self) -> Option<&str> {
+        match self {
+            Self::Declined(declined) => declined.reason.hint(),
+            Self::Unavailable(error) => Some(error.hint()),
+            Self::Copy(
+                CopyError::Host(HostError::Refused { hint, .. })
+                | CopyError::Kept(HostError::Refused { hint, .. }),
+            ) => hint.as_deref(),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the statements are stored, and will be recorded without being submitted again.
+    #[must_use]
+    pub const fn is_kept(&self) -> bool {
+        matches!(self, Self::Copy(CopyError::Kept(_)))
+    }
+
+    /// Why the request was declined, if it was.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn reason(&self) -> Option<Reason> {
+        match self {
+            Self::Declined(declined) => Some(declined.reason),
+            _ => None,
+        }
+    }
+
+    /// The same failure for the functions that predate this type.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn into_copy_error(self) -> CopyError {
+        match self {
+            Self::Copy(error) => error,
+            Self::Ledger(shared) => match Arc::try_unwrap(shared) {
+                Ok(error) => error.into(),
+                Err(shared) => CopyError::Host(Self::Ledger(shared).as_local_refusal()),
+            },
+            other => CopyError::Host(other.as_local_refusal()),
+        }
+    }
+
+    /// Says that the statements are kept because of this error.
+    pub(super) fn kept(&self) -> Self {
+        CopyError::Kept(self.as_local_refusal()).into()
+    }
+
+    fn as_local_refusal(&self) -> HostError {
+        HostError::Refused {
+            url: String::new(),
+            code: self.code().to_owned(),
+            detail: self.to_string(),
+            hint: self.hint().map(str::to_owned),
+        }
+    }
+}
+
+impl From<io::Error> for NodeError {
+    fn from(error: io::Error) -> Self {
+        Self::Copy(error.into())
+    }
+}
+
+impl From<LedgerError> for NodeError {
+    fn from(error: LedgerError) -> Self {
+        Self::Ledger(error.into())
+    }
+}
+
+impl From<HostError> for NodeError {
+    fn from(error: HostError) -> Self {
+        Self::Copy(error.into())
+    }
+}
+
+impl From<SignError> for NodeError {
+    fn from(error: SignError) -> Self {
+        Self::Copy(error.into())
+    }
+}

@@ -1,0 +1,390 @@
+//! The content of an exchange between peers: what to send, and what to do with what arrives.
+
+use std::collections::BTreeSet;
+
+use super::requests::no_member;
+use super::{Node, NodeError};
+use crate::copy::check_not_future;
+use crate::history::{RestoredEntries, contains, has_entry};
+use crate::installation::admit::Reason;
+use crate::installation::roster::ReplicaId;
+use crate::peers::{
+    Announcement, Book, Budget, Parcel, PeerRequest, StopFeed, Summary, id_of, tag_of,
+};
+use crate::place::{self, followed_host, is_same_url};
+use crate::stops::{Pool, recorded_statements};
+use crate::time::seconds;
+use crate::{fate, lock, outbox};
+use althing::authorization::{Fault, Role, host_signature};
+use althing::ledger::LedgerView;
+use althing::rules::statements::HostElection;
+use althing::{
+    Checkpoint, Command, Digest, MlDsaVerifier, NodeId, ProposalStatus, Seconds, Signed, State,
+};
+
+/// How far a request's date may be off, in seconds. A clock that is too wrong to cosign with must still pass stops on.
+const REQUEST_WINDOW: u64 = 2 * 3_600;
+
+/// How long a recorded stop is offered to a peer whose history lacks it.
+const RECENT: Seconds = Seconds::days(30);
+
+#[doc(hidden)]
+impl Node {
+    /// Answers a peer's request with what the peer lacks.
+    pub fn exchange(&self, request: &PeerRequest) -> Result<Parcel, NodeError> {
+        let view = self.ledger.view()?;
+        let (header, state) = (request.header.content(), &view.state);
+        let key = state
+            .members
+            .present(header.from)
+            .and_then(|member| member.head_key());
+        let is_signed = key.is_some_and(|key| request.header.is_signed_by(key, &MlDsaVerifier));
+        if !is_signed || header.parcel != Digest::of(request.parcel.get().as_bytes()) {
+            return Err(no_member());
+        }
+        if header.ledger != state.ledger || !self.speaks_for(header.to, state) {
+            return Err(Reason::Recipient.because("the request is for another member or ledger"));
+        }
+        if seconds(header.at).abs_diff(seconds(self.now())) > REQUEST_WINDOW {
+            return Err(Reason::RequestClock.because(format!(
+                "the request is dated {}: it is old, or one clock is wrong",
+                header.at
+            )));
+        }
+        let parcel: Parcel = serde_json::from_str(request.parcel.get())
+            .map_err(|error| Reason::Malformed.because(error))?;
+        self.heard_from(header.from, header.at, &view);
+        self.unpack(&parcel);
+        let view = self.ledger.view()?;
+        if !self.speaks_for(header.from, &view.state) {
+            let theirs = parcel.summary;
+            let entries = (theirs.term <= view.state.term).then_some(theirs.entries);
+            self.note_replica(
+                &ReplicaId::Member(header.from),
+                Some(header.version.as_str()),
+                entries,
+            );
+        }
+        if self.is_host() {
+            self.collect(&parcel.ballots)?;
+            self.note_delivery(header.from);
+        }
+        self.refresh_news();
+        Ok(Parcel {
+            visitors: lock(&self.gate).roster.peers(&view.state),
+            ticket: self.ticket(header.from),
+            ..self.pack(&view, Some(&parcel), header.from)
+        })
+    }
+
+    /// What this installation has, for a member that has made an exchange with this process.
+    pub fn news(&self, member: NodeId, ticket: Digest) -> Result<Summary, NodeError> {
+        let is_member = self
+            .ledger
+            .last_view()
+            .is_some_and(|view| view.state.members.present(member).is_some());
+        let news = self
+            .peers
+            .news()
+            .filter(|_| is_member && self.ticket(member) == Some(ticket));
+        Ok(news
+            .ok_or_else(|| Reason::Ticket.because("the ticket is not from this server process"))?
+            .0)
+    }
+
+    /// The complete pending stops, for replicas with a token.
+    pub fn stop_feed(&self) -> Result<StopFeed, NodeError> {
+        let view = self.ledger.view()?;
+        let (statements, mut budget) = (self.complete_stops(&view.state), Budget::new());
+        let upstream = match Book::load(self.dir()).upstream {
+            Some((_, upstream)) => Some(upstream),
+            None => self.sign_announcement(None, &view.state),
+        };
+        Ok(StopFeed {
+            tag: tag_of(&statements),
+            statements: statements
+                .into_iter()
+                .filter(|command| budget.fits(command))
+                .collect(),
+            upstream,
+        })
+    }
+
+    /// The tag of the [`stop_feed`](Self::stop_feed), as of the last change that was noticed.
+    #[must_use]
+    pub fn stop_feed_tag(&self) -> Option<Digest> {
+        Some(self.peers.news()?.1)
+    }
+}
+
+impl Node {
+    fn ticket(&self, member: NodeId) -> Option<Digest> {
+        Some(Digest::of(
+            format!("{member} {}", self.server.as_ref()?.secret).as_bytes(),
+        ))
+    }
+
+    pub(super) fn complete_stops(&self, state: &State) -> Vec<Command> {
+        let pool = Pool::load(self.dir()).unwrap_or_default();
+        let statements = pool.complete(state).into_iter().flat_map(|hash| {
+            // The receiver may not have fetched the recorded part yet.
+            let recorded = state
+                .proposals
+                .named(&hash)
+                .map(|vote| recorded_statements(vote, &self.files()));
+            recorded
+                .unwrap_or_default()
+                .into_iter()
+                .chain(pool.statements(&hash, state))
+        });
+        statements.collect()
+    }
+
+    pub(super) fn summary(&self, view: &LedgerView, stops: &[Command], book: &Book) -> Summary {
+        Summary {
+            term: view.state.term,
+            entries: view.head.seq,
+            head: view.head.hash,
+            stops: tag_of(stops),
+            addresses: tag_of(book.addresses(&view.state)),
+        }
+    }
+
+    /// A parcel for the member `to`, whose last one was `theirs`. Without that, it holds only what is urgent.
+    pub(super) fn pack(&self, view: &LedgerView, theirs: Option<&Parcel>, to: NodeId) -> Parcel {
+        let (state, book, mut budget) = (&view.state, self.book(view), Budget::new());
+        let pooled = Pool::load(self.dir()).unwrap_or_default().to_share(state);
+        let mut parcel = Parcel {
+            summary: self.summary(view, &pooled, &book),
+            has: BTreeSet::new(),
+            is_diverged: false,
+            elections: Vec::new(),
+            entries: None,
+            addresses: Vec::new(),
+            stops: Vec::new(),
+            ballots: Vec::new(),
+            visitors: Vec::new(),
+            ticket: None,
+            answered: None,
+        };
+        let their_term = theirs.map_or(state.term, |theirs| theirs.summary.term);
+        let later = book
+            .elections
+            .range(their_term.saturating_add(1)..)
+            .rev()
+            .map(|(_, election)| election);
+        parcel.elections = later
+            .filter(|election| budget.fits(election))
+            .cloned()
+            .collect();
+        if state.members.present(to).is_none() {
+            // A former host that has left the group needs to learn of its successor, and nothing else.
+            return parcel;
+        }
+        let ids = pooled
+            .iter()
+            .map(id_of)
+            .chain(book.addresses(state).map(id_of));
+        parcel.has = ids.take(8_000).filter(|id| budget.fits(id)).collect();
+        let is_new = |id: String| theirs.is_none_or(|theirs| !theirs.has.contains(&id));
+        let mut recorded = Vec::new();
+        if let Some(Parcel {
+            summary,
+            is_diverged,
+            ..
+        }) = theirs
+        {
+            parcel.is_diverged =
+                summary.entries <= view.head.seq && !has_entry(view, &self.files(), summary.head());
+            let shared = if parcel.is_diverged || *is_diverged {
+                0
+            } else {
+                summary.entries
+            };
+            recorded = self.recorded_stops(state, shared);
+        }
+        let stops = recorded.into_iter().chain(pooled);
+        parcel.stops = stops
+            .filter(|command| is_new(id_of(command)) && budget.fits(command))
+            .collect();
+        if to == state.host.node && !self.is_host() {
+            let kept = outbox::sent(self.dir())
+                .unwrap_or_default()
+                .into_iter()
+                .map(|sent| sent.command);
+            parcel.ballots = kept
+                .filter(|command| matches!(command, Command::Vote(_)) && budget.fits(command))
+                .collect();
+        }
+        let is_own = |signed: &Signed<Announcement>| self.speaks_for(signed.content().node, state);
+        let addresses = book
+            .addresses(state)
+            .filter(|signed| theirs.is_some() || self.server.is_some() && is_own(signed));
+        parcel.addresses = addresses
+            .filter(|signed| is_new(id_of(signed)) && budget.fits(signed))
+            .cloned()
+            .collect();
+        if let Some(theirs) =
+            theirs.filter(|theirs| !parcel.is_diverged && theirs.summary.entries < view.head.seq)
+        {
+            let signed = self.host_checkpoint(state).filter(|_| !self.is_host());
+            let entries = signed.and_then(|signed| {
+                RestoredEntries::covered_by(
+                    &signed,
+                    &self.files(),
+                    theirs.summary.entries,
+                    view.head.seq,
+                )
+            });
+            parcel.entries = entries.filter(|entries| budget.fits(entries));
+        }
+        parcel
+    }
+
+    /// The statements of recent stops with an entry after `shared`. They reach a peer even if the host has not signed
+    /// them, or has shown the peer another history.
+    fn recorded_stops(&self, state: &State, shared: u64) -> Vec<Command> {
+        let recent = state
+            .proposals
+            .iter()
+            .rev()
+            .take_while(|vote| state.now < vote.opened_at.saturating_add(RECENT));
+        let stops = recent.filter(|vote| {
+            let ballots = vote
+                .electorate
+                .values()
+                .filter_map(|elector| Some(elector.vote.as_ref()?.entry));
+            fate::stops(&vote.content.action)
+                && matches!(vote.status, ProposalStatus::Open | ProposalStatus::Passed)
+                && ballots.chain([vote.entry]).any(|entry| entry > shared)
+        });
+        stops
+            .take(100)
+            .flat_map(|vote| recorded_statements(vote, &self.files()))
+            .collect()
+    }
+
+    /// The stored checkpoint with the host's signature only, which is all that a peer needs.
+    fn host_checkpoint(&self, state: &State) -> Option<Checkpoint> {
+        let known = place::known_checkpoint(self.dir())?;
+        let signature = host_signature(&known, state)?;
+        let mut signed = Checkpoint::unsigned(*known.head()).ok()?;
+        signed
+            .sign(&signature, state.members.get(signature.signer)?.head_key()?)
+            .ok()?;
+        Some(signed)
+    }
+
+    /// Takes whatever verifies. Anything else is ignored and blames nobody: it may only be out of date.
+    pub(super) fn unpack(&self, parcel: &Parcel) {
+        let _ = self.accept_elections(&parcel.elections);
+        if let Some(entries) = &parcel.entries {
+            let _ = self.accept_entries(entries);
+        }
+        self.receive_stops(&parcel.stops);
+        if let Some(view) = self
+            .ledger
+            .last_view()
+            .filter(|_| !parcel.addresses.is_empty())
+        {
+            let _ = Book::update(self.dir(), |book| {
+                parcel
+                    .addresses
+                    .iter()
+                    .for_each(|signed| book.learn(signed, &view.state))
+            });
+        }
+    }
+
+    pub(super) fn receive_stops(&self, statements: &[Command]) {
+        if self.pool(statements) {
+            self.peers.mark_received();
+        } else {
+            self.refresh_stops();
+        }
+    }
+
+    fn accept_elections(&self, elections: &[HostElection]) -> Result<(), NodeError> {
+        if elections.is_empty() {
+            return Ok(());
+        }
+        let (_changing, view) = (lock(&self.changing), self.ledger.view()?);
+        let known = self.book(&view).elections.keys().next_back().copied();
+        let term_of = |election: &&HostElection| election.statement.content().term;
+        let later = elections
+            .iter()
+            .take(8)
+            .filter(|election| Some(term_of(election)) >= known);
+        let Some(election) = later
+            .filter(|election| self.is_won(election, &view.state))
+            .max_by_key(term_of)
+        else {
+            return Ok(());
+        };
+        let change = election.statement.content();
+        // A replica that follows a working relay stays there, and the winner's other machines are told by their operator.
+        let follows_loser = followed_host(self.dir())?.is_none_or(|followed| {
+            self.local().has(Fault::Unreachable)
+                || view
+                    .state
+                    .host
+                    .url
+                    .as_ref()
+                    .is_some_and(|old| is_same_url(old.as_str(), &followed))
+        });
+        if let Some(url) = &change.host.url
+            && follows_loser
+            && matches!(self.role(), Role::Host | Role::Replica)
+            && !self.speaks_for(change.host.node, &view.state)
+        {
+            self.follow_winner(url.as_str())?;
+        }
+        Ok(Book::update(self.dir(), |book| {
+            drop(book.elections.insert(change.term, election.clone()))
+        })?)
+    }
+
+    fn accept_entries(&self, offered: &RestoredEntries) -> Result<(), NodeError> {
+        if self.role() != Role::Replica {
+            return self.restore(offered).map(drop);
+        }
+        let (_changing, view) = (lock(&self.changing), self.ledger.view()?);
+        let (Some((lines, state)), Some(signed)) = (offered.verified(&view), offered.checkpoint())
+        else {
+            return Ok(());
+        };
+        let followed = followed_host(self.dir())?;
+        self.with(&mut lock(&self.receiver), |replica| {
+            replica.copy.store(view.head, lines)?;
+            let stored = replica.copy.current()?;
+            // A removal that arrives this way counts like any other.
+            let _ = replica.copy.check_membership(&stored);
+            let at = host_signature(&signed, &stored.state)
+                .map_or(u64::MAX, |signature| signature.posix_seconds);
+            if contains(&stored, &replica.copy.files(), signed.head().tree)?
+                && check_not_future(at, self.now()).is_ok()
+            {
+                replica.copy.keep_checkpoint(
+                    vec![signed.clone()],
+                    &signed,
+                    &stored.state,
+                    self.now(),
+                )?;
+            }
+            Ok(())
+        })?;
+        let followed_loser = followed
+            .zip(view.state.host.url.as_ref())
+            .is_some_and(|(followed, old)| is_same_url(old.as_str(), &followed));
+        match &state.host.url {
+            Some(url)
+                if state.term > view.state.term
+                    && followed_loser
+                    && !self.speaks_for(state.host.node, &state) =>
+            {
+                self.follow_winner(url.as_str())
+            }
+            _ => Ok(()),
+        }
+    }
+}

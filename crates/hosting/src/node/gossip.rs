@@ -1,0 +1,485 @@
+//! Whom this installation exchanges with, and one exchange with each.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
+
+use serde_json::value::to_raw_value;
+
+use super::{Node, NodeError};
+use crate::connection::{Connection, HostError};
+use crate::installation::admit::Reason;
+use crate::peers::{
+    self, Announcement, Book, Parcel, PeerRequest, RequestHeader, StopFeed, Summary, tag_of,
+};
+use crate::place::{followed_host, is_same_url};
+use crate::stops::Pool;
+use crate::{keyring, lock, transport};
+use althing::authorization::Role;
+use althing::ledger::LedgerView;
+use althing::ledger::signing::SignError;
+use althing::rules::statement::StatementContent;
+use althing::side_files::{PEERS, PEERS_LOCK};
+use althing::{Digest, NodeId, Signed, SigningKey, State, Statement};
+
+/// How long someone who is waiting for an answer gives a peer.
+const TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// The most requests of one exchange. A long history takes several exchanges.
+const MAX_ROUNDS: usize = 6;
+
+/// A process that polls the peers touches its lock every second.
+const POLLER_SILENCE: Duration = Duration::from_secs(3);
+
+/// A member's server.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Peer {
+    pub(crate) member: NodeId,
+    pub(crate) url: String,
+    /// The operator chose this address, so it may be private.
+    pub(crate) is_followed: bool,
+}
+
+type MachineKeys = Arc<Vec<(NodeId, SigningKey)>>;
+
+/// What this process remembers of its peers.
+#[derive(Default)]
+pub(super) struct Peers {
+    keys: Mutex<Option<MachineKeys>>,
+    /// Followed addresses that turned out to be another member's server than the host's.
+    relays: Mutex<BTreeSet<(NodeId, String)>>,
+    has_announced: AtomicBool,
+    /// The members that each peer serves, or why it could not be asked.
+    pub(super) answers: Mutex<BTreeMap<Peer, Result<Vec<NodeId>, String>>>,
+    /// The summary, and the tag of the stop feed.
+    news: Mutex<Option<(Summary, Digest)>>,
+    has_received: AtomicBool,
+}
+
+impl Peers {
+    pub(super) fn news(&self) -> Option<(Summary, Digest)> {
+        *lock(&self.news)
+    }
+
+    pub(super) fn mark_received(&self) {
+        self.has_received.store(true, SeqCst);
+    }
+
+    /// Returns whether a peer has supplied a statement since the last call.
+    pub(super) fn take_received(&self) -> bool {
+        self.has_received.swap(false, SeqCst)
+    }
+}
+
+impl Node {
+    /// Makes one exchange with every peer; a replica without a member's key asks the server that it follows. Former
+    /// hosts without an announced address are included if `asks_everyone`.
+    #[doc(hidden)]
+    pub fn gossip(&self, asks_everyone: bool) {
+        if let Some((url, server)) = self.upstream(TIMEOUT) {
+            let _ = server.stops(None).map(|feed| self.receive_feed(&url, feed));
+            return;
+        }
+        let mut asked = BTreeSet::new();
+        // The first answers may name more peers.
+        for _ in 0..2 {
+            let peers: Vec<_> = self
+                .peer_list(asks_everyone)
+                .into_iter()
+                .filter(|peer| asked.insert(peer.clone()))
+                .collect();
+            let ask = |peer: &Peer| drop(self.exchange_with(peer, None, TIMEOUT));
+            if peers.len() < 2 || self.settings.connector.is_some() {
+                peers.iter().for_each(ask);
+                continue;
+            }
+            thread::scope(|scope| {
+                for peer in &peers {
+                    if thread::Builder::new()
+                        .spawn_scoped(scope, || ask(peer))
+                        .is_err()
+                    {
+                        ask(peer);
+                    }
+                }
+            });
+        }
+    }
+
+    /// Runs both, at the same time except in a simulation, so that a hung host delays no peer.
+    pub(super) fn in_parallel<T>(&self, work: impl FnOnce() -> T, gossip: impl Fn() + Sync) -> T {
+        if self.settings.connector.is_some() || self.is_alone() {
+            let done = work();
+            gossip();
+            return done;
+        }
+        thread::scope(|scope| {
+            if thread::Builder::new().spawn_scoped(scope, &gossip).is_err() {
+                gossip();
+            }
+            work()
+        })
+    }
+
+    /// Returns whether this is a host that knows of no peer.
+    pub(crate) fn is_alone(&self) -> bool {
+        self.is_host() && !PEERS.exists(self.dir())
+    }
+
+    /// Returns whether a background process keeps this directory in touch with its peers.
+    pub(crate) fn is_polled(&self) -> bool {
+        let touched = PEERS_LOCK
+            .path(self.dir())
+            .metadata()
+            .and_then(|found| found.modified());
+        touched.is_ok_and(|touched| touched.elapsed().is_ok_and(|age| age < POLLER_SILENCE))
+    }
+
+    fn followed_url(&self) -> Option<String> {
+        followed_host(self.dir()).ok()?
+    }
+
+    /// The server that a replica without the key of a current member follows.
+    pub(crate) fn upstream(&self, timeout: Duration) -> Option<(String, Connection)> {
+        let (url, view) = (self.followed_url()?, self.ledger.last_view()?);
+        let connect = || self.settings.within(timeout).connect(&url).ok();
+        let server = self.own_member(&view.state).is_none().then(connect)??;
+        Some((url, server))
+    }
+
+    /// The servers to exchange with.
+    pub(crate) fn peer_list(&self, with_former_hosts: bool) -> Vec<Peer> {
+        let Some(view) = self
+            .ledger
+            .last_view()
+            .filter(|view| !self.is_alone() || view.state.term > 0)
+        else {
+            return Vec::new();
+        };
+        let (state, followed) = (&view.state, self.followed_url());
+        if !matches!(self.role(), Role::Host | Role::Replica) || self.own_member(state).is_none() {
+            return Vec::new();
+        }
+        let book = self.book(&view);
+        let announced = book.addresses(state).filter_map(|signed| {
+            Some((
+                signed.content().node,
+                signed.content().url.as_ref()?.as_str(),
+            ))
+        });
+        let former = book.former_hosts().filter(|_| with_former_hosts);
+        // What it follows is the host's server, unless that has said otherwise.
+        let named = state
+            .host
+            .url
+            .as_ref()
+            .map(|url| url.as_str())
+            .filter(|_| followed.is_some());
+        let is_relay =
+            |url: &str| lock(&self.peers.relays).contains(&(state.host.node, url.to_owned()));
+        let host = followed
+            .as_deref()
+            .filter(|url| !is_relay(url))
+            .or(named)
+            .map(|url| (state.host.node, url));
+        let own = self
+            .server
+            .as_ref()
+            .map(|server| server.url.as_deref().unwrap_or_default());
+        let mut peers: Vec<Peer> = Vec::new();
+        for (member, url) in announced.chain(host).chain(former) {
+            let is_own = own.is_some_and(|own| {
+                is_same_url(own, url) || self.is_host() && member == state.host.node
+            });
+            if !is_own
+                && !peers
+                    .iter()
+                    .any(|peer| peer.member == member && is_same_url(&peer.url, url))
+            {
+                let is_followed = followed
+                    .as_ref()
+                    .is_some_and(|followed| is_same_url(followed, url));
+                peers.push(Peer {
+                    member,
+                    url: url.to_owned(),
+                    is_followed,
+                });
+            }
+        }
+        peers
+    }
+
+    pub(crate) fn connect_to_peer(
+        &self,
+        peer: &Peer,
+        timeout: Duration,
+    ) -> Result<Connection, HostError> {
+        let named = self
+            .ledger
+            .last_view()
+            .and_then(|view| Some(view.state.host.url.as_ref()?.to_string()));
+        let own = self
+            .server
+            .as_ref()
+            .and_then(|server| server.url.clone())
+            .filter(|_| self.is_host());
+        let is_local =
+            |url: String| transport::parse(&url).is_ok_and(|uri| transport::is_loopback(&uri));
+        let is_host_local = named
+            .or_else(|| self.followed_url())
+            .or(own)
+            .is_some_and(is_local);
+        let allows_private = self.options.allows_private_peers || peer.is_followed || is_host_local;
+        self.settings
+            .within(timeout)
+            .connect_to_peer(&peer.url, allows_private)
+    }
+
+    /// Trades with one peer until neither has more for the other. `theirs` is its last parcel; returns the new one.
+    pub(crate) fn exchange_with(
+        &self,
+        peer: &Peer,
+        theirs: Option<Parcel>,
+        timeout: Duration,
+    ) -> Result<Parcel, NodeError> {
+        let outcome = self.trade(peer, theirs, timeout);
+        let answer = outcome.as_ref().map(|parcel| parcel.visitors.clone());
+        lock(&self.peers.answers).insert(peer.clone(), answer.map_err(ToString::to_string));
+        if let Ok(Parcel { summary, .. }) = &outcome {
+            let _ = Book::update(self.dir(), |book| {
+                if book.former_hosts().any(|(_, url)| url == peer.url) {
+                    book.acknowledged.insert(peer.url.clone(), summary.term);
+                }
+            });
+        }
+        outcome
+    }
+
+    fn trade(
+        &self,
+        peer: &Peer,
+        theirs: Option<Parcel>,
+        timeout: Duration,
+    ) -> Result<Parcel, NodeError> {
+        let connection = self.connect_to_peer(peer, timeout)?;
+        let mut parcel = self.pack(&*self.ledger.view()?, theirs.as_ref(), peer.member);
+        let mut rounds = 1..MAX_ROUNDS;
+        let mut last = None;
+        loop {
+            let mut reply = connection
+                .exchange(&self.sign_request(&parcel, peer.member)?)
+                .inspect_err(|error| {
+                    if peer.is_followed && error.code() == Reason::Recipient.code() {
+                        lock(&self.peers.relays).insert((peer.member, peer.url.clone()));
+                    }
+                })?;
+            self.unpack(&reply);
+            let next = self.pack(&*self.ledger.view()?, Some(&reply), peer.member);
+            let has_gained = reply.has_content()
+                && next.summary != parcel.summary
+                && next.summary != reply.summary;
+            // A peer that takes nothing of what it is sent would be sent the same again.
+            let is_stuck = last.replace(reply.summary) == Some(reply.summary);
+            let owes = (next.has_content() || next.is_diverged) && !is_stuck;
+            if !(has_gained || owes) || rounds.next().is_none() {
+                // Only what describes the peer is worth keeping.
+                (reply.elections, reply.entries, reply.addresses, reply.stops) = Default::default();
+                reply.answered = Some(next.summary).filter(|_| !(has_gained || owes));
+                return Ok(reply);
+            }
+            parcel = next;
+        }
+    }
+
+    fn sign_request(&self, parcel: &Parcel, to: NodeId) -> Result<PeerRequest, NodeError> {
+        let (view, parcel) = (
+            self.ledger.view()?,
+            to_raw_value(parcel).map_err(std::io::Error::from)?,
+        );
+        let from = self
+            .own_member(&view.state)
+            .ok_or(SignError::NoMember { was_known: false })?;
+        let header = peers::VERSION.parse().ok().and_then(|version| {
+            let digest = Digest::of(parcel.get().as_bytes());
+            self.sign(
+                from,
+                &view.state,
+                RequestHeader {
+                    at: self.now(),
+                    from,
+                    ledger: view.state.ledger,
+                    parcel: digest,
+                    to,
+                    version,
+                },
+            )
+        });
+        Ok(PeerRequest {
+            header: header.ok_or(SignError::NoMember { was_known: true })?,
+            parcel,
+        })
+    }
+
+    /// Takes the complete stops of the server at `url`, and learns whose server it is. Returns the feed's tag.
+    pub(crate) fn receive_feed(&self, url: &str, feed: StopFeed) -> Result<Digest, NodeError> {
+        self.receive_stops(&feed.statements);
+        let view = self.ledger.view()?;
+        if let Some(upstream) = feed
+            .upstream
+            .filter(|signed| Announcement::is_valid(signed, &view.state))
+        {
+            let is_known = |(known, signed): &(String, Signed<Announcement>)| {
+                known == url && signed.content().node == upstream.content().node
+            };
+            Book::update(self.dir(), |book| {
+                if !book.upstream.as_ref().is_some_and(is_known) {
+                    book.upstream = Some((url.to_owned(), upstream.clone()));
+                }
+            })?;
+            self.replica().copy.check_membership(&view)?;
+        }
+        Ok(feed.tag)
+    }
+
+    /// Works out what this installation has, and tells the server if that has changed.
+    pub(crate) fn refresh_news(&self) -> Option<Summary> {
+        // Under the lock, so that an older summary can't replace a newer one.
+        let mut known = lock(&self.peers.news);
+        let view = self.ledger.view().ok()?;
+        let stops = Pool::load(self.dir())
+            .unwrap_or_default()
+            .to_share(&view.state);
+        let summary = self.summary(&view, &stops, &Book::load(self.dir()));
+        let news = (summary, tag_of(self.complete_stops(&view.state)));
+        if known.replace(news) != Some(news)
+            && let Some(notify) = self
+                .server
+                .as_ref()
+                .and_then(|server| server.on_news.as_ref())
+        {
+            notify();
+        }
+        Some(summary)
+    }
+
+    /// Signs this server's address, unless the book has it under the current key.
+    pub(crate) fn announce(&self) -> Option<()> {
+        let url = self
+            .server
+            .as_ref()?
+            .url
+            .as_deref()
+            .filter(|url| transport::parse(url).is_ok())?;
+        let view = self.ledger.last_view()?;
+        let known = Book::load(self.dir())
+            .address_of(self.own_member(&view.state)?)
+            .cloned();
+        let is_current = |known: &Signed<Announcement>| {
+            // Another server of this member may have announced itself since; the two must not take turns.
+            let is_meant = known
+                .content()
+                .url
+                .as_ref()
+                .is_some_and(|known| known.as_str() == url)
+                || self.peers.has_announced.load(SeqCst);
+            is_meant && Announcement::is_valid(known, &view.state)
+        };
+        if !known.as_ref().is_some_and(is_current) {
+            let signed = self.sign_announcement(Some((url, known.as_ref())), &view.state)?;
+            Book::update(self.dir(), |book| book.learn(&signed, &view.state)).ok()?;
+        }
+        self.peers.has_announced.store(true, SeqCst);
+        Some(())
+    }
+
+    /// With an address, it is dated after the announcement that it replaces.
+    pub(super) fn sign_announcement(
+        &self,
+        address: Option<(&str, Option<&Signed<Announcement>>)>,
+        state: &State,
+    ) -> Option<Signed<Announcement>> {
+        let node = self
+            .own_member(state)
+            .or_else(|| Some(self.machine_keys(state).first()?.0))?;
+        let previous = address.and_then(|(_, known)| Some(known?.content().at.next()));
+        let url = address.map(|(url, _)| url.parse()).transpose().ok()?;
+        self.sign(
+            node,
+            state,
+            Announcement {
+                at: previous.map_or(self.now(), |at| at.max(self.now())),
+                ledger: state.ledger,
+                node,
+                url,
+            },
+        )
+    }
+
+    /// The book, with the elections that the ledger has.
+    pub(super) fn book(&self, view: &LedgerView) -> Book {
+        let book = Book::load(self.dir());
+        if book.is_outdated(&view.state) && Book::read_elections(self.dir(), view).is_ok() {
+            return Book::load(self.dir());
+        }
+        book
+    }
+
+    fn sign<T: StatementContent>(
+        &self,
+        member: NodeId,
+        state: &State,
+        content: T,
+    ) -> Option<Signed<T>> {
+        let keys = self.machine_keys(state);
+        let (_, key) = keys.iter().find(|(owner, _)| *owner == member)?;
+        key.sign(Statement::new(content).ok()?).ok()
+    }
+
+    /// The current member whose installation this is. A replica that also holds the host's key is the other member's.
+    pub(crate) fn own_member(&self, state: &State) -> Option<NodeId> {
+        let keys = self.machine_keys(state);
+        let present = keys
+            .iter()
+            .map(|(member, _)| *member)
+            .filter(|member| state.members.present(*member).is_some());
+        present.min_by_key(|member| (*member == state.host.node) != self.is_host())
+    }
+
+    /// Returns whether this installation is `member`'s.
+    pub(super) fn speaks_for(&self, member: NodeId, state: &State) -> bool {
+        member == state.host.node && self.is_host()
+            || self
+                .machine_keys(state)
+                .iter()
+                .any(|(owner, _)| *owner == member)
+    }
+
+    /// The machine keys that are here, with their members, including those who have left.
+    fn machine_keys(&self, state: &State) -> MachineKeys {
+        let mut cached = lock(&self.peers.keys);
+        let is_current = |(member, key): &(NodeId, SigningKey)| {
+            state
+                .members
+                .get(*member)
+                .and_then(|member| member.head_key())
+                == Some(key.public_key())
+        };
+        if let Some(keys) = cached
+            .as_ref()
+            .filter(|keys| !keys.is_empty() && keys.iter().all(is_current))
+        {
+            return Arc::clone(keys);
+        }
+        let stored = self.settings.keys.iter().flat_map(keyring::login_keys);
+        let owned = stored.filter_map(|key| {
+            let (member, _) = state
+                .members
+                .ever()
+                .find(|(_, member)| member.head_key() == Some(key.public_key()))?;
+            Some((member, key))
+        });
+        Arc::clone(cached.insert(Arc::new(owned.collect())))
+    }
+}

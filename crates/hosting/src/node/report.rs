@@ -1,0 +1,192 @@
+//! What an installation knows beyond its ledger, for `status`, pages and metrics.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+
+use super::gate::is_overdue;
+use super::{Node, NodeError};
+use crate::dropped::{self, describe, dropped_statements};
+use crate::installation::roster::Roster;
+use crate::outbox::{self, SentStatement};
+use crate::published::compare_published;
+use crate::stops::{Pool, StopProgress};
+use crate::{history, lock, place};
+use althing::authorization::{DroppedDecision, Role};
+use althing::side_files::{LAST_SHARED, REPLICAS};
+use althing::{Checkpoint, Command, Digest, Head, State};
+
+/// The statements and peers of an installation.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct NodeReport {
+    /// Signed statements that the ledger does not show, except evidence.
+    #[serde(skip)]
+    pub outbox: Vec<SentStatement>,
+    /// The host's last checkpoint.
+    #[serde(skip)]
+    pub checkpoint: Option<Checkpoint>,
+    /// Evidence that is not recorded yet.
+    pub kept_evidence: Vec<String>,
+    /// Statements that are being resent after a failover, or need a new signature.
+    pub dropped_statements: Vec<String>,
+    /// Freezes and revocations of which something is not recorded.
+    pub pending_stops: Vec<StopProgress>,
+    /// Whom a stop would reach without the host; `None` if that doesn't apply here.
+    pub reach: Option<Reach>,
+    /// The replicas that run an earlier version.
+    pub outdated_replicas: Vec<String>,
+    /// True on a host that holds back a deadline for its replicas.
+    pub awaits_replicas: bool,
+}
+
+/// The members other than the host that a stop signed here would reach if the host were down.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct Reach {
+    /// The names of those that it would reach.
+    pub reached: Vec<String>,
+    /// The names of the others.
+    pub not_reached: Vec<String>,
+    /// Why announced servers could not be asked.
+    pub problems: Vec<String>,
+}
+
+#[doc(hidden)]
+impl Node {
+    /// Reports on this installation. The reach is that of the last exchanges.
+    pub fn report(&self) -> Result<NodeReport, NodeError> {
+        let view = self
+            .ledger
+            .view()
+            .or_else(|error| self.ledger.last_view().ok_or(error))?;
+        let (state, now, dir) = (&view.state, self.ledger.now(), self.dir());
+        let sent = outbox::sent(dir).unwrap_or_default().into_iter();
+        let sent = sent.filter(|sent| !crate::fate::is_recorded(&sent.command, state));
+        let (evidence, outbox): (Vec<_>, _) =
+            sent.partition(|sent| matches!(sent.command, Command::Accuse(_)));
+        Ok(NodeReport {
+            outbox,
+            checkpoint: place::known_checkpoint(dir),
+            kept_evidence: evidence
+                .iter()
+                .map(|sent| describe(&sent.command, state))
+                .collect(),
+            dropped_statements: match dropped_statements(dir) {
+                Ok(all) => all.iter().map(|dropped| dropped.describe(state)).collect(),
+                Err(error) => vec![error.to_string()],
+            },
+            pending_stops: Pool::load(dir).unwrap_or_default().progress(state, now),
+            reach: self.reach(state),
+            outdated_replicas: Roster::load(dir).outdated(state),
+            awaits_replicas: self.is_host() && REPLICAS.exists(dir) && is_overdue(state, now),
+        })
+    }
+
+    /// What is true of the stop whose proposal has this hash; `None` if it stops nothing and no longer can.
+    #[must_use]
+    pub fn stop_progress(&self, proposal: &Digest) -> Option<StopProgress> {
+        let view = self
+            .ledger
+            .view()
+            .ok()
+            .or_else(|| self.ledger.last_view())?;
+        Pool::load(self.dir()).unwrap_or_default().progress_of(
+            proposal,
+            &view.state,
+            self.ledger.now(),
+        )
+    }
+
+    /// Stops enforcing a dropped or pending decision on this installation.
+    pub fn dismiss(&self, decision: &DroppedDecision) -> Result<(), NodeError> {
+        Pool::update(
+            self.dir(),
+            &self.ledger.view()?.state,
+            self.ledger.now(),
+            |pool| pool.dismiss(decision.proposal),
+        );
+        Ok(self.local().dismiss(decision)?)
+    }
+
+    /// Stops reporting the statements that need a new signature, and returns their number.
+    pub fn dismiss_lost(&self) -> Result<usize, NodeError> {
+        Ok(dropped::dismiss_lost(self.dir())?)
+    }
+
+    /// Compares this replica with the checkpoints that members publish at their domains.
+    pub fn compare_published(&self) -> Result<(), NodeError> {
+        if self.is_host() || self.options.is_offline {
+            return Ok(());
+        }
+        Ok(compare_published(
+            &self.replica().copy,
+            &self.ledger.view()?.state,
+        )?)
+    }
+
+    /// Returns whether `cursor` is an entry of the current history.
+    pub fn has_entry(&self, cursor: Head) -> Result<bool, NodeError> {
+        Ok(history::has_entry(
+            &*self.ledger.view()?,
+            &self.files(),
+            cursor,
+        ))
+    }
+
+    /// The last entry that the current history shares with the one that it replaced on this installation.
+    #[must_use]
+    pub fn last_shared_entry(&self) -> Option<u64> {
+        LAST_SHARED.load(self.dir()).ok()?
+    }
+}
+
+impl Node {
+    fn reach(&self, state: &State) -> Option<Reach> {
+        let host = state.host.node;
+        let is_shared = self.role() == Role::Replica || REPLICAS.exists(self.dir());
+        let own = self
+            .own_member(state)
+            .filter(|_| is_shared && !self.options.is_offline)?;
+        let (mut reached, mut problems) = (BTreeSet::from([own]), Vec::new());
+        if self.server.is_some() && !self.is_host() {
+            reached.extend(lock(&self.gate).roster.peers(state));
+        }
+        let (peers, answers) = (self.peer_list(false), lock(&self.peers.answers));
+        for peer in peers.iter().filter(|peer| peer.member != host) {
+            match answers.get(peer) {
+                Some(Ok(visitors)) => reached.extend(visitors.iter().chain([&peer.member])),
+                Some(Err(problem)) => {
+                    problems.push(format!("{}: {problem}", state.members.name_of(peer.member)))
+                }
+                None => {}
+            }
+        }
+        // A member's recent visit to another server counts for less than its own server's silence.
+        for (peer, _) in answers
+            .iter()
+            .filter(|(peer, answer)| answer.is_err() && peer.member != own)
+        {
+            if !answers
+                .iter()
+                .any(|(other, answer)| other.member == peer.member && answer.is_ok())
+            {
+                reached.remove(&peer.member);
+            }
+        }
+        let others = state.members.iter().filter(|(member, _)| *member != host);
+        let (reached, not_reached): (Vec<_>, Vec<_>) =
+            others.partition(|(member, _)| reached.contains(member));
+        let names = |members: Vec<(_, &althing::Member)>| {
+            members
+                .iter()
+                .map(|(_, member)| member.name.to_string())
+                .collect()
+        };
+        Some(Reach {
+            reached: names(reached),
+            not_reached: names(not_reached),
+            problems,
+        })
+    }
+}

@@ -1,0 +1,239 @@
+//! Catching up with the host, and a server's background duties.
+
+use std::time::Duration;
+
+use super::submit::BRIEF;
+use super::{Node, NodeError};
+use crate::candidacy::Candidacy;
+use crate::connection::Connection;
+use crate::error::CopyError;
+use crate::installation::admit::{Admission, Reason};
+use crate::installation::guards;
+use crate::installation::start::Phase;
+use crate::lock;
+use crate::place::{change_role, followed_host, is_same_url};
+use crate::replica::Replica;
+use crate::stops::Pool;
+use althing::authorization::Fault;
+use althing::keys::JournalError;
+use althing::ledger::LedgerView;
+use althing::ledger::signing::SignError;
+use althing::side_files::{ELECTION, PENDING_STOPS};
+use althing::storage::{EntryStore as _, FileStore, OpenOptions};
+
+/// The timeout of a side question, which must not hold up a step for long.
+const PROBE: Duration = Duration::from_secs(3);
+
+/// A sync that fetched and verified everything.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct SyncReport {
+    /// Why this member did not cosign, or could not deliver its statements.
+    pub warning: Option<CopyError>,
+    /// True if a failover replaced this replica's last entries. See [`dropped_statements`](crate::dropped_statements).
+    pub has_switched: bool,
+}
+
+/// How to sync.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct SyncOptions {
+    /// Give up on a silent host within two seconds.
+    pub is_brief: bool,
+    /// Ask every peer and former host, even if a background process already does.
+    pub asks_everyone: bool,
+}
+
+impl Node {
+    /// Fetches and verifies the host's new entries, delivers kept statements, and trades pending stops with the peers.
+    ///
+    /// # Errors
+    /// If the host can't be reached or shows something invalid. The node still answers, and knows what its peers do.
+    pub fn sync(&self) -> Result<SyncReport, NodeError> {
+        self.sync_with(SyncOptions::default())
+    }
+
+    /// As [`sync`](Self::sync).
+    #[doc(hidden)]
+    pub fn sync_with(&self, options: SyncOptions) -> Result<SyncReport, NodeError> {
+        if self.options.is_offline {
+            return Ok(SyncReport::default());
+        }
+        let sync_host = || match (self.is_host(), options.is_brief) {
+            (true, _) => Ok(SyncReport::default()),
+            (false, false) => self.sync_host(&mut lock(&self.follower)),
+            (false, true) => {
+                // A member that has signed for a candidate asks two servers.
+                let servers = 1 + u32::from(ELECTION.exists(self.dir()));
+                self.sync_host(&mut Replica::new(self.settings.within(BRIEF / servers)))
+            }
+        };
+        let followed = followed_host(self.dir()).ok();
+        let mut synced = self.in_parallel(sync_host, || {
+            if options.asks_everyone || !self.is_polled() {
+                self.gossip(options.asks_everyone);
+            }
+        });
+        let has_more_to_send = self.peers.take_received() && synced.is_ok();
+        if has_more_to_send || followed_host(self.dir()).ok() != followed {
+            let has_switched = synced.is_ok_and(|first| first.has_switched);
+            synced = sync_host().map(|last| SyncReport {
+                has_switched: has_switched || last.has_switched,
+                ..last
+            });
+        }
+        self.refresh_stops();
+        // The caller sees a rollback in its answers, or asks `pin` itself.
+        let _ = self.pin();
+        synced
+    }
+
+    fn sync_host(&self, replica: &mut Replica) -> Result<SyncReport, NodeError> {
+        Ok(self.with(replica, |replica| {
+            let warning = replica.sync(self.now())?.warning;
+            Ok(SyncReport {
+                warning,
+                has_switched: replica.copy.has_switched,
+            })
+        })?)
+    }
+
+    /// Judges the pending stops against the ledger as it is now.
+    pub(super) fn refresh_stops(&self) {
+        if let Some(view) = self
+            .ledger
+            .last_view()
+            .filter(|_| PENDING_STOPS.exists(self.dir()))
+        {
+            Pool::update(self.dir(), &view.state, self.ledger.now(), |_| {});
+        }
+    }
+
+    /// Does one round of background work. Returns why this member could not cosign or deliver, if the rest went well.
+    #[doc(hidden)]
+    pub fn step(&self) -> Result<Option<CopyError>, NodeError> {
+        let mut replica = lock(&self.follower);
+        if let Some(server) = &self.server {
+            lock(&self.gate)
+                .roster
+                .forget_silent(self.dir(), server.started_at, self.now());
+            if Candidacy::of(self.dir()).is_ok_and(|own| own.is_some()) {
+                let _changing = lock(&self.changing);
+                self.with(&mut replica, |replica| replica.settle_candidacy(self.now()))?;
+            }
+        }
+        let outcome = match (self.is_host(), &self.server) {
+            (true, Some(_)) => self.host_step(&mut replica).map(|()| None),
+            (true, None) => Ok(None),
+            (false, _) => self.replica_step(&mut replica),
+        };
+        self.refresh_stops();
+        outcome
+    }
+
+    fn replica_step(&self, replica: &mut Replica) -> Result<Option<CopyError>, NodeError> {
+        self.stop_hosting();
+        let warning = self.sync_host(replica)?.warning;
+        if self.ledger.view().is_err() && !matches!(warning, Some(CopyError::Silent(_))) {
+            // Another process replaced the files, and the host has just vouched for what they hold now.
+            self.ledger.begin_anew(self.dir())?;
+        }
+        replica.copy.prepare_writer();
+        self.resume_if_host(replica, &*self.ledger.view()?)?;
+        Ok(warning)
+    }
+
+    fn host_step(&self, replica: &mut Replica) -> Result<(), NodeError> {
+        // A sync that was under way during the takeover may have reported the old host.
+        replica.copy.local().clear(Fault::Unreachable);
+        let view = self.ledger.view()?;
+        if view.state.members.present(view.state.host.node).is_none() {
+            // It goes on recording, so that the others can still decide until they have failed over.
+            let _ = replica.copy.check_membership(&view);
+        } else {
+            self.check_key(replica, &view);
+        }
+        let admission = self.admission(&[])?;
+        if admission == Admission::Record {
+            self.record_kept(replica, self.phase(&view.state) == Phase::Running)?;
+        }
+        Candidacy::announce(self.dir(), |url| self.settings.within(PROBE).connect(url))?;
+        match admission {
+            Admission::Refuse(reason) if reason != Reason::Starting => {
+                Err(self.declined(reason, &view.state))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Warns while the host can't sign, as after its key was rotated on another machine. It goes on recording and
+    /// answering, because its own ledger is current.
+    fn check_key(&self, replica: &Replica, view: &LedgerView) {
+        let (state, local) = (&view.state, replica.copy.local());
+        let signer = lock(&self.heads)
+            .key
+            .as_ref()
+            .map(|key| key.head_signer(state).ok());
+        // A server that has neither a key nor replicas needs no key.
+        let needs_key = signer.is_some() || guards::has_replicas(self.dir());
+        if !needs_key || signer.flatten() == Some(state.host.node) || replica.has_host_key(state) {
+            local.clear(Fault::MissingKey);
+        } else if !local.has(Fault::MissingKey) {
+            local.report(Fault::MissingKey, &view.tree_head(), "");
+        }
+    }
+
+    /// Resumes hosting after the host fetched its ledger from a member. Having the host's key is not enough, since
+    /// the member's other machines may have it too: this process must be the one that answers at the host's address.
+    fn resume_if_host(&self, replica: &mut Replica, view: &LedgerView) -> Result<(), CopyError> {
+        let (Some(url), Some(instance)) = (&view.state.host.url, self.instance()) else {
+            return Ok(());
+        };
+        let follows_other = followed_host(self.dir())?
+            .is_some_and(|followed| !is_same_url(&followed, url.as_str()));
+        if !follows_other
+            || !replica.has_host_key(&view.state)
+            || self
+                .settings
+                .within(PROBE)
+                .connect(url.as_str())?
+                .instance()
+                .as_deref()
+                != Some(instance)
+        {
+            return Ok(());
+        }
+        match replica.check_can_host(self.now()) {
+            Err(CopyError::Sign(SignError::Journal(JournalError::Promised { .. }))) => Ok(()),
+            // If the journal knows a longer history, the gate waits for it.
+            _ => {
+                replica.stop_following()?;
+                guards::trust_clock(self.dir(), view.state.now)?;
+                Ok(change_role(self.dir(), None)?)
+            }
+        }
+    }
+
+    /// The server that this node follows.
+    pub(crate) fn connection(&self) -> Option<Connection> {
+        Some(lock(&self.follower).followed().ok()?.1)
+    }
+
+    /// Keeps the cache of a database up to date for as long as the ledger is open. A server's writer does that itself.
+    pub(crate) fn follow_database(&self) -> Result<(), NodeError> {
+        let Some(database) = self.database.clone().filter(|_| self.server.is_none()) else {
+            return Ok(());
+        };
+        let (dir, wait, mut cache) = (self.dir().to_owned(), self.settings.wait, None);
+        Ok(self.ledger.refresh_with(move || {
+            // Reopening would read the whole cache each time.
+            let mut store = cache.take();
+            store.take_if(|store: &mut FileStore| store.resume(wait).is_err());
+            cache = store.or_else(|| FileStore::open_with(&dir, OpenOptions::from(wait)).ok());
+            cache.as_mut().is_some_and(|store| {
+                let caught_up = store.catch_up(database.as_ref());
+                store.release();
+                caught_up.is_ok()
+            })
+        })?)
+    }
+}

@@ -1,0 +1,289 @@
+//! Stops without a host, and a host that comes back.
+
+use althing::testing::actions::{authorize, freeze, revoke};
+use althing::{Action, Command, Decision, ProposalStatus};
+use althing_hosting::{Node, dropped_statements, sent};
+
+use crate::world::{DAY, World, draft};
+
+/// `althing stop`. Returns whether the statements were recorded.
+fn stop(world: &World, member: usize, action: Action) -> bool {
+    world.wait(1);
+    let submitted = world.cli(member, |node| {
+        let _ = node.sync();
+        let now = node.signing_time()?;
+        let state = node.signing_state(now)?;
+        let mut key = world.key(member, &state);
+        let (_, commands) =
+            Node::sign_stop(&mut key, draft(action), Default::default(), &state, now)?;
+        node.submit(&commands)
+    });
+    submitted
+        .inspect_err(|error| assert!(error.is_kept(), "{error}"))
+        .is_ok()
+}
+
+fn signed(world: &World, voters: &[usize], action: Action) -> Vec<Command> {
+    world.approved(0, voters, action).unwrap()
+}
+
+fn statuses(world: &World, member: usize, action: &Action) -> Vec<ProposalStatus> {
+    let view = world.view(member);
+    let votes = view.state.proposals.iter();
+    votes
+        .filter(|vote| vote.content.action == *action)
+        .map(|vote| vote.status)
+        .collect()
+}
+
+/// Has a peer hand `statements` to member 2, and returns that member's answer about `x`.
+fn plant(world: &World, statements: &[Command]) -> &'static str {
+    *world.planted.lock().unwrap() = statements.to_vec();
+    world.gossip(2);
+    world.planted.lock().unwrap().clear();
+    world.answer(2, "x")
+}
+
+#[test]
+fn a_freeze_denies_without_the_host_and_is_recorded_when_it_returns() {
+    let world = World::with_addresses(4, 3);
+    world.stop(0);
+    assert!(!stop(&world, 1, freeze("x", 3)));
+    world.gossip(3);
+    assert_eq!(
+        [1, 2, 3].map(|member| world.answer(member, "x")),
+        ["granted"; 3]
+    );
+    assert!(!stop(&world, 2, freeze("x", 3)));
+    assert_eq!(
+        [1, 2, 3].map(|member| world.answer(member, "x")),
+        ["frozen", "frozen", "granted"]
+    );
+    world.gossip(3);
+    world.start(3);
+    assert_eq!(world.answer(3, "x"), "frozen");
+    assert_eq!(statuses(&world, 3, &freeze("x", 3)), []);
+
+    world.start(0);
+    world.settle();
+    world.settle();
+    for member in world.members() {
+        assert_eq!(
+            statuses(&world, member, &freeze("x", 3)),
+            [ProposalStatus::Passed]
+        );
+        assert_eq!(world.answer(member, "x"), "frozen");
+        assert_eq!(sent(world.dir(member)).unwrap(), []);
+        assert!(dropped_statements(world.dir(member)).unwrap().is_empty());
+    }
+    world.wait(3 * DAY);
+    world.settle();
+    assert_eq!(world.answer(3, "x"), "granted");
+}
+
+#[test]
+fn a_complete_stop_is_recorded_even_if_its_signers_are_gone() {
+    let world = World::new(4);
+    world.stop(0);
+    for member in [1, 2] {
+        stop(&world, member, freeze("x", 3));
+    }
+    for member in [1, 2] {
+        world.stop(member);
+    }
+    world.start(0);
+    world.settle();
+    world.settle();
+    assert_eq!(
+        statuses(&world, 3, &freeze("x", 3)),
+        [ProposalStatus::Passed]
+    );
+}
+
+#[test]
+fn split_identical_freezes_are_joined_by_the_next_command() {
+    let world = World::new(4);
+    world.stop(0);
+    for member in [1, 2] {
+        world.cut_off(member, true);
+        stop(&world, member, freeze("x", 3));
+    }
+    for member in [1, 2] {
+        world.cut_off(member, false);
+    }
+    world.settle();
+    assert_eq!(world.answer(3, "x"), "granted");
+    let sign = |member| {
+        let mut key = world.key(member, &world.view(member).state);
+        world
+            .cli(member, |node| node.sign_identical_stops(&mut key))
+            .unwrap()
+            .len()
+    };
+    // Member 3 has approved neither, and member 2 has nothing left to sign once one is complete.
+    assert_eq!([3, 1, 2].map(sign), [0, 1, 0]);
+    assert_eq!(
+        [1, 2, 3].map(|member| world.answer(member, "x")),
+        ["frozen"; 3]
+    );
+
+    world.start(0);
+    world.settle();
+    world.settle();
+    let recorded = statuses(&world, 0, &freeze("x", 3));
+    assert_eq!(
+        recorded
+            .iter()
+            .filter(|it| **it == ProposalStatus::Passed)
+            .count(),
+        1
+    );
+    assert_eq!(world.answer(0, "x"), "frozen");
+}
+
+#[test]
+fn a_ballot_kept_during_an_outage_counts_before_the_deadline() {
+    for action in [revoke("x"), authorize("y")] {
+        let world = World::new(3);
+        let proposal = world.proposal(0, 0, action.clone()).unwrap();
+        world.submit(0, &proposal).unwrap();
+        let ballot = |member| {
+            world
+                .ballot(member, member, &proposal, Decision::Approve)
+                .unwrap()
+        };
+        world.submit(0, &ballot(0)).unwrap();
+        world.settle();
+        world.stop(0);
+        assert!(world.submit(1, &ballot(1)).unwrap_err().is_kept());
+        world.wait(20 * DAY);
+        world.start(0);
+        for _ in 0..3 {
+            world.settle();
+        }
+        for member in world.members() {
+            assert_eq!(
+                statuses(&world, member, &action),
+                [ProposalStatus::Passed],
+                "{action:?}"
+            );
+            assert!(world.step(member).unwrap().is_none());
+        }
+        assert_eq!(sent(world.dir(1)).unwrap(), []);
+    }
+}
+
+#[test]
+fn a_restored_host_writes_nothing_by_itself() {
+    let world = World::new(3);
+    let proposal = world.proposal(0, 0, revoke("x")).unwrap();
+    world.submit(0, &proposal).unwrap();
+    world.settle();
+    world.wait(DAY - 3_600);
+    world.settle();
+    world.back_up(0);
+    let head = world.view(0).head;
+    for member in [1, 2] {
+        let ballot = world
+            .ballot(member, 0, &proposal, Decision::Approve)
+            .unwrap();
+        world.submit(0, &ballot).unwrap();
+    }
+    world.step(1).unwrap();
+    world.cut_off(1, true);
+    world.restore(0, true);
+    // In the backup, the vote is still open and runs out.
+    for _restart in 0..2 {
+        world.wait(2 * 3_600);
+        world.settle();
+        let refused = world.cli(0, Node::record_deadlines).unwrap_err();
+        assert_eq!(
+            (refused.code(), world.view(0).head),
+            ("host.starting", head)
+        );
+        world.start(0);
+    }
+    world.cut_off(1, false);
+    world.settle();
+    world.settle();
+    for member in world.members() {
+        assert_eq!(world.answer(member, "x"), "revoked");
+        assert_eq!(world.view(member).head, world.view(1).head);
+    }
+}
+
+#[test]
+fn a_forged_or_foreign_stop_from_a_peer_denies_nothing() {
+    let (world, other) = (World::new(3), World::new(4));
+    assert_ne!(world.view(0).state.ledger, other.view(0).state.ledger);
+    let genuine = signed(&world, &[0, 1], revoke("x"));
+    let foreign = signed(&other, &[0, 1, 2], revoke("x"));
+    let [proposal, first, Command::Vote(second)] = &genuine[..] else {
+        panic!("expected a proposal and two ballots")
+    };
+    let mut forged = second.clone();
+    forged.signature = crate::world::seeded_key(0)
+        .sign_message(&second.statement.message())
+        .unwrap();
+    world.stop(0);
+    assert_eq!(plant(&world, &foreign), "granted");
+    assert_eq!(
+        plant(&world, &[proposal.clone(), first.clone(), first.clone()]),
+        "granted"
+    );
+    assert_eq!(plant(&world, &[Command::Vote(forged)]), "granted");
+    assert_eq!(plant(&world, &genuine), "revoked");
+}
+
+#[test]
+fn a_replayed_stop_does_not_end_a_later_grant() {
+    for is_recorded in [true, false] {
+        let world = World::new(3);
+        let old = signed(&world, &[0, 1], revoke("x"));
+        if is_recorded {
+            world.node(0).unwrap().submit(&old).unwrap();
+        } else {
+            world.pass_at(0, &[0, 1], revoke("x"));
+        }
+        world.pass_at(0, &[0, 1], authorize("x"));
+        world.settle();
+        assert_eq!(plant(&world, &old), "granted");
+        world.settle();
+        assert_eq!(
+            [0, 1, 2].map(|member| world.answer(member, "x")),
+            ["granted"; 3]
+        );
+    }
+}
+
+#[test]
+fn a_grant_from_a_peer_allows_nothing() {
+    let world = World::new(3);
+    let grant = signed(&world, &[0, 1, 2], authorize("y"));
+    let before = world.answer(2, "y");
+    plant(&world, &grant);
+    world.settle();
+    assert_eq!(world.answer(2, "y"), before);
+    assert_eq!(statuses(&world, 0, &authorize("y")), []);
+}
+
+#[test]
+fn a_flood_of_stops_crowds_out_no_other_members() {
+    let world = World::new(3);
+    let genuine = signed(&world, &[0, 2], revoke("x"));
+    let flood = (0..40).flat_map(|number| signed(&world, &[1], revoke(&format!("m{number}"))));
+    let flood: Vec<_> = flood.collect();
+    world.stop(0);
+    assert_eq!(plant(&world, &genuine[..2]), "granted");
+    plant(&world, &flood);
+    let node = world.node(2).unwrap();
+    assert_eq!(
+        node.signing_state(world.clock(2))
+            .unwrap()
+            .proposals
+            .open()
+            .count(),
+        33
+    );
+    assert_eq!(plant(&world, &genuine[2..]), "revoked");
+}

@@ -1,0 +1,59 @@
+//! Formatting the group as of a [`Moment`].
+
+use crate::SettledState;
+use crate::answer::AnswerView;
+use althing::authorization::{Authorizer, LocalDenial, Question, Unavailable};
+use althing::ledger::Moment;
+
+/// The views of a [`Moment`].
+pub trait MomentViews {
+    /// The state for other views. Grants that this installation denies are shown as denied.
+    fn settled(&self) -> SettledState<'_>;
+
+    /// Answers an authorization question.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if the installation can't tell.
+    fn authorize(&self, question: Question<'_>) -> Result<AnswerView, Unavailable>;
+}
+
+impl MomentViews for Moment {
+    fn settled(&self) -> SettledState<'_> {
+        let state = SettledState::at_hand(&self.state, &self.current, self.at);
+        match self.authorizer() {
+            Some((authorizer, _)) => state.with_denials(authorizer),
+            None => state,
+        }
+    }
+
+    fn authorize(&self, question: Question<'_>) -> Result<AnswerView, Unavailable> {
+        match self.authorizer() {
+            Some((authorizer, at)) => {
+                let answer = authorizer.authorize_at(question, at)?;
+                Ok(AnswerView::check(authorizer, question, &answer))
+            }
+            None => Ok(AnswerView::historical(&self.settled(), question)),
+        }
+    }
+}
+
+impl SettledState<'_> {
+    /// Shows the grants that `authorizer` denies by a block or an unrecorded stop as denied.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_denials(mut self, authorizer: &Authorizer) -> Self {
+        if !(authorizer.blocks().is_empty()
+            && authorizer.pending().is_empty()
+            && authorizer.dropped().is_empty())
+        {
+            let denied = self
+                .grants
+                .iter()
+                .filter_map(|(id, _)| Some((id, authorizer.local_denial(id)?)));
+            self.denials = denied
+                .filter(|(_, (_, denial))| *denial != LocalDenial::Unconfirmed)
+                .collect();
+        }
+        self
+    }
+}

@@ -1,0 +1,113 @@
+//! The answer to a question without a kind, in which an agent may also act by delegation.
+
+use std::collections::BTreeMap;
+
+use super::Question;
+use crate::rules::State;
+use crate::rules::action::Action;
+use crate::rules::grants::{CheckReason, Grant, Grants, Verdict};
+use crate::rules::kind::GrantKind;
+use crate::rules::state::ProposalStatus;
+use crate::values::id::{GrantId, Subject};
+use crate::values::time::Timestamp;
+
+/// The entries and times at which agents were revoked as a whole.
+#[derive(Debug)]
+pub(super) struct RevokedAgents(BTreeMap<Subject, Vec<(u64, Timestamp)>>);
+
+impl RevokedAgents {
+    pub(super) fn of(state: &State) -> Self {
+        let mut revoked = BTreeMap::<_, Vec<_>>::new();
+        for vote in state
+            .proposals
+            .iter()
+            .filter(|vote| vote.status == ProposalStatus::Passed)
+        {
+            if let (Action::RevokeAgent(terms), Some(end)) = (&vote.content.action, &vote.ended)
+                && terms.grant_id.is_none()
+            {
+                revoked
+                    .entry(terms.subject.clone())
+                    .or_default()
+                    .push((end.entry, end.at));
+            }
+        }
+        Self(revoked)
+    }
+
+    pub(super) fn times(&self) -> impl Iterator<Item = Timestamp> {
+        self.0.values().flatten().map(|(_, at)| *at)
+    }
+
+    /// Returns whether the holder of this delegation, or of one above it, was revoked by `at` while holding it.
+    pub(super) fn ends(&self, id: GrantId, state: &State, at: Timestamp) -> bool {
+        lineage(&state.grants, id).any(|(id, grant)| {
+            let given = state
+                .proposals
+                .get(id)
+                .and_then(|vote| Some(vote.ended.as_ref()?.entry));
+            let mut revocations = self.0.get(&grant.terms.subject).into_iter().flatten();
+            grant.kind == GrantKind::Delegation
+                && revocations.any(|(entry, time)| given < Some(*entry) && *time <= at)
+        })
+    }
+}
+
+/// A grant, then the one that it was delegated from, up to the first.
+pub(super) fn lineage(grants: &Grants, id: GrantId) -> impl Iterator<Item = (GrantId, &Grant)> {
+    let found = |id| Some((id, grants.get(id)?));
+    std::iter::successors(found(id), move |(_, grant)| found(grant.parent?))
+}
+
+/// The group's verdict by the grants of one kind, less those that `objection` rules out.
+pub(super) fn verdict_unless<T>(
+    grants: &Grants,
+    kind: GrantKind,
+    question: Question<'_>,
+    at: Timestamp,
+    objection: impl Fn(GrantId) -> Option<(CheckReason, Option<T>)>,
+) -> (Verdict, Option<T>) {
+    let Question {
+        subject, context, ..
+    } = question;
+    let mut verdict = grants.check(kind, subject, context, at);
+    let allowing = verdict.grant.filter(|_| verdict.is_allowed());
+    let Some((reason, cause)) = allowing.and_then(&objection) else {
+        return (verdict, None);
+    };
+    // Another grant may be unaffected, such as a delegation from a different agent.
+    let is_live = |grant: &Grant| grant.granted_at <= at && grant.state(at) == CheckReason::Granted;
+    let other = (grants.of(kind, subject).iter().rev())
+        .filter(|id| grants.get(**id).is_some_and(is_live) && objection(**id).is_none())
+        .map(|id| grants.verdict(*id, context, at))
+        .find(Verdict::is_allowed);
+    (verdict.reason, verdict.fresh_within) = (reason, None);
+    verdict.obligations.clear();
+    other.map_or((verdict, cause), |other| (other, None))
+}
+
+impl Question<'_> {
+    /// The kinds of grant that can allow it. Of equal answers, the last one counts.
+    pub(super) fn kinds(self) -> impl Iterator<Item = GrantKind> + Clone {
+        let delegation = self.is_shared.then_some(GrantKind::Delegation);
+        delegation.into_iter().chain([self.kind])
+    }
+
+    /// What the recorded history alone says at `at`, and by which kind of grant. It authorizes nothing now.
+    #[must_use]
+    pub fn in_history(self, state: &State, at: Timestamp) -> (GrantKind, Verdict) {
+        let verdict = |kind| {
+            let is_revoked = |id| self.is_shared && RevokedAgents::of(state).ends(id, state, at);
+            let objection = |id| is_revoked(id).then_some((CheckReason::Revoked, None::<()>));
+            (
+                kind,
+                verdict_unless(&state.grants, kind, self, at, objection).0,
+            )
+        };
+        let best = self
+            .kinds()
+            .map(verdict)
+            .max_by_key(|(_, verdict)| (verdict.is_allowed(), verdict.reason));
+        best.unwrap_or_else(|| verdict(self.kind))
+    }
+}

@@ -1,0 +1,183 @@
+//! The files beside a ledger: their names, their versions and how they are loaded.
+//!
+//! This is shared between Althing's own crates and is not part of the stable API. Released names and bytes never
+//! change; `docs/compatibility.md` lists them.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+use crate::storage::files;
+
+/// The server that a replica follows. Its presence makes the directory a replica.
+pub const HOST: SideFile = SideFile::bare("host.json");
+/// A cluster node's settings. Its presence makes the directory a cluster node.
+pub const CLUSTER: SideFile = SideFile::bare("cluster.toml");
+/// The host's last checkpoint, with every signature that was seen.
+pub const CHECKPOINT: SideFile = SideFile::bare("checkpoint.txt");
+/// The last checkpoint that a majority cosigned.
+pub const SETTLED: SideFile = SideFile::bare("settled.txt");
+/// Signed statements that the ledger does not show yet.
+pub const OUTBOX: SideFile = SideFile::bare("outbox.json");
+/// The term in which the outbox was filled. It is separate because old versions reject unknown fields.
+pub const OUTBOX_TERM: SideFile = SideFile::versioned("outbox-term.json");
+/// When a reachable host was first offered each statement that it has not recorded.
+pub const OFFERED: SideFile = SideFile::versioned("offered.json");
+/// Statements that a failover dropped, or that need a new signature.
+pub const DROPPED: SideFile = SideFile::versioned("dropped-statements.json");
+/// Freezes, revocations and their ballots that the ledger does not show.
+pub const PENDING_STOPS: SideFile = SideFile::versioned("pending-stops.json");
+/// The other members' addresses, and the elections to deliver.
+pub const PEERS: SideFile = SideFile::versioned("peers.json");
+/// The replicas that this server has heard from.
+pub const REPLICAS: SideFile = SideFile::versioned("replicas.json");
+/// This member's own election.
+pub const CANDIDACY: SideFile = SideFile::bare("candidacy.json");
+/// The candidate that this member has signed for.
+pub const ELECTION: SideFile = SideFile::versioned("election.json");
+/// The election that the previous host has yet to acknowledge.
+pub const SUCCESSION: SideFile = SideFile::bare("succession.json");
+/// A cosigned history that the operator gave up.
+pub const DISCARDED: SideFile = SideFile::versioned("discarded.json");
+/// The last entry that the current history shares with the one that it replaced.
+pub const LAST_SHARED: SideFile = SideFile::versioned("last-shared.json");
+/// Proof that the host signed two histories.
+pub const EVIDENCE: SideFile = SideFile::bare("evidence.json");
+/// A replica's read token.
+pub const HOST_TOKEN: SideFile = SideFile::versioned("host-token.json");
+/// When the host's clock was last trusted. It exists once a member has replicated this host.
+pub const HOST_CLOCK: SideFile = SideFile::versioned("host-clock.json");
+/// The server's tokens.
+pub const TOKENS: SideFile = SideFile::bare("tokens.json");
+/// What each token is bound to.
+pub const TOKEN_BINDINGS: SideFile = SideFile::bare("token-bindings.json");
+/// Open invitations.
+pub const INVITATIONS: SideFile = SideFile::bare("invitations.json");
+/// The handover of hosting that is under way in browsers.
+pub const HANDOVER: SideFile = SideFile::bare("handover.json");
+/// A founding that is under way in browsers.
+pub const FOUNDERS: SideFile = SideFile::bare("founders.json");
+/// What the server knows of its members' passkeys.
+pub const PASSKEYS: SideFile = SideFile::bare("passkeys.json");
+/// Who had the server sign.
+pub const SIGNING_LOG: SideFile = SideFile::bare("signing-log.jsonl");
+/// What has been mailed.
+pub const MAIL: SideFile = SideFile::bare("mail.json");
+/// The webhook's cursor.
+pub const WEBHOOK: SideFile = SideFile::bare("webhook.json");
+/// The secret that signs webhook deliveries.
+pub const WEBHOOK_SECRET: SideFile = SideFile::bare("webhook-secret");
+/// Denied starts that are not recorded yet.
+pub const DENIED_STARTS: SideFile = SideFile::bare("denied-starts.v1.json");
+/// The report of a migration from the first release.
+pub const MIGRATION: SideFile = SideFile::bare("migration.json");
+/// Guards a read-modify-write of the replication files.
+pub const REPLICA_LOCK: SideFile = SideFile::bare("replica.lock");
+/// Guards the directory in which another history is assembled.
+pub const STAGING_LOCK: SideFile = SideFile::bare("next.lock");
+/// Held by the process that polls the peers for this directory.
+pub const PEERS_LOCK: SideFile = SideFile::bare("peers.lock");
+/// Held by a host's server once it may record deadlines.
+pub const HOSTING_LOCK: SideFile = SideFile::bare("hosting.lock");
+/// The start of the name of a history that was set aside; the term follows.
+pub const OLD_HISTORY: &str = "ledger-of-term-";
+
+const MAX_BYTES: u64 = 256 << 20;
+const MODE: u32 = 0o600;
+
+/// A file in the ledger directory.
+#[derive(Debug, Clone, Copy)]
+pub struct SideFile {
+    name: &'static str,
+    /// The version in the envelope around its JSON; `None` if it has no envelope.
+    version: Option<u32>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Envelope<T> {
+    version: u32,
+    content: T,
+}
+
+impl SideFile {
+    const fn bare(name: &'static str) -> Self {
+        Self {
+            name,
+            version: None,
+        }
+    }
+
+    const fn versioned(name: &'static str) -> Self {
+        Self {
+            name,
+            version: Some(1),
+        }
+    }
+
+    /// Its name.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        self.name
+    }
+
+    /// Its path in the ledger directory `dir`.
+    #[must_use]
+    pub fn path(self, dir: &Path) -> PathBuf {
+        dir.join(self.name)
+    }
+
+    /// Returns whether it exists.
+    #[must_use]
+    pub fn exists(self, dir: &Path) -> bool {
+        self.path(dir).exists()
+    }
+
+    /// Its text; `None` if it doesn't exist.
+    pub fn read(self, dir: &Path) -> io::Result<Option<String>> {
+        files::read_if_there(&self.path(dir), MAX_BYTES)
+    }
+
+    /// Replaces it atomically with `text`.
+    pub fn write(self, dir: &Path, text: &str) -> io::Result<()> {
+        files::replace(&self.path(dir), MODE, text.as_bytes())
+    }
+
+    /// Parses its JSON; `None` if it doesn't exist.
+    pub fn load<T: DeserializeOwned>(self, dir: &Path) -> io::Result<Option<T>> {
+        let Some(text) = self.read(dir)?.map(Zeroizing::new) else {
+            return Ok(None);
+        };
+        let invalid = |problem: &str| {
+            let message = format!("{}: {problem}", self.path(dir).display());
+            io::Error::new(io::ErrorKind::InvalidData, message)
+        };
+        // The parser's message could quote a secret.
+        let damaged = |_| invalid("the file is damaged; restore it from a backup or remove it");
+        let Some(version) = self.version else {
+            return serde_json::from_str(&text).map(Some).map_err(damaged);
+        };
+        let header: Envelope<IgnoredAny> = serde_json::from_str(&text).map_err(damaged)?;
+        if header.version != version {
+            return Err(invalid("a newer version wrote this file; upgrade Althing"));
+        }
+        let file: Envelope<T> = serde_json::from_str(&text).map_err(damaged)?;
+        Ok(Some(file.content))
+    }
+
+    /// Replaces it atomically with the JSON of `content`.
+    pub fn store(self, dir: &Path, content: &(impl Serialize + ?Sized)) -> io::Result<()> {
+        let text = match self.version {
+            Some(version) => serde_json::to_string(&Envelope { version, content })?,
+            None => serde_json::to_string(content)?,
+        };
+        self.write(dir, &Zeroizing::new(text))
+    }
+
+    /// Removes it, if it exists.
+    pub fn remove(self, dir: &Path) -> io::Result<()> {
+        files::remove_if_there(&self.path(dir))
+    }
+}

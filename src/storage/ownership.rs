@@ -1,0 +1,76 @@
+//! Who may change a ledger directory.
+//!
+//! A private file of another user would lock the service out. Root hands what it creates to the directory's owner.
+//! Nobody else can, and is refused.
+
+use std::fs;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::{MetadataExt as _, fchown};
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use rustix::process::geteuid;
+
+use super::layout::LOCK;
+
+/// How far below its ledger directory a file can be.
+const DEPTH: usize = 4;
+
+static PROTECTED: OnceLock<PathBuf> = OnceLock::new();
+
+/// Keeps this process from changing anything below `dir`, caches and locks included.
+#[doc(hidden)]
+pub fn forbid_writes(dir: &Path) {
+    PROTECTED.get_or_init(|| super::files::without_links(dir));
+}
+
+pub(super) fn check_not_protected(path: &Path) -> io::Result<()> {
+    let parent = || super::files::without_links(super::files::parent_of(path));
+    match PROTECTED.get() {
+        Some(dir) if parent().starts_with(dir) || super::files::without_links(path) == *dir => {
+            Err(io::Error::new(
+                io::ErrorKind::PermissionDenied,
+                "--offline changes no file in the ledger directory",
+            ))
+        }
+        _ => Ok(()),
+    }
+}
+
+pub(super) fn is_root() -> bool {
+    geteuid().is_root()
+}
+
+/// The user who writes the ledger in whose directory `path` lies.
+pub(super) fn of_ledger_around(path: &Path) -> Option<u32> {
+    let mut dirs = path.ancestors().skip(1).take(DEPTH);
+    dirs.find_map(|dir| Some(fs::symlink_metadata(dir.join(LOCK)).ok()?.uid()))
+}
+
+/// Refuses to create what the user of the surrounding ledger could not read.
+pub(super) fn check_readable_by_owner(path: &Path, mode: u32) -> io::Result<()> {
+    check_not_protected(path)?;
+    let is_private = mode & 0o004 == 0;
+    let owner = (is_private && !is_root()).then(|| of_ledger_around(path));
+    match owner.flatten() {
+        Some(owner) if owner != 0 && owner != geteuid().as_raw() => Err(io::Error::new(
+            io::ErrorKind::PermissionDenied,
+            format!(
+                "this ledger belongs to the user with id {owner}; run the command as that user"
+            ),
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// Gives what root has just created in `dir` to the owner of `dir`.
+pub(super) fn hand_over(created: &OwnedFd, dir: &OwnedFd) {
+    if is_root()
+        && let Ok(found) = rustix::fs::fstat(dir)
+        && found.st_uid != 0
+    {
+        // A file system that refuses this maps every user to one owner.
+        let _ = fchown(created, Some(found.st_uid), Some(found.st_gid));
+    }
+}
