@@ -17,7 +17,7 @@
 //! // Reads the history and checks every entry.
 //! let ledger = Ledger::open("governance")?;
 //!
-//! // Check before each run: a revocation counts from the next answer on, whoever recorded it.
+//! // Check before each run: a revocation counts from the next answer on, in any process.
 //! let model: Subject = "did:example:triage".parse()?;
 //! let context = Context::default();
 //! if ledger.check(GrantKind::Model, &model, &context)?.is_allowed() {

@@ -99,7 +99,8 @@ pub(super) fn overlooked(row: &Row<'_>, key: &str) -> Option<Overlooked> {
     let is_similar = |name: &str, value: &str| {
         is_fuzzy && (name.starts_with(&key) || name.ends_with(&key)) && read(value).is_some()
     };
-    let tests: [&dyn Fn(&str, &str) -> bool; 3] = [&is_named, &is_in_text, &is_similar];
+    type FieldTest<'a> = &'a dyn Fn(&str, &str) -> bool;
+    let tests: [FieldTest<'_>; 3] = [&is_named, &is_in_text, &is_similar];
     tests.into_iter().enumerate().find_map(|(rank, test)| {
         let path = paths::for_all_elements(&paths::search(&text, 6, MAX_ELEMENTS, test)?);
         let is_result = ["output", "result", "response"]

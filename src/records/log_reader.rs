@@ -38,11 +38,14 @@ pub(super) struct Judged {
     unavailable: Option<Unavailable>,
 }
 
+/// Everything that a call's verdict depends on, besides its time.
+type CallKey = ([Option<String>; 3], RowValues, Marks, RecordKind);
+
 /// Judges the calls of one submission.
 pub(super) struct Judge<'a> {
     options: &'a LogOptions,
     authorizer: &'a Authorizer,
-    answers: RecentAnswers<([Option<String>; 3], RowValues, Marks, RecordKind), Judged>,
+    answers: RecentAnswers<CallKey, Judged>,
 }
 
 impl<'a> Judge<'a> {

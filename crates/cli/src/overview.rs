@@ -40,7 +40,7 @@ Examples:
   althing vote triage approve --as bea
   althing check triage --kind model --context environment=prod
 
-  # Renew it, or stop it for good. Each is another vote.
+  # Renew it, or revoke it. Each is another vote.
   althing propose renew triage --approve --as ada
   althing propose revoke-model triage --title 'Unsafe' --approve --as ada
 

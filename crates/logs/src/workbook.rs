@@ -10,6 +10,9 @@ use crate::body::append_limited;
 use crate::text::{Text, refuse_binary, repair, without_bom};
 use crate::{LogError, Result};
 
+/// A row's number and cells.
+type Row = (u64, Vec<String>);
+
 const MAX_UNPACKED_BYTES: u64 = 64 << 20;
 const MAX_CELLS: usize = 1_000_000;
 
@@ -45,7 +48,7 @@ impl Workbook {
 
     /// Each sheet's name and the rows that have content, with their numbers from 1. Rows may differ in length.
     #[must_use]
-    pub fn into_sheets(self) -> Vec<(String, Vec<(u64, Vec<String>)>)> {
+    pub fn into_sheets(self) -> Vec<(String, Vec<Row>)> {
         self.sheets
     }
 }

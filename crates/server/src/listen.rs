@@ -99,7 +99,7 @@ impl Listener {
         besides.spawn(health::alert(Arc::clone(&service), mail.clone()));
         besides.spawn(following::approve_identical_stops(Arc::clone(&service)));
         besides.spawn(records::anchor_monthly(Arc::clone(&service)));
-        // Whoever asks first need not wait until all records are counted.
+        // The first request need not wait until all records are counted.
         let counting = Arc::clone(&service);
         besides.spawn_blocking(move || drop(counting.uses()));
         if let Some(webhook) = webhook {

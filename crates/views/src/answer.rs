@@ -101,7 +101,7 @@ const fn explain(denial: LocalDenial, reason: CheckReason) -> &'static str {
             "enough members have signed a freeze, which is not recorded yet"
         }
         (LocalDenial::Pending, _) => {
-            "enough members have signed its revocation, which is not recorded yet"
+            "enough members have signed a revocation that ends its grant, which is not recorded yet"
         }
         (LocalDenial::Dropped, CheckReason::Frozen) => {
             "the group froze it, and a failover dropped that decision from the history"

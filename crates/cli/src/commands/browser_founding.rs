@@ -1,4 +1,4 @@
-//! `althing init --invite`: founders who have only a browser. Whoever runs the server gets no vote.
+//! `althing init --invite`: founders who have only a browser. The person who runs the server gets no vote.
 
 use std::collections::BTreeSet;
 

@@ -110,8 +110,11 @@ pub(super) fn run(node: Weak<Node>, is_stopped: impl Fn() -> bool) {
     }
 }
 
+/// A file's inode and change time.
+type FileStamp = (u64, i64, i64);
+
 /// Changes whenever the summary or the list of peers may have.
-fn stamp(node: &Node) -> (Option<Head>, [Option<(u64, i64, i64)>; 3]) {
+fn stamp(node: &Node) -> (Option<Head>, [Option<FileStamp>; 3]) {
     let of = |file: althing::side_files::SideFile| {
         let found = file.path(node.dir()).metadata().ok()?;
         Some((found.ino(), found.ctime(), found.ctime_nsec()))
@@ -258,7 +261,7 @@ fn spawn(
     work: impl FnOnce(&Weak<Node>) -> Option<Event> + Send + 'static,
 ) -> bool {
     let (node, events) = (node.clone(), events.clone());
-    let run = move || drop(work(&node).map(|event| events.send(event)));
+    let run = move || work(&node).and_then(|event| events.send(event).ok());
     thread::Builder::new()
         .name("peer".into())
         .spawn(run)

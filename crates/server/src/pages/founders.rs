@@ -57,7 +57,7 @@ async fn page(State(desk): Desk, Path(secret): Path<String>) -> Result<Response,
                 p.lead { "You are invited to found this group, as " strong { (parts::said(shown(seat))) } "." }
                 (account::key_choice())
             } @else {
-                // Showing the code to whoever has the link would have the real founder vouch for whoever came first.
+                // Showing the code to anyone with the link would have the real founder vouch for the first visitor.
                 div.not-mine {
                     p.notice.open { "This invitation has already been used. If that was not you, tell the other founders not to sign." }
                     p { button #founder-passkey type="button" { "Continue with my passkey" } }

@@ -128,7 +128,7 @@ pub(super) async fn sign(asker: Asker, body: RequestBody) -> Answer {
             .submit(vec![Command::ChangeHost(Box::new(election))])
             .await?
         {
-            recorded.map_err(HttpError::from)?;
+            recorded?;
         }
         let view = service.view().await?;
         block_in_place(|| Handover::of(service, &view)?.finish())?;

@@ -134,7 +134,8 @@ fn rows_are_split_filtered_and_judged_under_the_subject_that_they_name() {
     let (models, tools) = (&[RUN[0], RUN[2]][..], &[RUN[1], RUN[3]][..]);
     let (predict, act) = ("prediction --subject small", "action --subject booker");
     let expired = json!({"custom_id": "1", "response": null, "error": {"code": "batch_expired"}});
-    let cases: [(&str, Vec<Value>, Result<&[&str], &str>); 15] = [
+    type Expected<'a> = Result<&'a [&'a str], &'a str>;
+    let cases: [(&str, Vec<Value>, Expected<'_>); 15] = [
         (
             predict,
             vec![json!({"model": "other"}), json!({"model": "large"})],
