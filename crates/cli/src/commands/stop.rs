@@ -65,7 +65,7 @@ impl CommandReport for StopOutcome {
         }
         if !self.not_reached.is_empty() {
             text += &format!(
-                "It may not have reached {} yet.\n",
+                "It may not have reached {} yet. Keep `althing serve` running here, or repeat this command.\n",
                 escaped(&self.not_reached.join(", "))
             );
         }
@@ -219,10 +219,12 @@ fn outcome(
         _ => "Not stopped: the vote has ended. Run this command again.".to_owned(),
     };
     let is_unrecorded = !report.pending_stops.is_empty() && !left.is_empty();
+    // What a command records on the host stays there if neither the host's server nor a peer is up.
+    let is_host = session.node()?.is_host();
     Ok(StopOutcome {
         not_reached: report
             .reach
-            .filter(|_| is_unrecorded)
+            .filter(|reach| is_unrecorded || is_host && !reach.problems.is_empty())
             .map(|reach| reach.not_reached)
             .unwrap_or_default(),
         subject,

@@ -7,7 +7,6 @@ use serde_json::json;
 use tokio::task::block_in_place;
 
 use super::{Content, PageContent, PageSource, account, key_login, members};
-use crate::error::HttpError;
 use crate::group::Answer;
 use crate::handover::{Handover, Round};
 use crate::parameters::{Parameters, RequestBody};
