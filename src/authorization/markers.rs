@@ -160,10 +160,9 @@ impl Marker {
             Err(error) => return Err(error),
         }
         forget_unsaved(dir, &name);
-        if self.note(dir) != *note
-            && files::replace(&path, MODE, &serde_json::to_vec(note)?).is_err()
-        {
-            let _ = files::remove(&dir.join(name + ".tmp"));
+        if self.note(dir) != *note {
+            // The name alone counts, so that a full disk loses only the note.
+            let _ = files::replace(&path, MODE, &serde_json::to_vec(note)?);
         }
         Ok(())
     }

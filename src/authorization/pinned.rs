@@ -7,10 +7,8 @@
 //! paths/<SHA-256 of the ledger directory's path>.json
 //! ```
 
-use std::fs::DirBuilder;
 use std::io::{self, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -239,10 +237,7 @@ fn load(file: &Path) -> Result<Option<PinnedHead>, HeadError> {
     reason = "concurrent writers need distinct temporary names"
 )]
 fn store(file: &Path, head: &PinnedHead) -> io::Result<()> {
-    DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(files::parent_of(file))?;
+    files::create_private_dirs(files::parent_of(file))?;
     let text = serde_json::to_string(head)? + "\n";
     let temporary = file.with_extension(format!("{}.tmp", uuid::Uuid::new_v4()));
     let written = files::create_new(&temporary, 0o600)?.write_all(text.as_bytes());

@@ -1,8 +1,8 @@
 //! Files and directories that nobody but their owner may read or change.
 
-use std::fs::{self, DirBuilder, File, Metadata};
+use std::fs::{self, File, Metadata};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{StatVfsMountFlags, statvfs};
@@ -59,11 +59,7 @@ pub(crate) fn check_dir(path: &Path) -> Result<(), PrivateFileError> {
 /// Creates a private directory where it is missing, durably.
 pub(crate) fn ensure_dir(path: &Path) -> Result<(), PrivateFileError> {
     if !fs::exists(path).map_err(io_error(path))? {
-        DirBuilder::new()
-            .recursive(true)
-            .mode(DIR_MODE)
-            .create(path)
-            .map_err(io_error(path))?;
+        files::create_private_dirs(path).map_err(io_error(path))?;
         sync_parent(path)?;
     }
     check_dir(path)

@@ -7,10 +7,10 @@
 
 use std::borrow::Cow;
 use std::ffi::OsStr;
-use std::fs::{self, File, FileType, Metadata};
+use std::fs::{self, File, FileType, Metadata, TryLockError};
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::FileTypeExt as _;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, RawMode, mkdirat, openat, renameat, unlinkat};
@@ -23,6 +23,9 @@ pub const MAX_NAMES: usize = 100_000;
 
 /// The longest file that is opened, 4 TiB: the lengths of [`MAX_NAMES`] files add up without overflow.
 const MAX_BYTES: u64 = 1 << 42;
+
+/// The most attempts to find a temporary name that no other writer is using.
+const MAX_WRITERS: usize = 1_000;
 
 /// Something else stands where this program puts its files.
 #[derive(Debug, thiserror::Error)]
@@ -268,8 +271,25 @@ pub fn create_dir(path: &Path, mode: u32) -> io::Result<()> {
     let (dir, name) = place(path)?;
     ownership::check_readable_by_owner(path, mode)?;
     mkdirat(&dir, name, permissions(mode))?;
-    if ownership::is_root() && ownership::of_ledger_around(path).is_some() {
+    if ownership::is_root() && ownership::belongs_to_a_service(path) {
         ownership::hand_over(&open_dir(path)?, &dir);
+    }
+    Ok(())
+}
+
+/// Makes a private directory, and those above it that are missing.
+#[doc(hidden)]
+pub fn create_private_dirs(path: &Path) -> io::Result<()> {
+    let path = without_links(path);
+    let missing: Vec<_> = path
+        .ancestors()
+        .take_while(|dir| !dir.exists() && dir.file_name().is_some())
+        .collect();
+    for dir in missing.into_iter().rev() {
+        match create_dir(dir, 0o700) {
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
+            _ => {}
+        }
     }
     Ok(())
 }
@@ -284,21 +304,50 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     Ok(renameat(from_dir, from, to_dir, to)?)
 }
 
-/// Replaces a file's content atomically and durably.
+/// Replaces a file's content atomically and durably. Of several writers at once, the last wins.
 ///
 /// # Errors
 /// If it can't be written. The old content then remains.
 pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
-    let mut new = path.to_owned().into_os_string();
-    new.push(".tmp");
-    let new = PathBuf::from(new);
-    // Left by a crash.
-    remove_if_there(&new)?;
-    let mut file = create_new(&new, mode)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    rename(&new, path)?;
+    let (new, mut file) = create_temporary(path, mode)?;
+    file.write_all(content)
+        .and_then(|()| file.sync_all())
+        .and_then(|()| rename(&new, path))
+        .inspect_err(|_| drop(remove(&new)))?;
     sync_dir(parent_of(path))
+}
+
+/// Creates a file beside `path`, locked so that other writers can tell it from one that a crash left. The names are
+/// not random, because a leftover may hold secrets and the next writer has to find it.
+fn create_temporary(path: &Path, mode: u32) -> io::Result<(PathBuf, File)> {
+    let mut taken = 0;
+    for _ in 0..MAX_WRITERS {
+        let mut name = path.to_owned().into_os_string();
+        if taken > 0 {
+            name.push(format!(".{taken}"));
+        }
+        name.push(".tmp");
+        let name = PathBuf::from(name);
+        match create_new(&name, mode) {
+            Ok(file) if holds(&file, &name) => return Ok((name, file)),
+            Ok(_) => {}
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
+            Err(_) => match open(&name) {
+                Ok(other) if !holds(&other, &name) => taken += 1,
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                _leftover => remove_if_there(&name)?,
+            },
+        }
+    }
+    let message = format!("too many processes are writing {}", path.display());
+    Err(io::Error::new(io::ErrorKind::WouldBlock, message))
+}
+
+/// Locks `file`, and returns whether nobody else had it and `path` still names it.
+fn holds(file: &File, path: &Path) -> bool {
+    let identity = |found: Metadata| (found.dev(), found.ino());
+    !matches!(file.try_lock(), Err(TryLockError::WouldBlock))
+        && fs::symlink_metadata(path).ok().map(identity) == file.metadata().ok().map(identity)
 }
 
 /// Removes a file, or a link without its target.
@@ -338,6 +387,25 @@ mod tests {
     use std::process::Command;
 
     use super::*;
+
+    #[test]
+    fn simultaneous_writers_all_succeed_and_readers_see_whole_files() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = &dir.path().join("host.json");
+        fs::write(dir.path().join("host.json.tmp"), "left by a crash").unwrap();
+        std::thread::scope(|scope| {
+            for byte in 0..4 {
+                scope.spawn(move || {
+                    for _ in 0..25 {
+                        replace(path, 0o600, &[byte; 4_096]).unwrap();
+                        let found = fs::read(path).unwrap();
+                        assert_eq!(found, [found[0]; 4_096]);
+                    }
+                });
+            }
+        });
+        assert_eq!(list(dir.path()).unwrap(), ["host.json"]);
+    }
 
     #[test]
     fn only_a_regular_file_is_opened() {

@@ -48,6 +48,12 @@ pub(super) fn of_ledger_around(path: &Path) -> Option<u32> {
     dirs.find_map(|dir| Some(fs::symlink_metadata(dir.join(LOCK)).ok()?.uid()))
 }
 
+/// Returns whether `path` lies in a ledger, or in a private directory such as the state directory.
+pub(super) fn belongs_to_a_service(path: &Path) -> bool {
+    let parent = fs::metadata(super::files::parent_of(path));
+    of_ledger_around(path).is_some() || parent.is_ok_and(|parent| parent.mode() & 0o077 == 0)
+}
+
 /// Refuses to create what the user of the surrounding ledger could not read.
 pub(super) fn check_readable_by_owner(path: &Path, mode: u32) -> io::Result<()> {
     check_not_protected(path)?;

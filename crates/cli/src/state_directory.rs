@@ -1,8 +1,7 @@
 //! The user's state directory: pinned heads, and the last entry that `althing status` showed.
 
-use std::fs::{self, DirBuilder};
+use std::fs;
 use std::io;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use super::error::CliError;
@@ -86,10 +85,7 @@ impl StateDirectory {
     /// Notes what `althing status` showed. If that fails, the next one shows it again.
     pub fn note_look(&self, read: &PinnedHead) {
         let write = |file: PathBuf| {
-            DirBuilder::new()
-                .recursive(true)
-                .mode(0o700)
-                .create(files::parent_of(&file))?;
+            files::create_private_dirs(files::parent_of(&file))?;
             files::replace(&file, 0o600, &serde_json::to_vec(read)?)
         };
         let _ = self.look_file(read.ledger).map(write);
