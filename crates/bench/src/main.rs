@@ -12,7 +12,9 @@ mod builds;
 mod clients;
 mod enforcement;
 mod growth;
+mod idle;
 mod inventory;
+mod members;
 mod pages;
 mod program;
 mod records;
@@ -43,8 +45,8 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --profile dist -p althing-bench [-- PART]
 
-PART is ledgers, growth, cedar, summaries, votes, enforcement, clients, replicas, inventory, pages, formats, records
-or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
+PART is ledgers, growth, cedar, summaries, votes, enforcement, clients, replicas, stops, idle, inventory, pages,
+formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
 Needs openssl, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
 /// Number of members, each of whom votes once on each proposal.
@@ -88,6 +90,8 @@ fn run() -> Outcome {
         ("enforcement", enforcement::measure),
         ("clients", clients::record),
         ("replicas", replicas::revoke),
+        ("stops", replicas::revoke_without_host),
+        ("idle", idle::traffic),
         ("pages", pages::show),
         ("inventory", inventory::show),
         ("formats", records::formats),

@@ -1,0 +1,88 @@
+//! What peers send each other while nothing happens.
+//!
+//! Every member serves and announces an address. One announces that of a proxy, which counts the HTTP bytes in both
+//! directions.
+
+use std::io::{self, Read as _, Write as _};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::thread;
+use std::time::Duration;
+
+use crate::members::{Server, free_address, group};
+use crate::{Outcome, new_dir};
+
+/// The time for which the limit of 1 kB for each peer is stated.
+const PERIOD: Duration = Duration::from_secs(30);
+const PERIODS: u32 = 3;
+
+static BYTES: AtomicUsize = AtomicUsize::new(0);
+static CONNECTIONS: AtomicUsize = AtomicUsize::new(0);
+
+/// Measures a group of the usual size, and one ten times as large.
+pub fn traffic() -> Outcome {
+    [10, 100].into_iter().try_for_each(measure)
+}
+
+fn measure(members: usize) -> Outcome {
+    let root = new_dir()?;
+    let dir = |member: usize| root.path().join(member.to_string());
+    drop(group(members).writer_in(&dir(0)));
+    let start = |member, host| {
+        let address = free_address();
+        let url = if member == 1 {
+            proxy(address)?
+        } else {
+            address
+        };
+        Server::start(member, &dir(member), host, (address, Some(url)))
+    };
+    let host = start(0, None)?;
+    let replicas = (1..members).map(|member| start(member, Some(&host)));
+    let _replicas = replicas.collect::<Outcome<Vec<_>>>()?;
+    // Addresses are still spreading at first.
+    thread::sleep(PERIOD);
+    BYTES.store(0, Relaxed);
+    thread::sleep(PERIOD * PERIODS);
+    let (peers, connections) = (members - 1, CONNECTIONS.load(Relaxed));
+    if connections < peers {
+        return Err(format!("only {connections} of {peers} peers are polling").into());
+    }
+    let bytes = BYTES.load(Relaxed) as f64 / peers as f64 / f64::from(PERIODS);
+    println!(
+        "| idle traffic of each of {peers} peers, on {connections} connections | the limit of 1 kB in 30 s | {:.2} × |",
+        bytes / 1_000.0
+    );
+    Ok(())
+}
+
+/// Starts a proxy for `server`, and returns its address.
+fn proxy(server: SocketAddr) -> io::Result<SocketAddr> {
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    let address = listener.local_addr()?;
+    thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            thread::spawn(move || {
+                let server = TcpStream::connect(server).ok()?;
+                CONNECTIONS.fetch_add(1, Relaxed);
+                thread::scope(|scope| {
+                    scope.spawn(|| relay(&client, &server));
+                    relay(&server, &client);
+                });
+                Some(CONNECTIONS.fetch_sub(1, Relaxed))
+            });
+        }
+    });
+    Ok(address)
+}
+
+fn relay(mut from: &TcpStream, mut to: &TcpStream) {
+    let mut buffer = [0; 16_384];
+    while let Ok(read @ 1..) = from.read(&mut buffer)
+        && to.write_all(&buffer[..read]).is_ok()
+    {
+        BYTES.fetch_add(read, Relaxed);
+    }
+    // The other direction ends too.
+    let _ = to.shutdown(Shutdown::Both);
+}
