@@ -124,7 +124,9 @@ impl SubjectName {
     /// [`NameError`] if a bare name has neither a grant of this kind nor an open proposal for one.
     pub fn existing(&self, state: &State, kind: GrantKind) -> Result<Subject, NameError> {
         let subject = self.subject(kind);
-        if self.is_bare() && !is_granted_or_proposed(state, kind, &subject) {
+        let is_delegate = kind == GrantKind::Agent
+            && is_granted_or_proposed(state, GrantKind::Delegation, &subject);
+        if self.is_bare() && !is_delegate && !is_granted_or_proposed(state, kind, &subject) {
             return Err(self.unknown(state, kind, kind.name()));
         }
         Ok(subject)

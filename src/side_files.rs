@@ -6,7 +6,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
@@ -55,13 +55,13 @@ pub const TOKENS: SideFile = SideFile::bare("tokens.json");
 /// What each token is bound to.
 pub const TOKEN_BINDINGS: SideFile = SideFile::bare("token-bindings.json");
 /// Open invitations.
-pub const INVITATIONS: SideFile = SideFile::bare("invitations.json");
+pub const INVITATIONS: SideFile = SideFile::flat("invitations.json");
 /// The handover of hosting that is under way in browsers.
-pub const HANDOVER: SideFile = SideFile::bare("handover.json");
+pub const HANDOVER: SideFile = SideFile::flat("handover.json");
 /// A founding that is under way in browsers.
-pub const FOUNDERS: SideFile = SideFile::bare("founders.json");
+pub const FOUNDERS: SideFile = SideFile::flat("founders.json");
 /// What the server knows of its members' passkeys.
-pub const PASSKEYS: SideFile = SideFile::bare("passkeys.json");
+pub const PASSKEYS: SideFile = SideFile::flat("passkeys.json");
 /// Who had the server sign.
 pub const SIGNING_LOG: SideFile = SideFile::bare("signing-log.jsonl");
 /// What has been mailed.
@@ -85,6 +85,7 @@ pub const HOSTING_LOCK: SideFile = SideFile::bare("hosting.lock");
 /// The start of the name of a history that was set aside; the term follows.
 pub const OLD_HISTORY: &str = "ledger-of-term-";
 
+const VERSION: u32 = 1;
 const MAX_BYTES: u64 = 256 << 20;
 const MODE: u32 = 0o600;
 
@@ -92,8 +93,18 @@ const MODE: u32 = 0o600;
 #[derive(Debug, Clone, Copy)]
 pub struct SideFile {
     name: &'static str,
-    /// The version in the envelope around its JSON; `None` if it has no envelope.
-    version: Option<u32>,
+    layout: Layout,
+}
+
+/// Where a file states its version.
+#[derive(Debug, Clone, Copy)]
+enum Layout {
+    /// Nowhere, or in a way that its reader knows.
+    Bare,
+    /// In an [`Envelope`].
+    Enveloped,
+    /// Beside its other fields.
+    Flat,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -102,19 +113,32 @@ struct Envelope<T> {
     content: T,
 }
 
+#[derive(Serialize)]
+struct Flat<T> {
+    version: u32,
+    #[serde(flatten)]
+    content: T,
+}
+
+#[derive(Deserialize)]
+struct Header {
+    version: u32,
+}
+
 impl SideFile {
     const fn bare(name: &'static str) -> Self {
-        Self {
-            name,
-            version: None,
-        }
+        let layout = Layout::Bare;
+        Self { name, layout }
     }
 
     const fn versioned(name: &'static str) -> Self {
-        Self {
-            name,
-            version: Some(1),
-        }
+        let layout = Layout::Enveloped;
+        Self { name, layout }
+    }
+
+    const fn flat(name: &'static str) -> Self {
+        let layout = Layout::Flat;
+        Self { name, layout }
     }
 
     /// Its name.
@@ -156,22 +180,29 @@ impl SideFile {
         };
         // The parser's message could quote a secret.
         let damaged = |_| invalid("the file is damaged; restore it from a backup or remove it");
-        let Some(version) = self.version else {
-            return serde_json::from_str(&text).map(Some).map_err(damaged);
-        };
-        let header: Envelope<IgnoredAny> = serde_json::from_str(&text).map_err(damaged)?;
-        if header.version != version {
+        // The version comes first, because a later one may have another shape.
+        if !matches!(self.layout, Layout::Bare)
+            && serde_json::from_str::<Header>(&text)
+                .map_err(damaged)?
+                .version
+                != VERSION
+        {
             return Err(invalid("a newer version wrote this file; upgrade Althing"));
         }
-        let file: Envelope<T> = serde_json::from_str(&text).map_err(damaged)?;
-        Ok(Some(file.content))
+        let content = match self.layout {
+            Layout::Enveloped => serde_json::from_str(&text).map(|file: Envelope<T>| file.content),
+            Layout::Bare | Layout::Flat => serde_json::from_str(&text),
+        };
+        content.map(Some).map_err(damaged)
     }
 
     /// Replaces it atomically with the JSON of `content`.
     pub fn store(self, dir: &Path, content: &(impl Serialize + ?Sized)) -> io::Result<()> {
-        let text = match self.version {
-            Some(version) => serde_json::to_string(&Envelope { version, content })?,
-            None => serde_json::to_string(content)?,
+        let version = VERSION;
+        let text = match self.layout {
+            Layout::Bare => serde_json::to_string(content)?,
+            Layout::Enveloped => serde_json::to_string(&Envelope { version, content })?,
+            Layout::Flat => serde_json::to_string(&Flat { version, content })?,
         };
         self.write(dir, &Zeroizing::new(text))
     }

@@ -12,11 +12,13 @@ use crate::values::id::{GrantId, Subject};
 use crate::values::time::Timestamp;
 
 /// The entries and times at which agents were revoked as a whole.
-#[derive(Debug)]
-pub(super) struct RevokedAgents(BTreeMap<Subject, Vec<(u64, Timestamp)>>);
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct RevokedAgents(BTreeMap<Subject, Vec<(u64, Timestamp)>>);
 
 impl RevokedAgents {
-    pub(super) fn of(state: &State) -> Self {
+    #[must_use]
+    pub fn of(state: &State) -> Self {
         let mut revoked = BTreeMap::<_, Vec<_>>::new();
         for vote in state
             .proposals
@@ -39,16 +41,15 @@ impl RevokedAgents {
         self.0.values().flatten().map(|(_, at)| *at)
     }
 
-    /// Returns whether the holder of this delegation, or of one above it, was revoked by `at` while holding it.
-    pub(super) fn ends(&self, id: GrantId, state: &State, at: Timestamp) -> bool {
+    /// Returns whether the holder of this delegation, or of one above it, was revoked by `at`, after the vote on
+    /// that delegation had opened. As between grants of one kind (CON-15), the later proposal wins.
+    #[must_use]
+    pub fn ends(&self, id: GrantId, state: &State, at: Timestamp) -> bool {
         lineage(&state.grants, id).any(|(id, grant)| {
-            let given = state
-                .proposals
-                .get(id)
-                .and_then(|vote| Some(vote.ended.as_ref()?.entry));
+            let opened = state.proposals.get(id).map(|vote| vote.entry);
             let mut revocations = self.0.get(&grant.terms.subject).into_iter().flatten();
             grant.kind == GrantKind::Delegation
-                && revocations.any(|(entry, time)| given < Some(*entry) && *time <= at)
+                && revocations.any(|(entry, time)| opened < Some(*entry) && *time <= at)
         })
     }
 }

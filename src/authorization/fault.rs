@@ -124,7 +124,7 @@ impl Fault {
             Self::LoginRefused => "check this replica's machine key or read token",
             Self::ClockSkew => "synchronize the clocks of the host and its replicas",
             Self::Unreachable => {
-                "check the connection to the host; if it stays down, start a failover with `althing host stand`"
+                "check the connection to the host; if it stays down, a member can start a failover with `althing host stand`"
             }
         }
     }

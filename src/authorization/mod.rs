@@ -39,6 +39,8 @@ use crate::values::time::{Seconds, Timestamp};
 pub use answer::{Answer, LocalDenial, Question, Unavailable};
 pub use authorizer::Authorizer;
 pub use checkpoints::{HeadError, host_signature, verify_tree_head};
+#[doc(hidden)]
+pub use delegations::RevokedAgents;
 pub use dropped::DroppedDecision;
 pub use fault::Fault;
 pub use health::Health;

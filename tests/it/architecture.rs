@@ -1,6 +1,6 @@
 //! The borders inside the library. Those between crates are Cargo's to keep.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -150,6 +150,51 @@ fn each_part_names_only_those_below_it() {
             }
         }
     }
+}
+
+#[test]
+fn the_modules_of_hosting_import_each_other_without_a_cycle() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/hosting/src");
+    let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for file in sources(&root) {
+        let top = file.strip_prefix(&root).unwrap().iter().next().unwrap();
+        let module = top.to_str().unwrap().trim_end_matches(".rs").to_owned();
+        let text = fs::read_to_string(&file).unwrap();
+        let code = text
+            .lines()
+            .filter(|line| !line.trim_start().starts_with("//"));
+        let code: String = code.collect();
+        let paths = code.split("crate::").skip(1).flat_map(|after| {
+            let list = after
+                .strip_prefix('{')
+                .and_then(|list| list.split('}').next());
+            list.map_or_else(|| vec![after], |list| list.split(',').collect())
+        });
+        let names = paths.filter_map(|path| {
+            path.trim()
+                .split(|c: char| !c.is_alphanumeric() && c != '_')
+                .next()
+        });
+        let others: Vec<_> = names
+            .filter(|name| *name != module)
+            .map(str::to_owned)
+            .collect();
+        imports.entry(module).or_default().extend(others);
+    }
+    assert!(imports["node"].contains("replica"));
+    let leaf = |imports: &BTreeMap<String, BTreeSet<String>>| {
+        let found = imports
+            .iter()
+            .find(|(_, used)| used.iter().all(|name| !imports.contains_key(name)));
+        found.map(|(module, _)| module.clone())
+    };
+    while let Some(module) = leaf(&imports) {
+        imports.remove(&module);
+    }
+    assert!(
+        imports.is_empty(),
+        "these are in a cycle, or import one: {imports:#?}"
+    );
 }
 
 #[test]

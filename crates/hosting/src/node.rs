@@ -3,6 +3,7 @@
 //! Everything here blocks and takes its time from the ledger's clock. The command line and the server only parse and
 //! format around it, so simulations run the same code.
 
+mod ballots;
 mod builder;
 mod election;
 mod error;

@@ -125,6 +125,16 @@ pub(crate) fn parse(url: &str) -> Result<Uri, HostError> {
     let uri: Uri = url
         .parse()
         .map_err(|_| wrong("expected an address such as https://ledger.example"))?;
+    let after_host = uri.authority().and_then(|authority| {
+        authority
+            .as_str()
+            .rsplit(['@', ']'])
+            .next()?
+            .split_once(':')
+    });
+    if after_host.is_some_and(|(_, port)| !port.is_empty()) && uri.port_u16().is_none() {
+        return Err(wrong("expected a port from 1 to 65535"));
+    }
     match uri.scheme_str() {
         Some("https") => {}
         Some("http") if is_loopback(&uri) => {}

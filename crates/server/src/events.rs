@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::unfold;
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::error::HttpError;
 use crate::parameters::Parameters;
@@ -18,7 +18,7 @@ use crate::shares::ShareGuard;
 use althing::chain::line::Line;
 use althing::storage::LedgerFiles;
 use althing::{Digest, Head};
-use althing_hosting::{Node, NodeError};
+use althing_hosting::Node;
 
 /// Bytes that are sent at once, unless a single entry is longer.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -26,6 +26,9 @@ const CHUNK_BYTES: usize = 256 << 10;
 /// Interval at which a comment shows that the connection is there, and the client's token is looked at again, while
 /// nothing happens.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(2);
+
+/// How long a client that is ahead of this server waits to hear that its entry was replaced.
+const CATCH_UP: Duration = Duration::from_secs(3);
 
 /// A stream of entries to one client.
 struct EntryStream {
@@ -59,9 +62,14 @@ pub(crate) async fn follow(
         .unwrap_or((head.seq, Some(head.hash)));
     if let Some(hash) = hash {
         let cursor = Head { seq: after, hash };
+        // The client may come from a server that was a moment ahead of this one.
+        let mut heads = asker.service.news.head.subscribe();
+        let _ = timeout(CATCH_UP, heads.wait_for(|head| *head >= after))
+            .await
+            .map(drop);
         let shared = asker
             .service
-            .on_node(move |node| Ok(is_replaced(node, cursor)?.then(|| node.last_shared_entry())));
+            .on_node(move |node| Ok(node.is_replaced(cursor)?.then(|| node.last_shared_entry())));
         if let Some(shared) = shared.await? {
             let message = format!("a failover has replaced entry {after}");
             let hint = format!(
@@ -98,12 +106,6 @@ fn parse_id(id: &str) -> Option<(u64, Option<Digest>)> {
     })
 }
 
-/// An entry beyond the head may still arrive, unless this installation has set such entries aside.
-fn is_replaced(node: &Node, cursor: Head) -> Result<bool, NodeError> {
-    let is_due = cursor.seq <= node.ledger().view()?.head.seq || node.last_shared_entry().is_some();
-    Ok(is_due && !node.has_entry(cursor)?)
-}
-
 impl EntryStream {
     /// Goes back to the last shared entry if a failover has replaced the last one that was sent.
     async fn rewind(&mut self) -> Option<()> {
@@ -115,7 +117,7 @@ impl EntryStream {
         };
         if self.asker.service.ledger.last_view()?.head != cursor {
             let replaced =
-                move |node: &Node| Ok(is_replaced(node, cursor)?.then(|| node.last_shared_entry()));
+                move |node: &Node| Ok(node.is_replaced(cursor)?.then(|| node.last_shared_entry()));
             if let Some(shared) = self.asker.service.on_node(replaced).await.ok()? {
                 (self.after, self.hash) = (shared.filter(|shared| *shared < cursor.seq)?, None);
             }

@@ -60,7 +60,7 @@ pub struct PendingGroup {
 }
 
 fn file(dir: &Path) -> SideFile {
-    SideFile::new(dir, althing::side_files::FOUNDERS.name())
+    SideFile::new(dir, althing::side_files::FOUNDERS)
 }
 
 impl PendingGroup {

@@ -106,7 +106,7 @@ impl<'a> Handover<'a> {
             service,
             view,
             keys: machine.key_store(),
-            file: SideFile::new(&service.dir, althing::side_files::HANDOVER.name()),
+            file: SideFile::new(&service.dir, althing::side_files::HANDOVER),
         })
     }
 

@@ -139,7 +139,7 @@ pub struct Invitations<'a> {
 impl<'a> Invitations<'a> {
     pub fn new(dir: &Path, state: &'a State, now: Timestamp) -> Self {
         Self {
-            file: SideFile::new(dir, althing::side_files::INVITATIONS.name()),
+            file: SideFile::new(dir, althing::side_files::INVITATIONS),
             state,
             now,
         }

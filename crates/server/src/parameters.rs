@@ -134,7 +134,7 @@ impl FromRequest<Arc<Service>> for Posted {
 }
 
 /// The most bytes of a body.
-const MAX_BODY: usize = 1 << 20;
+pub(crate) const MAX_BODY: usize = 1 << 20;
 
 /// A body as text, and the room that it takes.
 pub(crate) struct RequestBody {

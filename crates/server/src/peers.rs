@@ -14,13 +14,11 @@ use crate::access::TokenScope::Read;
 use crate::description::{Endpoint, get, post};
 use crate::error::HttpError;
 use crate::hosting::MAX_WAIT;
-use crate::parameters::Parameters;
+use crate::parameters::{MAX_BODY, Parameters};
 use crate::service::{Asker, Service};
 use althing::Digest;
 use althing::values::label::Label;
 use althing_hosting::internal::{Parcel, PeerRequest, StopFeed, Summary};
-
-const MAX_BODY: usize = 1 << 20;
 
 /// Anyone can send a request, so only a few are verified at a time.
 static EXCHANGES: Semaphore = Semaphore::const_new(8);

@@ -16,6 +16,7 @@ use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
 use althing::{Command, Decision, Entry, ProposalId, State, Timestamp};
+use althing_hosting::Node;
 use althing_views::board::hosting::HostNeeded;
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::ProposalView;
@@ -193,25 +194,12 @@ pub(crate) async fn open(asker: &Asker, draft: ProposalDraft, vote: Option<VoteR
             return Ok(SignResult::Known(same.id));
         }
         let signed = key.propose(draft, state, state.at)?;
-        let (hash, mut commands) = (
-            hash_of(&signed.statement),
-            vec![Command::Propose(signed.clone())],
-        );
-        if let Some(VoteRequest {
-            decision,
-            rationale,
-        }) = vote
-        {
-            let mut opened = State::clone(state);
-            opened.apply(state.at, &althing::Event::ProposalCreated(signed));
-            if let Some(proposal) = opened.proposals.named(&hash) {
-                commands.push(Command::Vote(key.vote(
-                    (decision, rationale),
-                    proposal,
-                    &opened,
-                    state.at,
-                )?));
-            }
+        let mut commands = vec![Command::Propose(signed.clone())];
+        if let Some(vote) = vote {
+            let choice = (vote.decision, vote.rationale);
+            commands.push(Node::sign_first_ballot(
+                key, choice, &signed, state, state.at,
+            )?);
         }
         Ok(SignResult::Signed(commands))
     })
@@ -222,7 +210,7 @@ pub(crate) async fn open(asker: &Asker, draft: ProposalDraft, vote: Option<VoteR
 pub(crate) async fn stop(asker: &Asker, draft: ProposalDraft, rationale: Prose) -> Answer {
     sign(asker, |key, state| {
         Ok(
-            match althing_hosting::Node::sign_stop(key, draft, rationale, state, state.at)? {
+            match Node::sign_stop(key, draft, rationale, state, state.at)? {
                 (hash, commands) if commands.is_empty() => SignResult::Known(id_of(&hash)),
                 (_, commands) => SignResult::Signed(commands),
             },

@@ -39,11 +39,12 @@ mod tests;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Deref;
+use std::sync::OnceLock;
 
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use althing::authorization::LocalDenial;
+use althing::authorization::{LocalDenial, RevokedAgents};
 use althing::rules::grants::CheckReason;
 use althing::{GrantId, State, Timestamp};
 
@@ -103,6 +104,7 @@ pub struct SettledState<'a> {
     settled: Cow<'a, State>,
     /// The grants that this installation denies although the group's history doesn't.
     denials: BTreeMap<GrantId, (CheckReason, LocalDenial)>,
+    revoked_agents: OnceLock<RevokedAgents>,
 }
 
 impl<'a> SettledState<'a> {
@@ -120,6 +122,7 @@ impl<'a> SettledState<'a> {
             recorded,
             settled: recorded.settled(at.min(until)),
             denials: BTreeMap::new(),
+            revoked_agents: OnceLock::new(),
         }
     }
 
@@ -131,6 +134,7 @@ impl<'a> SettledState<'a> {
             recorded,
             settled: Cow::Borrowed(settled),
             denials: BTreeMap::new(),
+            revoked_agents: OnceLock::new(),
         }
     }
 

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
-use super::propose::approval;
+use super::signing::approval;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
@@ -238,14 +238,11 @@ pub fn run(
             let (state, now) = (session.view()?.state, session.now());
             let signed = signer.propose(system.draft.clone(), &state, now)?;
             let proposal = Command::Propose(signed.clone());
-            let opened = super::signing::expected_state(&state, &proposal, now);
             let vote = import
                 .approve
-                .then(|| approval(&mut signer, &opened, &signed))
+                .then(|| approval(&mut signer, &signed, &state, now))
                 .transpose()?;
-            session.submit(&Vec::from_iter(
-                [proposal].into_iter().chain(vote.flatten()),
-            ))?;
+            session.submit(&Vec::from_iter([proposal].into_iter().chain(vote)))?;
         }
     }
     let rows = plan.today.iter().map(|system| ImportedRow {

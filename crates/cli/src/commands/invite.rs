@@ -4,8 +4,7 @@ use clap::Args;
 use serde::Serialize;
 
 use super::preview;
-use super::propose::approval;
-use super::signing::{SigningArgs, sign_both};
+use super::signing::{SigningArgs, sign_and_approve};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
@@ -117,7 +116,7 @@ fn confirm(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     let dir = session.dir()?;
-    sign_both(
+    sign_and_approve(
         &invite.signing,
         session,
         output,
@@ -137,10 +136,7 @@ fn confirm(
             session.confirm(&shown)?;
             Ok(command)
         },
-        |signer, state, command| match command {
-            Command::Propose(signed) => approval(signer, state, signed),
-            _ => Ok(None),
-        },
+        true,
     )
 }
 

@@ -171,9 +171,12 @@ impl<'a> Operator<'a> {
         if subject == name.subject(GrantKind::Agent) {
             return Ok(subject);
         }
-        let view = self
-            .view()
-            .map_err(|error| error.hint(format!("write the name in full, such as {subject}")))?;
+        let view = self.view().map_err(|error| {
+            error.hint(format!(
+                "write the name in full: {subject} for a model, or {} for an agent",
+                name.subject(GrantKind::Agent)
+            ))
+        })?;
         let resolved = name.resolve(&view.state).map(|(_, subject)| subject);
         resolved.map_err(|error| CliError::usage(error.code(), error.to_string()))
     }

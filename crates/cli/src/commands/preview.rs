@@ -9,13 +9,27 @@ use althing_views::board::progress;
 
 /// The action in a sentence, and a table of what changes, below a heading.
 pub fn text(heading: &str, action: &Action, state: &State) -> String {
+    with_warning(
+        heading,
+        action,
+        state,
+        progress::warning(state, action, state.now),
+    )
+}
+
+/// As [`text`], with `further` after the action's own warnings.
+pub fn with_warning(
+    heading: &str,
+    action: &Action,
+    state: &State,
+    further: Option<String>,
+) -> String {
     let preview = state.preview(action);
     let mut text = format!("{heading}\n\n  {}\n", bold(&escaped(&preview.sentence)));
     if !preview.changes.is_empty() {
         text.push('\n');
         text += &changes(&preview.changes);
     }
-    let further = progress::warning(state, action, state.now);
     for warning in preview.warnings.iter().chain(&further) {
         text += &format!("\n! {}\n", escaped(warning));
     }
@@ -38,7 +52,8 @@ fn ends_nothing(action: &Action, state: &State) -> bool {
         Action::RevokeDelegation(terms) => (GrantKind::Delegation, terms),
         _ => return false,
     };
-    state.grants.standing(kind, &terms.subject).next().is_none()
+    let holds = |kind| state.grants.standing(kind, &terms.subject).next().is_some();
+    !(holds(kind) || kind == GrantKind::Agent && holds(GrantKind::Delegation))
 }
 
 /// Changes as a table of today and after.

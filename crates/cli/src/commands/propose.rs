@@ -7,16 +7,14 @@ mod terms;
 use clap::{Args, Subcommand};
 
 use super::preview;
-use super::signing::{SigningArgs, sign_both};
+use super::signing::{SigningArgs, sign_and_approve};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::session::CliSession;
-use althing::ledger::signing::{JournaledKey, ProposalDraft};
+use althing::ledger::signing::ProposalDraft;
 use althing::rules::action::{Action, GrantTerms, RevocationTerms};
-use althing::rules::kind::{Decision, GrantKind};
-use althing::rules::statement::Signed;
-use althing::rules::statements::{Proposal, hash_of};
+use althing::rules::kind::GrantKind;
 use althing::rules::{Command, State};
 use althing::values::label::{Prose, Title};
 
@@ -220,7 +218,7 @@ impl Desk<'_> {
         signing: &SigningArgs,
         action: impl Fn(&State) -> Result<Action, CliError>,
     ) -> Result<ExitReason, CliError> {
-        sign_both(
+        sign_and_approve(
             signing,
             self.session,
             self.output,
@@ -248,24 +246,7 @@ impl Desk<'_> {
                 self.session.confirm(&shown)?;
                 Ok(command)
             },
-            |signer, state, proposed_by| match proposed_by {
-                Command::Propose(signed) if approve => approval(signer, state, signed),
-                _ => Ok(None),
-            },
+            approve,
         )
     }
-}
-
-/// The proposer's own ballot.
-pub(super) fn approval(
-    signer: &mut JournaledKey,
-    state: &State,
-    signed: &Signed<Proposal>,
-) -> Result<Option<Command>, CliError> {
-    let Some(proposal) = state.proposals.named(&hash_of(&signed.statement)) else {
-        return Ok(None);
-    };
-    let choice = (Decision::Approve, Prose::default());
-    let ballot = signer.vote(choice, proposal, state, state.now)?;
-    Ok(Some(Command::Vote(ballot)))
 }

@@ -15,9 +15,12 @@ use althing::chain::entry::Entry;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::signing::JournaledKey;
 use althing::rules::event::Event;
+use althing::rules::statements::Proposal;
 use althing::rules::{Command, State, decide};
+use althing::values::label::Prose;
 use althing::values::time::Timestamp;
-use althing::{Decision, Digest};
+use althing::{Decision, Digest, Signed};
+use althing_hosting::Node;
 use althing_views::SettledState;
 use althing_views::board::hosting::HostNeeded;
 use althing_views::proposals::ProposalView;
@@ -40,10 +43,7 @@ impl SigningArgs {
         if self.out.is_none() {
             decide(state, command, now.max(state.now), &MlDsaVerifier)?;
         }
-        HostNeeded::check(state, command).map_err(|refusal| {
-            CliError::new(ExitReason::Refused, HostNeeded::CODE, refusal.to_string())
-                .hint(HostNeeded::HINT)
-        })
+        check_host_remains(state, command)
     }
 }
 
@@ -153,16 +153,16 @@ pub fn sign(
     output: &CliOutput,
     statement: impl FnMut(&mut JournaledKey, &State, Timestamp) -> Result<Command, CliError>,
 ) -> Result<ExitReason, CliError> {
-    sign_both(signing, session, output, statement, |_, _, _| Ok(None))
+    sign_and_approve(signing, session, output, statement, false)
 }
 
-/// As [`sign`], with a second statement on what the first one leads to. The two are kept or recorded together.
-pub fn sign_both(
+/// As [`sign`]. If `approves`, a proposal gets its proposer's approval, and the two are kept or recorded together.
+pub fn sign_and_approve(
     signing: &SigningArgs,
     session: &CliSession,
     output: &CliOutput,
     mut statement: impl FnMut(&mut JournaledKey, &State, Timestamp) -> Result<Command, CliError>,
-    next: impl FnOnce(&mut JournaledKey, &State, &Command) -> Result<Option<Command>, CliError>,
+    approves: bool,
 ) -> Result<ExitReason, CliError> {
     let mut signer = session.signer(&session.key_name(signing.signer.as_deref())?)?;
     let mut statement = |signer: &mut JournaledKey, state: &State, now| {
@@ -185,7 +185,10 @@ pub fn sign_both(
         statement_file::write(path, &first, output)?;
         return Ok(ExitReason::Ok);
     }
-    let second = next(&mut signer, &expected_state(&state, &first, now), &first)?;
+    let second = match &first {
+        Command::Propose(signed) if approves => Some(approval(&mut signer, signed, &state, now)?),
+        _ => None,
+    };
     let last = second.clone().unwrap_or_else(|| first.clone());
     let recorded = session.submit(&Vec::from_iter([first].into_iter().chain(second)))?;
     output.report(&StatementReport::of(
@@ -197,12 +200,23 @@ pub fn sign_both(
     Ok(ExitReason::Ok)
 }
 
-/// The state that `command` will lead to once the host records it.
-pub fn expected_state(state: &State, command: &Command, now: Timestamp) -> State {
-    let now = now.max(state.now);
-    let mut state = state.settled(now).into_owned();
-    if let Ok(Some(event)) = decide(&state, command, now, &MlDsaVerifier) {
-        state.apply(now, &event);
-    }
-    state
+/// The proposer's own ballot.
+pub fn approval(
+    signer: &mut JournaledKey,
+    proposal: &Signed<Proposal>,
+    state: &State,
+    now: Timestamp,
+) -> Result<Command, CliError> {
+    let choice = (Decision::Approve, Prose::default());
+    Ok(Node::sign_first_ballot(
+        signer, choice, proposal, state, now,
+    )?)
+}
+
+/// Refuses a statement that would leave the group without a working host.
+pub fn check_host_remains(state: &State, command: &Command) -> Result<(), CliError> {
+    HostNeeded::check(state, command).map_err(|refusal| {
+        CliError::new(ExitReason::Refused, HostNeeded::CODE, refusal.to_string())
+            .hint(HostNeeded::HINT)
+    })
 }

@@ -128,11 +128,12 @@ pub fn run(
     for action in actions(&subject, stop.revoke, &recorded, now) {
         let state = node.signing_state(now)?;
         let open = open_stop(&state, &action, Some(key.member(&state)?));
-        session.confirm(&preview::text(
-            "You approve this:",
-            open.map_or(&action, |open| &open.content.action),
-            &state,
-        ))?;
+        let shown = open.map_or(&action, |open| &open.content.action);
+        session.confirm(&match stop.revoke {
+            // The usual warning, that a grant of another kind survives, doesn't hold here.
+            true => preview::with_warning("You approve this:", shown, &state, None),
+            false => preview::text("You approve this:", shown, &state),
+        })?;
         let title = format!(
             "{} {:.240}",
             if stop.revoke { "Revoke" } else { "Freeze" },

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::Serialize;
 
-use super::signing::StatementReport;
+use super::signing::{StatementReport, check_host_remains};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
@@ -49,6 +49,8 @@ pub fn run(
     let node = session.writable_node()?;
     let mut results = Vec::new();
     for (index, command) in commands.iter().enumerate() {
+        check_host_remains(&session.view()?.state, command)
+            .map_err(|failure| stopped_behind(failure, &results))?;
         let submitted = match node.submit(std::slice::from_ref(command)) {
             // What follows a kept statement is kept too.
             Err(kept) if kept.is_kept() => {

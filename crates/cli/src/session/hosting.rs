@@ -83,7 +83,7 @@ impl From<CopyError> for CliError {
                 refused
             }
             CopyError::Host(HostError::Unreachable { .. }) => Self::new(exit, code, text).hint(
-                "the local replica can still be read; if the host stays down, start a failover with `althing host stand`",
+                "the local replica can still be read; if the host stays down, a member can start a failover with `althing host stand`",
             ),
             CopyError::Kept(_) => {
                 Self::new(exit, code, text).hint("`althing status` resends it and shows whether it is recorded")

@@ -12,7 +12,7 @@ use crate::outbox::{self, SentStatement};
 use crate::published::compare_published;
 use crate::stops::{Pool, StopProgress};
 use crate::{history, lock, place};
-use althing::authorization::{DroppedDecision, Role};
+use althing::authorization::{DroppedDecision, Fault, Role};
 use althing::side_files::{LAST_SHARED, REPLICAS};
 use althing::{Checkpoint, Command, Digest, Head, State};
 
@@ -132,6 +132,16 @@ impl Node {
             &self.files(),
             cursor,
         ))
+    }
+
+    /// Returns whether the entry at `cursor` belongs to a history that this one has replaced. One beyond the head may
+    /// still arrive, but only if this installation knows that it may be behind.
+    pub fn is_replaced(&self, cursor: Head) -> Result<bool, NodeError> {
+        let lags = [Fault::Unreachable, Fault::LoginRefused, Fault::HostBehind];
+        let may_arrive = cursor.seq > self.ledger.view()?.head.seq
+            && self.last_shared_entry().is_none()
+            && lags.into_iter().any(|fault| self.local().has(fault));
+        Ok(!may_arrive && !self.has_entry(cursor)?)
     }
 
     /// The last entry that the current history shares with the one that it replaced on this installation.

@@ -5,9 +5,11 @@ use crate::fate;
 use crate::stops::{StopProgress, open_stop};
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::rules::decide;
-use althing::rules::statements::hash_of;
+use althing::rules::statements::{Proposal, hash_of};
 use althing::values::label::Prose;
-use althing::{Command, Decision, Digest, LedgerError, MlDsaVerifier, Refusal, State, Timestamp};
+use althing::{
+    Command, Decision, Digest, LedgerError, MlDsaVerifier, Refusal, Signed, State, Timestamp,
+};
 
 #[doc(hidden)]
 impl Node {
@@ -35,28 +37,35 @@ impl Node {
             return Ok((open.hash, ballot.into_iter().map(Command::Vote).collect()));
         }
         let signed = key.propose(draft, state, now)?;
-        let (hash, proposal, at) = (
+        let (hash, ballot) = (
             hash_of(&signed.statement),
-            Command::Propose(signed),
-            now.max(state.now),
+            Self::sign_first_ballot(key, approval, &signed, state, now)?,
         );
-        let mut opened = state.clone();
-        if let Some(event) =
-            decide(state, &proposal, at, &MlDsaVerifier).map_err(LedgerError::from)?
-        {
+        Ok((hash, vec![Command::Propose(signed), ballot]))
+    }
+
+    /// Signs a ballot on a proposal that is not recorded yet, so that the two can be submitted together.
+    pub fn sign_first_ballot(
+        key: &mut JournaledKey,
+        choice: (Decision, Prose),
+        proposal: &Signed<Proposal>,
+        state: &State,
+        now: Timestamp,
+    ) -> Result<Command, NodeError> {
+        let at = now.max(state.now);
+        let mut opened = state.settled(at).into_owned();
+        let decided = decide(
+            &opened,
+            &Command::Propose(proposal.clone()),
+            at,
+            &MlDsaVerifier,
+        );
+        if let Some(event) = decided.map_err(LedgerError::from)? {
             opened.apply(at, &event);
         }
-        let vote = opened
-            .proposals
-            .named(&hash)
-            .ok_or(LedgerError::from(Refusal::UnknownProposal))?;
-        Ok((
-            hash,
-            vec![
-                proposal,
-                Command::Vote(key.vote(approval, vote, &opened, now)?),
-            ],
-        ))
+        let vote = opened.proposals.named(&hash_of(&proposal.statement));
+        let vote = vote.ok_or(LedgerError::from(Refusal::UnknownProposal))?;
+        Ok(Command::Vote(key.vote(choice, vote, &opened, at)?))
     }
 
     /// What is true of the stop that one of `commands` proposes or votes on, if any does.

@@ -11,7 +11,7 @@ use crate::installation::admit::{Admission, Reason};
 use crate::installation::guards;
 use crate::installation::start::Phase;
 use crate::lock;
-use crate::place::{change_role, followed_host, is_same_url};
+use crate::place::{change_role, followed_host};
 use crate::replica::Replica;
 use crate::stops::Pool;
 use althing::authorization::Fault;
@@ -185,20 +185,21 @@ impl Node {
     /// Resumes hosting after the host fetched its ledger from a member. Having the host's key is not enough, since
     /// the member's other machines may have it too: this process must be the one that answers at the host's address.
     fn resume_if_host(&self, replica: &mut Replica, view: &LedgerView) -> Result<(), CopyError> {
-        let (Some(url), Some(instance)) = (&view.state.host.url, self.instance()) else {
+        let Some(instance) = self
+            .instance()
+            .filter(|_| replica.has_host_key(&view.state))
+        else {
             return Ok(());
         };
-        let follows_other = followed_host(self.dir())?
-            .is_some_and(|followed| !is_same_url(&followed, url.as_str()));
-        if !follows_other
-            || !replica.has_host_key(&view.state)
-            || self
-                .settings
-                .within(PROBE)
-                .connect(url.as_str())?
-                .instance()
-                .as_deref()
-                != Some(instance)
+        let is_self = |url: &str| {
+            let server = self.settings.within(PROBE).connect(url);
+            server.is_ok_and(|server| server.instance().as_deref() == Some(instance))
+        };
+        // Without an address in the ledger, it can still tell that it was made to follow itself.
+        let url = view.state.host.url.as_ref().map(ToString::to_string);
+        if !url
+            .or(followed_host(self.dir())?)
+            .is_some_and(|url| is_self(&url))
         {
             return Ok(());
         }

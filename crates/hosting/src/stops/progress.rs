@@ -92,7 +92,24 @@ impl Pool {
         let unrecorded = stops
             .iter()
             .filter(|stop| !self.statements(&stop.vote.hash, state).is_empty());
+        // Nobody has to be called for a stop whose identical twin has done its work.
+        let is_superfluous = |stop: &Stop| {
+            let action = &stop.vote.content.action;
+            let has_pending_twin = stops.iter().any(|twin| {
+                twin.vote.content.action == *action && twin.denies(state, now) && !twin.is_dismissed
+            });
+            let has_recorded_twin = state.proposals.iter().any(|twin| {
+                twin.content.action == *action
+                    && twin.status == ProposalStatus::Passed
+                    && twin
+                        .ended
+                        .as_ref()
+                        .is_some_and(|ended| ended.at >= stop.vote.content.created_at)
+            });
+            stop.decided.is_none() && (has_pending_twin || has_recorded_twin)
+        };
         unrecorded
+            .filter(|stop| !is_superfluous(stop))
             .filter_map(|stop| StopProgress::of(stop, state, now))
             .collect()
     }

@@ -57,7 +57,8 @@ impl Status {
     /// Asks the authorizer in a context that the grant covers.
     fn of(authorizer: &Authorizer, grant: &Grant, at: Timestamp) -> Self {
         let context = context_within(grant);
-        let question = Question::new(grant.kind, &grant.terms.subject, &context);
+        let kind = grant.parent.map_or(grant.kind, |_| GrantKind::Agent);
+        let question = Question::new(kind, &grant.terms.subject, &context).with_delegations();
         let Ok(answer) = authorizer.authorize_at(question, at) else {
             return Self::Unknown;
         };

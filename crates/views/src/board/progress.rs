@@ -204,6 +204,11 @@ fn surviving_grant(state: &State, action: &Action, at: Timestamp) -> Option<Stri
         *other != kind && grants.any(|grant| grant.state(at) != CheckReason::Expired)
     };
     let other = GrantKind::ALL.iter().copied().find(survives)?;
+    if (kind, other) == (GrantKind::Agent, GrantKind::Delegation) {
+        return Some(format!(
+            "This also stops {subject} from acting under its delegations, and those who act under them in turn."
+        ));
+    }
     Some(format!(
         "This does not end the {other} grant of {subject}. To end that, propose to revoke the {other}."
     ))

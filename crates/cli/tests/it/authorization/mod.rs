@@ -2,8 +2,10 @@
 
 #![allow(deprecated, reason = "these tests follow a host without joining it")]
 
+mod delegations;
 mod operator;
 mod table;
+mod writes;
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -144,14 +146,15 @@ impl Machine {
     }
 
     fn serve(&self, options: &str) -> Server {
-        let log = self.0.path("server.log");
+        let log = fs::File::create(self.0.path("server.log")).unwrap();
+        self.serve_logging_to(options, log.into())
+    }
+
+    fn serve_logging_to(&self, options: &str, log: Stdio) -> Server {
         let mut command = self
             .0
             .command(&format!("serve --listen 127.0.0.1:0 --json {options}"));
-        let process = command
-            .stderr(Stdio::from(fs::File::create(&log).unwrap()))
-            .spawn()
-            .unwrap();
+        let process = command.stderr(log).spawn().unwrap();
         let mut server = Server {
             process,
             url: String::new(),
@@ -163,7 +166,7 @@ impl Machine {
         let report: Value = serde_json::from_str(&line).unwrap_or_default();
         let url = report["url"].as_str();
         server.url = url
-            .unwrap_or_else(|| panic!("{line} {:?}", fs::read_to_string(log)))
+            .unwrap_or_else(|| panic!("{line} {:?}", fs::read_to_string(self.0.path("server.log"))))
             .to_owned();
         server
     }

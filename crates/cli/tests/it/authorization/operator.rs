@@ -1,13 +1,18 @@
 //! What an operator can see and do.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown};
+use std::process::Stdio;
 
 use althing::authorization::{Fault, Installation, PinnedHeads};
+use althing::ledger::signing::{JournaledKey, ProposalDraft};
+use althing::testing::actions;
+use althing::{Command, KeyStore, Timestamp};
+use althing_hosting::Node;
 use base64::Engine as _;
 
-use super::{DEAD_HOST, HOUR, Machine, wait_until};
-use crate::harness::Place;
+use super::{DEAD_HOST, HOUR, LEDGER, Machine, wait_until};
+use crate::harness::{Place, copy_dir};
 
 #[test]
 fn a_block_stops_a_running_server_at_once_and_is_shown_and_recorded() {
@@ -182,4 +187,106 @@ fn an_auditor_follows_with_a_read_token_and_no_key() {
         proposed["proposal_id"].as_str().unwrap()
     ));
     auditor.run("check fresh --kind model").exits(3);
+}
+
+#[test]
+fn a_stalled_log_reader_delays_no_answer() {
+    let host = Machine::host();
+    let server = host.serve_logging_to("", Stdio::piped());
+    // Their log lines are several times the size of a pipe's buffer.
+    for number in 0..400 {
+        assert_eq!(
+            server
+                .get(&format!("/v1/gate?kind=model&subject=urn:m:{number:0>200}"))
+                .0,
+            403
+        );
+    }
+    assert_eq!(server.check("plain")["allowed"], true);
+}
+
+#[test]
+fn what_root_creates_belongs_to_the_owner_of_the_ledger() {
+    const OWNER: u32 = 65_534;
+    let host = Machine::host();
+    let everything = || {
+        let mut found = vec![host.dir()];
+        let mut next = 0;
+        while let Some(path) = found.get(next) {
+            let inside = fs::read_dir(path).into_iter().flatten();
+            found.extend(inside.map(|entry| entry.unwrap().path()));
+            next += 1;
+        }
+        found
+    };
+    if everything()
+        .iter()
+        .any(|path| lchown(path, Some(OWNER), None).is_err())
+    {
+        eprintln!("skipped: only root can prepare another user's ledger");
+        return;
+    }
+    host.token("proxy --scope check");
+    host.ok("block plain");
+    host.ok("propose authorize-model new --title New --as ada");
+    for path in everything() {
+        assert_eq!(path.metadata().unwrap().uid(), OWNER, "{}", path.display());
+    }
+}
+
+#[test]
+fn evidence_beyond_the_daily_limit_is_shown_and_recorded_first_on_the_next_day() {
+    let place = Place::founded();
+    let id = place.propose("authorize-model triage");
+    let (keys, at) = (place.path(".local/share/althing/keys"), place.now());
+    for decision in ["approve", "reject"] {
+        copy_dir(&keys, &place.path(decision));
+        place.ok(&format!(
+            "vote {id} {decision} --as bea --keys {decision} --out {decision}.json --now {at}"
+        ));
+    }
+    place.ok("submit approve.json");
+    // In this process, because a hundred commands would take long.
+    let now = place.now().parse::<Timestamp>().unwrap();
+    let keys = KeyStore::new(keys);
+    let key = keys.load("bea", || Ok(None)).unwrap();
+    let bea = JournaledKey {
+        journal: keys.open_journal(key.public_key()).unwrap(),
+        key,
+    };
+    let node = Node::builder(place.path(LEDGER))
+        .given_time(Some(now))
+        .open()
+        .unwrap();
+    let state = node.signing_state(now).unwrap();
+    let proposals = (0..100).map(|number| {
+        let draft = ProposalDraft {
+            action: actions::authorize(&number.to_string()),
+            title: "Filler".parse().unwrap(),
+            description: Default::default(),
+            parameters: Default::default(),
+        };
+        Command::Propose(bea.propose(draft, &state, now).unwrap())
+    });
+    node.submit(&proposals.collect::<Vec<_>>()).unwrap();
+    drop((node, bea));
+
+    assert_eq!(
+        place.run("submit reject.json --json").exits(1).json()["error"]["code"],
+        "host.kept"
+    );
+    assert_eq!(
+        place.json("status")["kept_evidence"]
+            .as_array()
+            .unwrap()
+            .len(),
+        1
+    );
+    place.wait_days(1);
+    place.propose("authorize-model other");
+    let log = place.json_lines("log --reverse --limit 2");
+    assert_eq!(
+        [&log[1]["operation"], &log[0]["operation"]],
+        ["byzantine_detected", "proposal_created"]
+    );
 }

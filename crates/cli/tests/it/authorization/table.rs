@@ -16,14 +16,14 @@ use crate::harness::{Place, ran};
 use Outcome::{Allowed, Denied, Unavailable};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Outcome {
+pub(super) enum Outcome {
     Allowed,
     Denied,
     Unavailable,
 }
 
 impl Outcome {
-    fn of(is_allowed: Option<bool>) -> Self {
+    pub(super) fn of(is_allowed: Option<bool>) -> Self {
         is_allowed.map_or(
             Unavailable,
             |is_allowed| if is_allowed { Allowed } else { Denied },

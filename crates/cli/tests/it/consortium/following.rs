@@ -97,7 +97,7 @@ fn redirect(group: &Year, name: &str, url: &str) {
         .unwrap();
 }
 
-fn read_token(group: &Year, name: &str) -> String {
+pub(super) fn read_token(group: &Year, name: &str) -> String {
     group.json(name, "token create reader --scope read")["secret"]
         .as_str()
         .unwrap()
@@ -407,4 +407,45 @@ fn a_renewed_certificate_is_served_and_a_private_ca_is_trusted() {
     );
     install("tls-renewed");
     eventually(|| join.output().unwrap().status.success());
+}
+
+#[test]
+fn a_host_that_joins_itself_resumes_and_nobody_stands_at_an_impossible_port() {
+    let group = group();
+    group.ok("a", &format!("join {}", group.url("a")));
+    eventually(|| {
+        !group
+            .one("a")
+            .home
+            .join("althing-ledger/host.json")
+            .exists()
+    });
+    for url in ["http://127.0.0.1:99999", "https://ledger.example:443x"] {
+        let refused = group.run("b", &format!("host stand --url {url} --json"));
+        assert_eq!(refused.json()["error"]["code"], "host.address", "{url}");
+    }
+}
+
+#[test]
+fn a_kept_delegation_is_not_sent_after_its_agent_was_revoked() {
+    let group = group();
+    let lead = group.decide("authorize-agent lead", &["a", "b"]);
+    group.ok("c", "status");
+    group.stop("a");
+    group
+        .run(
+            "c",
+            &format!("propose delegation helper --parent {lead} --title Late --approve"),
+        )
+        .exits(1);
+    group.serve("a");
+    group.decide("revoke-agent urn:agent:helper", &["a", "b"]);
+    group.ok("c", "status");
+    assert!(!group.ok("a", "proposal list").stdout.contains("Late"));
+    assert!(
+        group
+            .ok("c", "status")
+            .stdout
+            .contains("could undo a later decision")
+    );
 }

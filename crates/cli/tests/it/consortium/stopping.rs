@@ -111,6 +111,42 @@ fn two_members_stop_a_process_at_a_third_while_the_host_is_killed_or_hung() {
 }
 
 #[test]
+fn the_deciding_stop_on_the_hosts_machine_reaches_peers_while_its_server_is_down() {
+    let group = four_members();
+    group.ok("a", "status");
+    group.stop("a");
+    group.run("c", "stop urn:m:x --reason Incident").exits(3);
+    group.ok("a", "stop urn:m:x --reason Confirmed");
+    eventually(|| group.run("d", CHECK).code == 3);
+}
+
+#[test]
+fn a_stop_whose_twin_denies_asks_for_no_more_approvals() {
+    let group = group();
+    group.stop("a");
+    let freeze = "propose emergency-freeze urn:m:x --duration 3d --title Incident --approve";
+    for name in ["b", "c"] {
+        group.run(name, freeze).exits(1);
+    }
+    let outbox = althing_hosting::sent(&group.one("c").home.join("althing-ledger")).unwrap();
+    let statements = outbox
+        .iter()
+        .map(|sent| serde_json::to_string(&sent.command).unwrap());
+    fs::write(
+        group.one("b").home.join("c.json"),
+        statements.collect::<String>(),
+    )
+    .unwrap();
+    group.run("b", "submit c.json").exits(1);
+    group.ok("b", "stop urn:m:x --reason Confirmed");
+    let stops = &group.json("b", "status")["pending_stops"];
+    assert_eq!(
+        (&stops[0]["state"], stops.get(1)),
+        (&"pending".into(), None)
+    );
+}
+
+#[test]
 fn a_revocation_is_joined_instead_of_proposed_twice() {
     let group = group();
     let revoke = "stop urn:m:x --revoke --reason Withdrawn";
