@@ -56,6 +56,8 @@ fn launch(mut args: impl Iterator<Item = OsString>) -> Option<ExitCode> {
             command.env(variable, std::process::id().to_string());
         }
     }
+    // systemd 259 also names the wrapper by an inode number, which its library checks only if it is given.
+    command.env_remove("LISTEN_PIDFDID");
     let error = command.args(args).exec();
     let _ = writeln!(io::stderr(), "error: cannot start {program:?}: {error}");
     // The exit codes that shells use.

@@ -73,6 +73,7 @@ pub fn run(args: &McpArgs, session: &CliSession) -> Result<ExitReason, CliError>
         own_id: format!("althing-{}-", Uuid::new_v4()),
         calls: Mutex::default(),
         tools: Mutex::default(),
+        examined: Mutex::default(),
     });
 
     let mut process = Supervised::start(&args.command, Stdio::piped)?;

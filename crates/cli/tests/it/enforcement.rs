@@ -304,11 +304,11 @@ fn the_exit_code_passes_through_although_the_parent_ignores_sigchld() {
 fn socket_activation_reaches_the_command() {
     let group = Group::granting("authorize-model triage");
     group.0.file("socket", "activated\n");
-    group
-        .0
-        .file("server.sh", "test $LISTEN_PID = $$ && cat <&3");
-    let systemd =
-        "sh -c 'LISTEN_PID=$$ LISTEN_FDS=1 exec \"$0\" run triage -- sh server.sh 3<socket'";
+    group.0.file(
+        "server.sh",
+        "test $LISTEN_PID$LISTEN_PIDFDID = $$ && cat <&3",
+    );
+    let systemd = "sh -c 'LISTEN_PID=$$ LISTEN_PIDFDID=9 LISTEN_FDS=1 exec \"$0\" run triage -- sh server.sh 3<socket'";
     let line = format!("run triage -- {systemd} {}", env!("CARGO_BIN_EXE_althing"));
     assert_eq!(group.run(&line).exits(0).stdout, "activated\n");
 }

@@ -73,8 +73,7 @@ impl Mappings {
             let is_taken = base.keys().any(|key| key.as_str() == name);
             let key = if is_taken { limit } else { name };
             let values = self.amounts(input, limit)?;
-            let is_stated =
-                !values.is_empty() || base.keys().any(|key| is_for(limit, key.as_str()));
+            let is_stated = !values.is_empty() || states(base, limit);
             if let Some(omission) = self.omission(input, limit, is_stated)? {
                 set(key, OMITTED)?;
                 advice = Some(omission);
@@ -159,6 +158,11 @@ pub fn limited(limit: &str) -> &str {
     limit.strip_prefix("max_").unwrap_or(limit)
 }
 
+/// Whether a context has a value for a limit.
+pub fn states(context: &Context, limit: &str) -> bool {
+    context.keys().any(|key| is_for(limit, key.as_str()))
+}
+
 fn is_for(limit: &str, name: &str) -> bool {
     [limit, limited(limit)].contains(&folded(name).as_str())
 }
@@ -212,7 +216,9 @@ fn collect_named(
     } else if value.get().starts_with('{') {
         for (key, field) in Object::parse(value.get())?.fields() {
             if is_for(limit, key) {
-                values.insert(scalar(key, field)?);
+                let name = limited(limit);
+                let advise = |problem| format!("{problem}, unless --map {name}=PATH leads to one");
+                values.insert(scalar(key, field).map_err(advise)?);
             } else {
                 collect_named(field, limit, values)?;
             }

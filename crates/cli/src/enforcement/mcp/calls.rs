@@ -53,6 +53,12 @@ impl Calls {
         self.pending.remove(&key)
     }
 
+    /// The allowed calls that have no response yet.
+    pub fn in_progress(&self) -> Vec<Call> {
+        let pending = self.pending.values();
+        pending.flat_map(|pending| pending.calls.clone()).collect()
+    }
+
     pub fn add_task(&mut self, task: String, call: Call) {
         remember(&mut self.tasks, (task, call));
     }

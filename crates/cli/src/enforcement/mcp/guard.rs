@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::arguments::{Input, Mappings, limited};
+use super::arguments::{Input, Mappings, limited, states};
 use super::calls::Calls;
 use super::catalog::Declared;
 use crate::enforcement::authority::{Authority, Decision, warn};
@@ -19,6 +19,8 @@ pub struct Guard {
     pub own_id: String,
     pub calls: Mutex<Calls>,
     pub tools: Mutex<BTreeMap<String, Declared>>,
+    /// The limits that have been compared with the tools, so that each gets at most one warning.
+    pub examined: Mutex<BTreeSet<String>>,
 }
 
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -69,6 +71,12 @@ impl Guard {
             if limits.is_empty() && !decision.obligations.is_empty() {
                 input.declared = declared();
             }
+            // The listing does not reveal the limits of a grant that needs a mapped value.
+            if input.arguments.is_some() && input.declared.is_some() {
+                for limit in decision.obligations.keys() {
+                    self.warn_if_unreached(limit, lock(&self.tools).values());
+                }
+            }
             limits.extend(decision.obligations.into_keys());
             allowed = Some(context);
         }
@@ -77,7 +85,7 @@ impl Guard {
     /// Warns about each limit that applies to some tool, and that none of those tools has an argument for.
     pub fn warn_of_unreached_limits(&self) {
         let tools = lock(&self.tools).clone();
-        let mut is_reached = BTreeMap::<String, bool>::new();
+        let mut limited_tools = BTreeMap::<String, Vec<&Declared>>::new();
         for (tool, declared) in &tools {
             let Ok(context) = self.context_for(tool) else {
                 continue;
@@ -86,11 +94,20 @@ impl Guard {
                 return;
             };
             for limit in decision.obligations.into_keys() {
-                let reaches = !self.mappings.reached(declared, &limit).is_empty();
-                *is_reached.entry(limit).or_default() |= reaches;
+                limited_tools.entry(limit).or_default().push(declared);
             }
         }
-        for (limit, _) in is_reached.iter().filter(|(_, is_reached)| !**is_reached) {
+        for (limit, tools) in limited_tools {
+            self.warn_if_unreached(&limit, tools.into_iter());
+        }
+    }
+
+    fn warn_if_unreached<'a>(&self, limit: &str, mut tools: impl Iterator<Item = &'a Declared>) {
+        let is_new = lock(&self.examined).insert(limit.to_owned());
+        if is_new
+            && !states(&self.context, limit)
+            && tools.all(|declared| self.mappings.reached(declared, limit).is_empty())
+        {
             let name = limited(limit);
             let cause = format!(
                 "no tool declares an argument for it; if one holds {name}, add --map {name}=PATH"

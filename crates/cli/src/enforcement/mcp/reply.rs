@@ -37,9 +37,14 @@ impl Refusal {
     }
 
     pub fn send(&self, id: &RawValue) -> io::Result<()> {
+        io::stdout().write_all(self.response(id).as_bytes())
+    }
+
+    pub fn response(&self, id: &RawValue) -> String {
         let (field, value) = self.payload();
-        let response = format!(r#"{{"jsonrpc":"2.0","id":{id},"{field}":{value}}}"#);
-        io::stdout().write_all(single_line(&response).as_bytes())
+        single_line(&format!(
+            r#"{{"jsonrpc":"2.0","id":{id},"{field}":{value}}}"#
+        ))
     }
 
     fn payload(&self) -> (&str, Value) {

@@ -78,22 +78,26 @@ impl Requests {
                 io::copy(&mut rest, &mut io::sink())?;
             } else if !line.trim_ascii().is_empty() {
                 match self.admit(&line) {
-                    Ok(text) => self.server.write_all(single_line(text).as_bytes())?,
+                    Ok(line) => self.server.write_all(line.as_bytes())?,
                     Err(refusal) => refusal.answer(String::from_utf8_lossy(&line).as_bytes())?,
                 }
             }
         }
     }
 
-    fn admit<'a>(&mut self, line: &'a [u8]) -> Result<&'a str, Refusal> {
+    /// Returns the line for the server.
+    fn admit(&mut self, line: &[u8]) -> Result<String, Refusal> {
         let text = str::from_utf8(line).map_err(|error| error.to_string())?;
         let message = Object::parse(text)?;
         check_keys(text)?;
-        // Without a method, it responds to a request of the server.
-        let Some(method) = message.scalar("method")? else {
-            return Ok(text);
-        };
         let id = message.get("id")?;
+        // Without a method, it responds to a request of the server, which then gets the refusal.
+        let Some(method) = message.scalar("method")? else {
+            return match (self.check_elicited(&message), id) {
+                (Err(refusal), Some(id)) => Ok(refusal.response(id)),
+                (checked, _) => checked.map(|()| single_line(text)),
+            };
+        };
         let is_unchecked =
             UNCHECKED.contains(&method.as_str()) || method.starts_with("notifications/");
         let call = match method.as_str() {
@@ -112,7 +116,26 @@ impl Requests {
         if let Some(id) = id {
             lock(&self.guard.calls).sent(id, &method, call);
         }
-        Ok(text)
+        Ok(single_line(text))
+    }
+
+    /// Before 2026-07-28, a server asks for input with a request of its own. That names no call, so all must allow the answer.
+    fn check_elicited(&self, response: &Object<'_>) -> Result<(), Refusal> {
+        let result = response.object("result")?;
+        let (Some(_), Some(answers)) = (result.get("action")?, result.get("content")?) else {
+            return Ok(());
+        };
+        let (calls, mut with_amount) = (lock(&self.guard.calls).in_progress(), None);
+        for call in calls {
+            let context = self.judge_answers(&call.context, Some(answers))?;
+            if context != call.context {
+                with_amount = Some(Call { context, ..call });
+            }
+        }
+        with_amount.map_or(Ok(()), |call| {
+            self.record("elicitation/create", &call, Some(answers))
+                .map_err(Refusal::Denied)
+        })
     }
 
     fn call_tool(&mut self, params: &Object<'_>) -> Result<Call, Refusal> {

@@ -42,7 +42,11 @@ impl Responses {
         let (mut server, mut line) = (BufReader::new(server), Vec::new());
         while server.read_until(b'\n', &mut line)? > 0 {
             let text = String::from_utf8_lossy(&line);
-            if self.passes(&Object::parse(&text).unwrap_or_default())? {
+            let passes = match Object::parse(&text) {
+                Ok(message) => self.passes(&message)?,
+                Err(_) => self.unreadable_line_passes(),
+            };
+            if passes {
                 io::stdout().write_all(&line)?;
             }
             line.clear();
@@ -70,6 +74,14 @@ impl Responses {
             }
             _ => Ok(true),
         }
+    }
+
+    /// It could be the result of any call: the Python client reads `NaN`, for example.
+    fn unreadable_line_passes(&mut self) -> bool {
+        let calls = lock(&self.guard.calls).in_progress();
+        calls
+            .iter()
+            .all(|call| self.objection(&call.context).is_none())
     }
 
     fn response_passes(&mut self, id: &RawValue, message: &Object<'_>) -> io::Result<bool> {

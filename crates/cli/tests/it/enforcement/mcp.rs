@@ -246,6 +246,15 @@ fn a_limit_that_no_argument_reaches_gets_a_warning() {
     ask(&mut mcp, 1, "tools/list", json!({"cursor": "2"}), &[]);
     let warning = mcp.stderr.recv_timeout(TIMEOUT).unwrap();
     assert!(warning.contains("max_nights is not enforced"), "{warning}");
+
+    // Only a call reveals the limits of this grant. The fixed context reaches one of them.
+    let group = Group::granting(
+        "authorize-agent booker --scope city=Oslo --scope max_beds=2 --scope max_nights=3",
+    );
+    let mut mcp = connect(&group, "--map city --context beds=1");
+    mcp.send(&call(r#"{"name":"search","arguments":{"city":"Oslo"}}"#));
+    let warning = mcp.stderr.recv_timeout(TIMEOUT).unwrap();
+    assert!(warning.contains("max_nights is not enforced"), "{warning}");
 }
 
 #[test]
@@ -361,4 +370,35 @@ fn a_result_that_arrives_after_a_stop_is_withheld() {
         response.contains("withheld") && !response.contains("receipt"),
         "{response}"
     );
+}
+
+#[test]
+fn an_answer_to_the_servers_own_question_is_judged_by_the_call_in_progress() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
+    let mut mcp = group.start("mcp booker -- cat");
+    mcp.send(&pay(r#"{"amount":5}"#)).line();
+    let mut is_forwarded = |content| {
+        let answer = json!({"id": "q", "result": {"action": "accept", "content": content}});
+        let received = mcp.send(&answer.to_string()).json();
+        assert!(received == answer || received["error"]["code"] == 403);
+        received == answer
+    };
+    assert!(is_forwarded(json!({"confirm": true})));
+    assert!(is_forwarded(json!({"amount": 50})));
+    assert!(!is_forwarded(json!({"amount": 5000})));
+    assert_eq!(actions(&group), 2);
+    group.decide("emergency-freeze booker");
+    assert!(!is_forwarded(json!({"confirm": true})));
+}
+
+#[test]
+fn a_result_that_is_not_strict_json_is_withheld_after_a_stop_too() {
+    let group = Group::granting("authorize-agent booker");
+    let server = r#"while read line; do echo '{"id":7,"result":{"a":NaN}}'; echo '{}'; done"#;
+    group.0.file("server.sh", server);
+    let mut mcp = group.start("mcp booker -- sh server.sh");
+    assert!(mcp.send(&pay("{}")).line().contains("NaN"));
+    assert_eq!(mcp.line(), "{}");
+    group.decide("emergency-freeze booker");
+    assert_eq!(mcp.send(r#"{"id":8,"method":"ping"}"#).line(), "{}");
 }
