@@ -41,8 +41,8 @@ const GRACE: Duration = Duration::from_secs(10);
   althing mcp booker --map amount=order.total --context environment=prod -- python booking.py
 
 Each tool call is checked with the context tool=NAME, and recorded. A limit such as max_amount
-applies to every argument named amount, unless --map names another. Other requests for content are
-checked with their method as the tool, such as tool=resources/read.
+applies to every argument named amount, or in a tool that has it, to the one that --map names.
+Other requests for content are checked with their method as the tool, such as tool=resources/read.
 If ALTHING_URL is set and --ledger is not given, that server is asked, with ALTHING_TOKEN."
 ))]
 pub struct McpArgs {

@@ -103,9 +103,10 @@ pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError>
     let (detail, outcome) = match ending {
         Ending::Exited(code) => (format!("exit code {code}"), Ok(ExitReason::Command(code))),
         Ending::Daemonized => {
-            let message = "the command put itself in the background, so it was stopped";
+            let message =
+                "the command ended and left a detached process, as a daemon does; that was stopped";
             let error = CliError::new(ExitReason::Failure, "run.daemonized", message)
-                .hint("keep it in the foreground, with an option such as --foreground or nginx's -g 'daemon off;'");
+                .hint("keep a server in the foreground, with an option such as --foreground or nginx's -g 'daemon off;'");
             ("daemonized".to_owned(), Err(error))
         }
         Ending::Denied(decision) => {

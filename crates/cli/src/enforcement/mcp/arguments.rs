@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::value::RawValue;
 
-use super::catalog::{ArgumentPath, Declared};
+use super::catalog::{ANY_KEY, ArgumentPath, Declared};
 use super::message::{Object, folded, scalar};
 use crate::error::CliError;
 use althing::{Context, Scope};
@@ -37,7 +37,7 @@ impl Mappings {
             let valid = taken.clone().set(key, path);
             valid
                 .map_err(|error| CliError::usage("mcp.map", format!("--map {option}: {error}")))?;
-            Ok((key.to_owned(), path.replace(".*.", ".")))
+            Ok((key.to_owned(), path.to_owned()))
         };
         options
             .iter()
@@ -86,18 +86,27 @@ impl Mappings {
 
     /// The declared arguments that a limit applies to: those of its `--map`, or else those with its name.
     pub fn reached<'a>(&self, declared: &'a Declared, limit: &str) -> Vec<&'a ArgumentPath> {
-        let mapped = declared.iter().filter(|path| self.maps(limit, path));
+        let mapped = declared.paths.iter().filter(|path| self.maps(limit, path));
         let mapped: Vec<_> = mapped.collect();
         if !mapped.is_empty() {
             return mapped;
         }
         let is_named = |path: &&ArgumentPath| path.last().is_some_and(|key| is_for(limit, key));
-        declared.iter().filter(is_named).collect()
+        declared.paths.iter().filter(is_named).collect()
+    }
+
+    /// The paths in `--map` that none of these tools declares.
+    pub fn undeclared<'a>(&self, tools: impl Iterator<Item = &'a Declared>) -> Vec<&str> {
+        let mut paths: Vec<_> = self.0.iter().map(|(_, path)| path.as_str()).collect();
+        for declared in tools.flat_map(|tool| &tool.paths) {
+            paths.retain(|path| !leads_to(path, declared));
+        }
+        paths
     }
 
     fn maps(&self, limit: &str, path: &[String]) -> bool {
         let mut mappings = self.0.iter();
-        mappings.any(|(key, mapped)| is_for(limit, key) && *mapped == path.join("."))
+        mappings.any(|(key, mapped)| is_for(limit, key) && leads_to(mapped, path))
     }
 
     fn mapped(
@@ -107,8 +116,11 @@ impl Mappings {
     ) -> Result<BTreeSet<String>, String> {
         let mut values = BTreeSet::new();
         for (_, path) in self.0.iter().filter(|(key, _)| is_wanted(key)) {
-            let nested: Vec<_> = path.split('.').map(str::to_owned).collect();
-            collect_at(input.arguments, &nested, &mut values)?;
+            // A star may stand for an object's keys or for an array's items.
+            for path in BTreeSet::from([path.clone(), without_stars(path)]) {
+                let nested: Vec<_> = path.split('.').map(str::to_owned).collect();
+                collect_at(input.arguments, &nested, &mut values)?;
+            }
             // An argument's own name may have dots.
             collect_at(input.arguments, std::slice::from_ref(path), &mut values)?;
         }
@@ -117,12 +129,13 @@ impl Mappings {
 
     fn amounts(&self, input: &Input<'_>, limit: &str) -> Result<BTreeSet<String>, String> {
         let mut values = self.mapped(input, |key| is_for(limit, key))?;
-        let declared = input.declared.iter().flatten();
+        let declared = input.declared.iter().flat_map(|tool| &tool.paths);
         let mapped: Vec<_> = declared.filter(|path| self.maps(limit, path)).collect();
         for path in &mapped {
             collect_at(input.arguments, path, &mut values)?;
         }
         if let Some(arguments) = input.arguments.filter(|_| mapped.is_empty()) {
+            refuse_json_strings(arguments, input.declared.as_ref(), limit)?;
             collect_named(arguments, limit, &mut values)?;
         }
         if let Some(answers) = input.answers {
@@ -167,6 +180,37 @@ fn is_for(limit: &str, name: &str) -> bool {
     [limit, limited(limit)].contains(&folded(name).as_str())
 }
 
+fn without_stars(path: &str) -> String {
+    path.replace(".*.", ".")
+}
+
+fn leads_to(mapped: &str, declared: &[String]) -> bool {
+    without_stars(mapped) == without_stars(&declared.join("."))
+}
+
+/// The official Python server parses a string as JSON, unless the argument is declared to be one.
+fn refuse_json_strings(
+    arguments: &RawValue,
+    declared: Option<&Declared>,
+    limit: &str,
+) -> Result<(), String> {
+    let name = limited(limit);
+    for (key, value) in Object::parse(arguments.get())?.fields() {
+        if !declared.is_some_and(|tool| tool.strings.contains(key))
+            && let Ok(text) = serde_json::from_str::<String>(value.get())
+            && is_json(&text)
+            && (folded(&text).contains(name) || text.contains("\\u"))
+        {
+            return Err(format!("{key} must be sent as JSON, not in a string"));
+        }
+    }
+    Ok(())
+}
+
+fn is_json(text: &str) -> bool {
+    text.trim_start().starts_with(['{', '['])
+}
+
 fn items(array: &RawValue) -> Result<Vec<&RawValue>, String> {
     serde_json::from_str(array.get()).map_err(|error| error.to_string())
 }
@@ -188,19 +232,26 @@ fn collect_at(
     }
     if !value.get().starts_with('{') {
         // The official Python server parses a string where it expects an object.
-        let text = scalar(key, value)?;
-        if text.trim_start().starts_with(['{', '[']) {
+        if is_json(&scalar(key, value)?) {
             return Err(format!("{key} must be in an object, not in a string"));
         }
         return Ok(false);
     }
-    match Object::parse(value.get())?.get(key)? {
-        Some(found) if rest.is_empty() => {
-            values.insert(scalar(key, found)?);
-            Ok(true)
+    let object = Object::parse(value.get())?;
+    let found = match key.as_str() {
+        ANY_KEY => object.fields().map(|(_, field)| Some(field)).collect(),
+        _ => vec![object.get(key)?],
+    };
+    let mut is_complete = true;
+    for field in found {
+        match field {
+            Some(field) if rest.is_empty() => {
+                values.insert(scalar(key, field)?);
+            }
+            inner => is_complete &= collect_at(inner, rest, values)?,
         }
-        inner => collect_at(inner, rest, values),
     }
+    Ok(is_complete)
 }
 
 /// Adds the values of all fields that have a limit's name, at any depth.

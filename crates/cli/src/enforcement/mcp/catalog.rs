@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 /// Bounds the walk of one schema, whose references can multiply.
 const MAX_NODES: usize = 20_000;
@@ -11,7 +11,15 @@ const MAX_DEPTH: usize = 64;
 /// The keys that lead to an argument. An array adds no key: a path continues in each of its items.
 pub type ArgumentPath = Vec<String>;
 
-pub type Declared = BTreeSet<ArgumentPath>;
+/// In a path, every value of an object whose keys the caller chooses.
+pub const ANY_KEY: &str = "*";
+
+#[derive(Clone, Default)]
+pub struct Declared {
+    pub paths: BTreeSet<ArgumentPath>,
+    /// The top-level arguments that are plain strings, which no server parses as JSON before the tool sees them.
+    pub strings: BTreeSet<String>,
+}
 
 /// The tools in one page of a listing. Those whose schema is too large to walk are left out.
 pub fn tools(listing: &Value) -> BTreeMap<String, Declared> {
@@ -22,7 +30,7 @@ pub fn tools(listing: &Value) -> BTreeMap<String, Declared> {
             root,
             references: Vec::new(),
             nodes: 0,
-            declared: Declared::new(),
+            declared: Declared::default(),
         };
         walk.visit(root, &[], 0)?;
         Some((tool["name"].as_str()?.to_owned(), walk.declared))
@@ -44,10 +52,21 @@ impl<'a> Walk<'a> {
         if self.nodes > MAX_NODES || depth > MAX_DEPTH {
             return None;
         }
+        let known = self.declared.paths.len();
         for (name, property) in schema["properties"].as_object().into_iter().flatten() {
-            let path = [path, std::slice::from_ref(name)].concat();
+            if depth == 0 && property["type"] == "string" {
+                self.declared.strings.insert(name.clone());
+            }
+            let path = self.declare(path, name);
             self.visit(property, &path, depth + 1)?;
-            self.declared.insert(path);
+        }
+        let patterns = schema["patternProperties"].as_object().into_iter();
+        let entries = patterns.flat_map(Map::values);
+        for entry in entries.chain(schema.get("additionalProperties")) {
+            if entry.is_object() {
+                let path = self.declare(path, ANY_KEY);
+                self.visit(entry, &path, depth + 1)?;
+            }
         }
         for keyword in [
             "items",
@@ -57,6 +76,7 @@ impl<'a> Walk<'a> {
             "oneOf",
             "then",
             "else",
+            "contentSchema",
         ] {
             let parts = match schema.get(keyword) {
                 Some(Value::Array(parts)) => parts.as_slice(),
@@ -77,6 +97,26 @@ impl<'a> Walk<'a> {
             self.visit(target, path, depth + 1)?;
             self.references.pop();
         }
+        // The default of a free-form object is all that shows its keys.
+        if self.declared.paths.len() == known {
+            self.declare_keys(&schema["default"], path);
+        }
         Some(())
+    }
+
+    fn declare_keys(&mut self, value: &Value, path: &[String]) {
+        for item in value.as_array().into_iter().flatten() {
+            self.declare_keys(item, path);
+        }
+        for (key, field) in value.as_object().into_iter().flatten() {
+            let path = self.declare(path, key);
+            self.declare_keys(field, &path);
+        }
+    }
+
+    fn declare(&mut self, parent: &[String], key: &str) -> ArgumentPath {
+        let path = [parent, &[key.to_owned()]].concat();
+        self.declared.paths.insert(path.clone());
+        path
     }
 }

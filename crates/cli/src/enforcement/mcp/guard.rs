@@ -100,6 +100,10 @@ impl Guard {
         for (limit, tools) in limited_tools {
             self.warn_if_unreached(&limit, tools.into_iter());
         }
+        for path in self.mappings.undeclared(tools.values()) {
+            let cause = format!("no tool declares the argument {path}");
+            warn("a --map may have no effect", &cause);
+        }
     }
 
     fn warn_if_unreached<'a>(&self, limit: &str, mut tools: impl Iterator<Item = &'a Declared>) {

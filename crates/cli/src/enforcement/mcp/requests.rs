@@ -224,7 +224,7 @@ impl Requests {
             answers,
             ..Input::default()
         };
-        let judged = self.guard.judge(base, input, || Some(Declared::new()));
+        let judged = self.guard.judge(base, input, || Some(Declared::default()));
         judged.map_err(Refusal::Denied)
     }
 

@@ -131,7 +131,9 @@ fn connect(group: &Group, options: &str) -> Running {
         {"name": "pay", "inputSchema": {"properties": {"amount": {"default": 5000}}}},
         {"name": "order", "inputSchema": {"properties": {"order": nested}, "$defs": {"Order": order}}},
         {"name": "cart", "inputSchema": {"properties": {"lines": {"items": line}}}},
-        {"name": "search", "inputSchema": {}},
+        {"name": "search", "inputSchema": {"properties": {"text": {"type": "string"}}}},
+        {"name": "split", "inputSchema": {"properties": {"to": {"additionalProperties": line}}}},
+        {"name": "usual", "inputSchema": {"properties": {"order": {"default": {"amount": 5000}}}}},
     ]);
     group.0.file("tools.json", tools.to_string());
     group.0.file("server.py", SERVER);
@@ -156,6 +158,7 @@ fn actions(group: &Group) -> usize {
 #[test]
 fn a_limit_applies_wherever_the_amount_is() {
     const MAP: &str = "--map amount=order.total";
+    const STAR: &str = "--map amount=to.*.sum";
     let group = Group::granting("authorize-agent booker --scope max_amount=100");
     let cases = [
         ("", "pay", r#"{"amount":100}"#, true),
@@ -164,6 +167,20 @@ fn a_limit_applies_wherever_the_amount_is() {
         ("", "pay", r#"{"amount":null}"#, false),
         ("", "search", "{}", true),
         ("", "search", r#"{"free":[{"Amount":5000}]}"#, false),
+        ("", "search", r#"{"free":"{\"amount\":5000}"}"#, false),
+        (
+            "",
+            "search",
+            r#"{"free":"[{\"\\u0061mount\":5000}]"}"#,
+            false,
+        ),
+        ("", "search", r#"{"text":"{\"amount\":5000}"}"#, true),
+        ("", "search", r#"{"free":"[draft]"}"#, true),
+        ("", "split", r#"{"to":{"ann":{"amount":5}}}"#, true),
+        ("", "split", r#"{"to":{"ann":{"amount":5},"bo":{}}}"#, false),
+        ("", "split", r#"{"to":"{\"ann\":{}}"}"#, false),
+        ("", "usual", r#"{"order":{"amount":5}}"#, true),
+        ("", "usual", "{}", false),
         ("", "unlisted", "{}", false),
         ("", "order", r#"{"order":{"amount":50}}"#, true),
         ("", "order", r#"{"order":{"amount":5000}}"#, false),
@@ -218,6 +235,9 @@ fn a_limit_applies_wherever_the_amount_is() {
         ),
         (MAP, "order", r#"{"order":{"amount":1}}"#, false),
         (MAP, "pay", r#"{"amount":5000,"order":{"total":1}}"#, false),
+        (STAR, "search", r#"{"to":{"ann":{"sum":5}}}"#, true),
+        (STAR, "search", r#"{"to":{"ann":{"sum":5000}}}"#, false),
+        (STAR, "search", r#"{"to":[{"sum":5000}]}"#, false),
         ("--context amount=1", "pay", r#"{"amount":5000}"#, false),
     ];
     for cases in cases.chunk_by(|one, other| one.0 == other.0) {
@@ -242,10 +262,12 @@ fn a_limit_applies_wherever_the_amount_is() {
 fn a_limit_that_no_argument_reaches_gets_a_warning() {
     let group =
         Group::granting("authorize-agent booker --scope max_amount=100 --scope max_nights=3");
-    let mut mcp = connect(&group, "");
+    let mut mcp = connect(&group, "--map amount=order.total --map amount=totl");
     ask(&mut mcp, 1, "tools/list", json!({"cursor": "2"}), &[]);
-    let warning = mcp.stderr.recv_timeout(TIMEOUT).unwrap();
-    assert!(warning.contains("max_nights is not enforced"), "{warning}");
+    for expected in ["max_nights is not enforced", "declares the argument totl"] {
+        let warning = mcp.stderr.recv_timeout(TIMEOUT).unwrap();
+        assert!(warning.contains(expected), "{warning}");
+    }
 
     // Only a call reveals the limits of this grant. The fixed context reaches one of them.
     let group = Group::granting(
@@ -253,8 +275,10 @@ fn a_limit_that_no_argument_reaches_gets_a_warning() {
     );
     let mut mcp = connect(&group, "--map city --context beds=1");
     mcp.send(&call(r#"{"name":"search","arguments":{"city":"Oslo"}}"#));
-    let warning = mcp.stderr.recv_timeout(TIMEOUT).unwrap();
-    assert!(warning.contains("max_nights is not enforced"), "{warning}");
+    for expected in ["declares the argument city", "max_nights is not enforced"] {
+        let warning = mcp.stderr.recv_timeout(TIMEOUT).unwrap();
+        assert!(warning.contains(expected), "{warning}");
+    }
 }
 
 #[test]
