@@ -5,6 +5,7 @@ mod calls;
 mod catalog;
 mod guard;
 mod message;
+mod questions;
 mod reply;
 mod requests;
 mod responses;
@@ -72,6 +73,7 @@ pub fn run(args: &McpArgs, session: &CliSession) -> Result<ExitReason, CliError>
         mappings,
         own_id: format!("althing-{}-", Uuid::new_v4()),
         calls: Mutex::default(),
+        questions: Mutex::default(),
         tools: Mutex::default(),
         examined: Mutex::default(),
     });

@@ -21,6 +21,8 @@ pub struct Input<'a> {
     pub arguments: Option<&'a RawValue>,
     /// The answers to the server's questions, which can state an amount too.
     pub answers: Option<&'a RawValue>,
+    /// The fields of those questions that the answers omit.
+    pub unanswered: Vec<String>,
     /// `None` if the server has not listed the tool.
     pub declared: Option<Declared>,
 }
@@ -150,6 +152,9 @@ impl Mappings {
         limit: &str,
         is_stated: bool,
     ) -> Result<Option<String>, String> {
+        if let Some(field) = input.unanswered.iter().find(|field| is_for(limit, field)) {
+            return Ok(Some(format!("State {field} in the answer.")));
+        }
         let Some(declared) = &input.declared else {
             let name = limited(limit);
             let advice =

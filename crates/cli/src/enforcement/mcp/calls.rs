@@ -83,7 +83,7 @@ impl Calls {
     }
 }
 
-fn remember<T>(recent: &mut VecDeque<T>, item: T) {
+pub fn remember<T>(recent: &mut VecDeque<T>, item: T) {
     if recent.len() == MAX_REMEMBERED {
         recent.pop_front();
     }
@@ -91,7 +91,7 @@ fn remember<T>(recent: &mut VecDeque<T>, item: T) {
 }
 
 /// Servers parse an id and print it again, which can change its escapes, its precision or its type.
-fn key(id: &RawValue) -> String {
+pub fn key(id: &RawValue) -> String {
     let text = serde_json::from_str(id.get()).unwrap_or_else(|_| id.get().to_owned());
     let number = text.parse::<f64>();
     number.map_or(text, |number| (number + 0.0).to_string())

@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use super::arguments::{Input, Mappings, limited, states};
 use super::calls::Calls;
 use super::catalog::Declared;
+use super::questions::Questions;
 use crate::enforcement::authority::{Authority, Decision, warn};
 use crate::error::CliError;
 use althing::{Context, GrantKind, Subject};
@@ -18,6 +19,7 @@ pub struct Guard {
     /// Starts the ids of the guard's own requests, whose responses the client must not see.
     pub own_id: String,
     pub calls: Mutex<Calls>,
+    pub questions: Mutex<Questions>,
     pub tools: Mutex<BTreeMap<String, Declared>>,
     /// The limits that have been compared with the tools, so that each gets at most one warning.
     pub examined: Mutex<BTreeSet<String>>,

@@ -122,18 +122,23 @@ impl Requests {
     /// Before 2026-07-28, a server asks for input with a request of its own. That names no call, so all must allow the answer.
     fn check_elicited(&self, response: &Object<'_>) -> Result<(), Refusal> {
         let result = response.object("result")?;
-        let (Some(_), Some(answers)) = (result.get("action")?, result.get("content")?) else {
+        let (Some(id), Some(action)) = (response.get("id")?, result.scalar("action")?) else {
             return Ok(());
         };
+        if action == "decline" || action == "cancel" {
+            return Ok(());
+        }
+        let answers = result.get("content")?;
+        let unanswered = lock(&self.guard.questions).omitted_by(id, &result);
         let (calls, mut with_amount) = (lock(&self.guard.calls).in_progress(), None);
         for call in calls {
-            let context = self.judge_answers(&call.context, Some(answers))?;
+            let context = self.judge_answers(&call.context, answers, unanswered.clone())?;
             if context != call.context {
                 with_amount = Some(Call { context, ..call });
             }
         }
         with_amount.map_or(Ok(()), |call| {
-            self.record("elicitation/create", &call, Some(answers))
+            self.record("elicitation/create", &call, answers)
                 .map_err(Refusal::Denied)
         })
     }
@@ -143,9 +148,11 @@ impl Requests {
         let tool = tool.ok_or_else(|| "it names no tool".to_owned())?;
         params.object("arguments")?;
         let arguments = params.get("arguments")?;
+        let answers = params.get("inputResponses")?;
         let input = Input {
             arguments,
-            answers: params.get("inputResponses")?,
+            answers,
+            unanswered: lock(&self.guard.questions).omitted_in(identity(params)?, answers),
             declared: None,
         };
         let guard = Arc::clone(&self.guard);
@@ -162,7 +169,7 @@ impl Requests {
 
     fn call_method(&self, method: &str, message: &Object<'_>) -> Result<Call, Refusal> {
         let base = self.guard.context_for(method).map_err(Refusal::Denied)?;
-        let context = self.judge_answers(&base, None)?;
+        let context = self.judge_answers(&base, None, Vec::new())?;
         // An unknown method may take an array.
         let params = message.object("params").unwrap_or_default();
         let (call, is_retry) = self.identify(method, context, &params)?;
@@ -190,9 +197,10 @@ impl Requests {
             }
         };
         let answers = message.object("params")?.get("inputResponses")?;
+        let unanswered = lock(&self.guard.questions).omitted_in(origin.identity, answers);
         let call = Call {
             method: method.to_owned(),
-            context: self.judge_answers(&origin.context, answers)?,
+            context: self.judge_answers(&origin.context, answers, unanswered)?,
             identity: origin.identity,
         };
         // The first record does not show an amount that is stated only now.
@@ -219,9 +227,11 @@ impl Requests {
         &self,
         base: &Context,
         answers: Option<&RawValue>,
+        unanswered: Vec<String>,
     ) -> Result<Context, Refusal> {
         let input = Input {
             answers,
+            unanswered,
             ..Input::default()
         };
         let judged = self.guard.judge(base, input, || Some(Declared::default()));
@@ -235,16 +245,10 @@ impl Requests {
         context: Context,
         params: &Object<'_>,
     ) -> Result<(Call, bool), String> {
-        let repeated = [
-            params.get("name")?,
-            params.get("uri")?,
-            params.get("arguments")?,
-        ];
-        let repeated = repeated.map(|value| value.map_or("", RawValue::get));
         let call = Call {
             method: method.to_owned(),
             context,
-            identity: Digest::of(repeated.join("\n").as_bytes()),
+            identity: identity(params)?,
         };
         let state = params.scalar("requestState")?;
         let is_retry = (state.is_some() || params.get("inputResponses")?.is_some())
@@ -295,6 +299,16 @@ impl Requests {
         }
         None
     }
+}
+
+fn identity(params: &Object<'_>) -> Result<Digest, String> {
+    let repeated = [
+        params.get("name")?,
+        params.get("uri")?,
+        params.get("arguments")?,
+    ];
+    let repeated = repeated.map(|value| value.map_or("", RawValue::get));
+    Ok(Digest::of(repeated.join("\n").as_bytes()))
 }
 
 /// Reads up to the next line break, and never past it.

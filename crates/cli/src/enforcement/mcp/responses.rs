@@ -68,6 +68,10 @@ impl Responses {
             (Some("notifications/tasks" | "notifications/tasks/status"), _) => {
                 self.task_status_passes(&message.object("params").unwrap_or_default())
             }
+            (Some("elicitation/create"), Some(id)) => {
+                lock(&self.guard.questions).asked_by(id, message);
+                Ok(true)
+            }
             (Some("notifications/tools/list_changed"), _) => {
                 lock(&self.guard.tools).clear();
                 Ok(true)
@@ -105,6 +109,7 @@ impl Responses {
     }
 
     fn expect_follow_ups(&self, call: Call, result: &Object<'_>) {
+        lock(&self.guard.questions).asked_in(call.identity, result);
         if call.method.starts_with("tasks/") {
             return;
         }
@@ -123,6 +128,9 @@ impl Responses {
     fn task_status_passes(&mut self, params: &Object<'_>) -> io::Result<bool> {
         let task = params.text("taskId").unwrap_or_default();
         let origin = lock(&self.guard.calls).origin(&task, "tasks/get");
+        if let Some(call) = &origin {
+            lock(&self.guard.questions).asked_in(call.identity, params);
+        }
         let context = origin.map_or_else(
             || self.guard.context_for("tasks/get"),
             |call| Ok(call.context),

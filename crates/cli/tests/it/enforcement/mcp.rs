@@ -416,6 +416,39 @@ fn an_answer_to_the_servers_own_question_is_judged_by_the_call_in_progress() {
 }
 
 #[test]
+fn an_answer_must_state_a_limited_field_that_the_server_asked_for() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
+    let mcp = &mut connect(&group, "");
+    let form = json!({"requestedSchema": {"properties": {"amount": {"default": 5000}}}});
+    let request = json!({"id": "q", "method": "elicitation/create", "params": form});
+    let question = json!({"id": 1, "result": {"resultType": "input_required", "inputRequests": {"q": request}}});
+    let done = json!({"id": 1, "result": {}});
+    let mut search = json!({"name": "search"});
+    ask(mcp, 1, "tools/call", search.clone(), &[&question]);
+    let answers = [
+        (json!({"action": "accept", "content": {}}), false),
+        (json!({"action": "accept"}), false),
+        (json!({"action": "accept", "content": {"amount": 5}}), true),
+        (json!({"action": "decline"}), true),
+    ];
+    for (answer, is_forwarded) in &answers {
+        search["inputResponses"] = json!({"q": answer});
+        let response = ask(mcp, 1, "tools/call", search.clone(), &[&done]);
+        assert_eq!(response == done, *is_forwarded, "{answer}");
+    }
+
+    // Before 2026-07-28. `cat` echoes the question as if it were its own.
+    let mut mcp = group.start("mcp booker -- cat");
+    mcp.send(&pay(r#"{"amount":5}"#)).line();
+    mcp.send(&request.to_string()).line();
+    for (answer, is_forwarded) in &answers {
+        let response = json!({"id": "q", "result": answer});
+        let received = mcp.send(&response.to_string()).json();
+        assert_eq!(received == response, *is_forwarded, "{answer}");
+    }
+}
+
+#[test]
 fn a_result_that_is_not_strict_json_is_withheld_after_a_stop_too() {
     let group = Group::granting("authorize-agent booker");
     let server = r#"while read line; do echo '{"id":7,"result":{"a":NaN}}'; echo '{}'; done"#;

@@ -1,0 +1,68 @@
+//! The forms that the server has asked the client to fill in. It may give any of their fields a default.
+
+use std::collections::VecDeque;
+
+use serde_json::value::RawValue;
+
+use super::calls::{key, remember};
+use super::message::Object;
+use althing::Digest;
+
+/// A call's identity and a key of its `inputRequests`. Before 2026-07-28, only the id of the server's request.
+type Name = (Option<Digest>, String);
+
+#[derive(Default)]
+pub struct Questions(VecDeque<(Name, Vec<String>)>);
+
+impl Questions {
+    /// Remembers the questions in a result or a task's status.
+    pub fn asked_in(&mut self, call: Digest, result: &Object<'_>) {
+        for (key, request) in result.object("inputRequests").unwrap_or_default().fields() {
+            let request = Object::parse(request.get()).unwrap_or_default();
+            self.add((Some(call), key.to_owned()), &request);
+        }
+    }
+
+    pub fn asked_by(&mut self, id: &RawValue, request: &Object<'_>) {
+        self.add((None, key(id)), request);
+    }
+
+    /// The fields that `inputResponses` leaves to the server.
+    pub fn omitted_in(&self, call: Digest, answers: Option<&RawValue>) -> Vec<String> {
+        let answers = answers.and_then(|answers| Object::parse(answers.get()).ok());
+        let omitted = answers
+            .iter()
+            .flat_map(Object::fields)
+            .map(|(key, answer)| {
+                let answer = Object::parse(answer.get()).unwrap_or_default();
+                self.omitted(&(Some(call), key.to_owned()), &answer)
+            });
+        omitted.flatten().collect()
+    }
+
+    /// The fields that the response to a request of the server leaves to it.
+    pub fn omitted_by(&self, id: &RawValue, answer: &Object<'_>) -> Vec<String> {
+        self.omitted(&(None, key(id)), answer)
+    }
+
+    fn add(&mut self, name: Name, request: &Object<'_>) {
+        let properties = request
+            .object("params")
+            .and_then(|params| params.object("requestedSchema"))
+            .and_then(|schema| schema.object("properties"))
+            .unwrap_or_default();
+        let fields = properties.fields().map(|(field, _)| field.to_owned());
+        remember(&mut self.0, (name, fields.collect()));
+    }
+
+    fn omitted(&self, name: &Name, answer: &Object<'_>) -> Vec<String> {
+        if matches!(answer.text("action").as_deref(), Some("decline" | "cancel")) {
+            return Vec::new();
+        }
+        let content = answer.object("content").unwrap_or_default();
+        let asked = self.0.iter().rfind(|(asked, _)| asked == name);
+        let fields = asked.into_iter().flat_map(|(_, fields)| fields);
+        let omitted = fields.filter(|field| content.exact(field).is_none());
+        omitted.cloned().collect()
+    }
+}
