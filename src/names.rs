@@ -202,7 +202,8 @@ pub(crate) fn logged_model(state: &State, name: &str) -> Option<Subject> {
         .take(8)
         .filter_map(|name| name.parse::<SubjectName>().ok());
     let known = names.map(|name| name.as_model).filter(|subject| {
-        !state.grants.of(GrantKind::Model, subject).is_empty() || has_own_freeze(state, subject)
+        !state.grants.of(GrantKind::Model, subject).is_empty()
+            || is_stopped_without_grant(state, subject)
     });
     known.min_by_key(|subject| {
         let verdict = state
@@ -213,6 +214,13 @@ pub(crate) fn logged_model(state: &State, name: &str) -> Option<Subject> {
             CheckReason::Granted | CheckReason::OutOfScope
         )
     })
+}
+
+/// Whether the group revoked or froze a model that never had a grant. A grant for another spelling must not allow it.
+#[must_use]
+pub fn is_stopped_without_grant(state: &State, subject: &Subject) -> bool {
+    state.grants.of(GrantKind::Model, subject).is_empty()
+        && (state.grants.is_revoked_name(subject) || has_own_freeze(state, subject))
 }
 
 fn is_granted_or_proposed(state: &State, kind: GrantKind, subject: &Subject) -> bool {

@@ -11,7 +11,7 @@ use super::grant_index::GrantIndex;
 use super::kind::GrantKind;
 use super::lookalikes::Spellings;
 use super::record::HeldGrant;
-use super::shared_map::{SharedLog, SharedMap};
+use super::shared_map::{SharedLog, SharedMap, SharedSet};
 use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::scope::{Context, ScopeKey};
 use crate::values::text::named_enum;
@@ -30,6 +30,9 @@ pub struct Grants {
     /// Those that were lifted or replaced, for questions about the past: by their end and their order.
     #[serde(skip)]
     past_freezes: SharedMap<(Timestamp, usize), (FreezeTarget, Freeze)>,
+    /// The models whose revocation ended no grant, as happens when the grant is under another spelling.
+    #[serde(skip)]
+    revoked_names: SharedSet<Subject>,
 }
 
 /// A grant.
@@ -182,8 +185,12 @@ impl Grants {
             Event::AuthorizationRevoked {
                 grant_ids,
                 proposal_id,
-                ..
+                kind,
+                subject,
             } => {
+                if grant_ids.is_empty() && *kind == GrantKind::Model {
+                    self.revoked_names.insert(subject.clone(), ());
+                }
                 for grant in grant_ids {
                     self.end(*grant, *proposal_id, at);
                 }
@@ -227,6 +234,11 @@ impl Grants {
         self.by_subject[kind as usize]
             .get(subject)
             .map(AsRef::as_ref)
+    }
+
+    /// Returns whether a revocation of this model passed without a grant to end.
+    pub(crate) fn is_revoked_name(&self, subject: &Subject) -> bool {
+        self.revoked_names.contains(subject)
     }
 
     /// Returns whether a grant exists and was neither revoked nor replaced. It may have expired.

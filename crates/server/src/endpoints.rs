@@ -35,7 +35,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 /// The questions that programs and members ask most.
 fn questions() -> Vec<Endpoint> {
-    let check = "host_age_seconds:integer? local_denial:string? overridden:boolean";
+    let check =
+        "host_age_seconds:integer? local_denial:string? overridden:boolean name_stopped:boolean?";
     let status = "health:object blocks:array dropped:array pending_stops:array reach:object? \
                   outdated_replicas:strings kept_evidence:strings dropped_statements:strings awaits_replicas:boolean";
     vec![

@@ -8,8 +8,10 @@ use crate::authorizations::CheckView;
 use crate::why::WhyView;
 use crate::{SettledState, View};
 use althing::authorization::{Answer, Authorizer, LocalDenial, Question};
+use althing::names::is_stopped_without_grant;
 use althing::rules::grants::CheckReason;
 use althing::values::time::Seconds;
+use althing::{Digest, GrantKind};
 
 /// A [`CheckView`] or [`WhyView`], with what the installation adds to the group's verdict.
 #[derive(Debug, Clone, Serialize)]
@@ -24,6 +26,9 @@ pub struct AnswerView<V = CheckView> {
     pub local_denial: Option<LocalDenial>,
     /// True if the answer would be unavailable without the operator's override.
     pub overridden: bool,
+    /// True if the reason is `no-grant`, and this model's name is also revoked, frozen or blocked. Left out if false.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub name_stopped: bool,
 }
 
 impl<V: View> View for AnswerView<V> {
@@ -62,8 +67,13 @@ impl AnswerView {
             view.sentence +=
                 " This rests on an operator's override, so recent decisions may be missing.";
         }
+        let mut blocks = authorizer.blocks().iter();
+        let name_stopped = (kind, view.reason) == (GrantKind::Model, CheckReason::NoGrant)
+            && (is_stopped_without_grant(authorizer.state(), subject)
+                || blocks.any(|block| block.digest == Digest::of(subject.as_str().as_bytes())));
         Self {
             view,
+            name_stopped,
             host_age_seconds: answer.host_age(),
             local_denial: answer.local_denial(),
             overridden: answer.is_overridden(),
@@ -79,6 +89,7 @@ impl AnswerView {
             host_age_seconds: None,
             local_denial: None,
             overridden: false,
+            name_stopped: false,
         }
     }
 
@@ -90,6 +101,7 @@ impl AnswerView {
             host_age_seconds: self.host_age_seconds,
             local_denial: self.local_denial,
             overridden: self.overridden,
+            name_stopped: self.name_stopped,
         }
     }
 }

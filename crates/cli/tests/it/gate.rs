@@ -334,12 +334,22 @@ fn a_logged_model_is_found_in_any_spelling_and_no_spelling_evades_a_revocation()
     }
     place.pass("revoke-model openai/banned");
     place.pass("revoke-model old");
+    place.pass("revoke-model urn:model:groq/short");
+    place
+        .run("block urn:model:xai/short --reason Test")
+        .exits(0);
+    for (name, is_stopped) in [("groq", true), ("xai", true), ("azure", false)] {
+        let line = format!("--json check urn:model:{name}/short");
+        let answer = place.run(&line).exits(3).stdout;
+        assert_eq!(answer.contains("name_stopped"), is_stopped, "{answer}");
+    }
     let cases = [
         ("hosted_vllm/openai/oss", "granted"),
         ("hosted_vllm/openai/short", "granted"),
         ("stranger/short", "no-grant"),
         ("hosted_vllm/openai/banned", "revoked"),
         ("groq/old", "revoked"),
+        ("groq/short", "no-grant"),
     ];
     let rows = cases.map(|(model, _)| format!("{{\"model\":\"{model}\"}}\n"));
     place.file("log.jsonl", rows.concat());
