@@ -53,7 +53,9 @@ class Question:
         if answer.get("allowed") is not True:
             self._remember(for_all_contexts=answer.get("reason") not in (None, "out-of-scope"))
             sentence = answer.get("sentence") or answer.get("detail")
-            # Without a grant, only the sentence tells of a freeze.
+            if answer.get("name_stopped"):
+                raise NotAllowed(f"{sentence} This spelling of the name is also revoked, frozen or blocked.")
+            # Older servers tell of a freeze without a grant only in the sentence.
             is_stopped = answer.get("local_denial") or " is frozen until " in str(sentence)
             raise (UnknownSubject if answer.get("reason") == "no-grant" and not is_stopped else NotAllowed)(sentence)
         self._forget(asked_at)

@@ -9,7 +9,7 @@ from hashlib import sha256
 from http.client import HTTPConnection, HTTPException, HTTPSConnection, InvalidURL
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote, urlsplit
+from urllib.parse import SplitResult, quote, urlsplit
 
 from ._private import NotStarted, PrivateServer
 
@@ -102,13 +102,14 @@ def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
         _answered.add(address())
         return answer
     # A wrong or too long request stays so. All else passes: a token that is missing, a full disk, a proxy without a server.
-    if status in (400, 413):
+    # A proxy also answers 400 to plain HTTP on its TLS port, which says nothing about the request.
+    kind = str(answer.get("type"))
+    if status == 413 or (status == 400 and kind.startswith("urn:althing:problem:")):
         return answer
     if answer.get("code") == "record.kind":  # An older server takes no events, and they must not block the spool.
         return answer
     problem = "; ".join(str(answer[name]) for name in ("detail", "hint") if name in answer)
     # A server that is up and declines to decide may know that it has missed a revocation.
-    kind = str(answer.get("type"))
     declines = kind.startswith("urn:althing:problem:") and not kind.startswith("urn:althing:problem:limit.")
     message = f"{address()} answers with status {status}: {problem}"
     if status == 200:
@@ -124,10 +125,17 @@ def _ambiguous(message: str) -> Unreachable:
     return Rejected(f"{message}; check ALTHING_URL, and whether it needs http or https")
 
 
+def _is_valid(url: SplitResult) -> bool:
+    try:
+        return bool(url.hostname) and url.scheme in ("http", "https") and url.port != 0
+    except ValueError:  # A port over 65535, which the resolver would wrap around to a closed one.
+        return False
+
+
 def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
     location, token = _endpoint()
     url = urlsplit(location)
-    if not url.hostname or url.scheme not in ("http", "https"):
+    if not _is_valid(url):
         raise InvalidURL(f"found {address()!r}")
     connect = HTTPSConnection if url.scheme == "https" else HTTPConnection
     headers = {"Content-Type": "application/json"}

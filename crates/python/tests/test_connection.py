@@ -49,6 +49,20 @@ def test_a_wrong_scheme_or_path_never_runs_the_model(ledger, runs):
         assert not runs(url), url
 
 
+def test_an_impossible_port_never_runs_the_model(ledger, monkeypatch):
+    port = int(ledger.address.split(":")[1])
+    monkeypatch.setenv("ALTHING_URL", f"http://127.0.0.1:{port + 65536}")
+    with pytest.raises(althing.Unreachable, match="expected a URL"):
+        althing.audited(MODEL)(lambda: True)()
+
+
+def test_records_stay_in_the_spool_when_a_proxy_expects_https(ledger, monkeypatch):
+    with replying(b"HTTP/1.0 400 Bad Request\r\n\r\n<html>") as url:
+        monkeypatch.setenv("ALTHING_URL", url)
+        althing.follow_up("a-request", outcome="recovered")
+        assert althing.deliver() == 1
+
+
 def test_an_untrusted_certificate_never_runs_the_model(founded, runs, monkeypatch, tmp_path):
     certificate, key = str(tmp_path / "certificate.pem"), str(tmp_path / "key.pem")
     names = ["-subj", "/CN=test", "-addext", "subjectAltName=IP:127.0.0.1"]
