@@ -1,14 +1,17 @@
 """The models that a request to a provider names, besides or instead of its deployment's."""
 
 import json
+import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from urllib.parse import unquote
 
 # In lower case, because Go servers such as Ollama ignore the case of keys.
 _MODEL_KEYS = {
     "model",
     "models",  # The fallbacks of OpenRouter and Vercel.
     "analysis_models",  # OpenRouter
+    "allowed_models",
     "deployment_id",  # Azure
     "azureml-model-deployment",
     "model_id",  # Bedrock, SageMaker and watsonx
@@ -50,6 +53,17 @@ def named_models(request: object) -> Iterator[str]:
             yield f"@preset/{value}"
         elif name in _CONTAINERS:
             yield from named_models(value)
+
+
+def deployments_in(url: object) -> list[str]:
+    """Azure runs the deployment in the URL, whatever the request says."""
+    return re.findall(r"/openai/deployments/([^/?'\s]+)", unquote(str(url)))
+
+
+def erases_model(request: Mapping[str, object]) -> bool:
+    """Whether `extra_body` replaces the model with something other than a name, so that the provider chooses."""
+    models = [value for key, value in parsed(request.get("extra_body")).items() if str(key).casefold() == "model"]
+    return not all(model and isinstance(model, str) for model in models)
 
 
 def parsed(body: object) -> Mapping[str, object]:

@@ -6,14 +6,14 @@ a client's request says nothing about aliases, pools and fallbacks.
 
 import asyncio
 import os
-from collections.abc import AsyncGenerator, Iterable
+from collections.abc import AsyncGenerator, Callable, Iterable
 from datetime import datetime
 from functools import partial
 from importlib import import_module
 from typing import Any
 from urllib.parse import unquote
 
-from ._model_names import named_models, parsed
+from ._model_names import deployments_in, erases_model, named_models, parsed
 from ._question import Question, UnknownSubject
 from ._server import NotAllowed, Unreachable
 from ._spool import send_or_keep
@@ -31,8 +31,9 @@ _CustomLogger: Any = import_module("litellm.integrations.custom_logger").CustomL
 _PREFIXES = {getattr(provider, "value", provider) for provider in _litellm.provider_list} | {"responses"}
 _CHOSEN, _ALLOWED = "althing_model", "althing_allowed"
 
-# Parts of the call types that choose their models later, in a file or a session, or that bypass the router.
-_UNCHECKABLE = ("create_batch", "pass_through", "passthrough", "realtime", "websocket")
+# Parts of the call types whose models are chosen in a file, a session or a stored object, or that bypass the router.
+_UNCHECKABLE: tuple[str, ...] = ("create_batch", "pass_through", "passthrough", "realtime", "websocket")
+_UNCHECKABLE += ("run_thread", "create_run", "video_remix", "video_edit", "video_extension")
 
 
 def _spellings(model: str) -> list[str]:
@@ -68,7 +69,9 @@ def _pairs(variable: str) -> dict[str, str]:
 
 def _client_error(denial: NotAllowed, model: str) -> Any:
     if isinstance(denial, Unreachable):
-        return _litellm.ServiceUnavailableError(str(denial), llm_provider="althing", model=model)
+        # A remembered denial may be for a spelling that needs no grant, so only the outage is reported.
+        outage = denial.__cause__ if isinstance(denial.__cause__, Unreachable) else denial
+        return _litellm.ServiceUnavailableError(str(outage), llm_provider="althing", model=model)
     response = _httpx.Response(403, request=_httpx.Request("GET", "/v1/check"))
     return _litellm.PermissionDeniedError(str(denial), llm_provider="althing", model=model, response=response)
 
@@ -90,6 +93,16 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             if self._subjects.setdefault(_without_providers(model), subject) != subject:
                 raise ValueError(f"ALTHING_SUBJECTS: {model} has two subjects, because provider prefixes are ignored")
         self._unchecked = {name.strip() for name in os.environ.get("ALTHING_UNCHECKED", "").split(",")}
+        # Assistants runs call no hook.
+        assistants: Any = import_module("litellm.assistants.main")
+        assistants.run_thread = partial(self._run_thread, assistants.run_thread)
+
+    def _run_thread(self, run: Callable[..., object], *args: object, **kwargs: object) -> object:
+        try:
+            self._require_checkable("run_thread")
+        except _fastapi.HTTPException as refusal:
+            raise _client_error(NotAllowed(refusal.detail), "") from None
+        return run(*args, **kwargs)
 
     def _check(self, model: str, is_attempt: bool = True) -> list[Question]:
         """Returns a question for each spelling that the ledger knows. Raises `NotAllowed` unless all are allowed."""
@@ -137,6 +150,9 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         self, user_api_key_dict: object, cache: object, data: object, call_type: object
     ) -> None:
         self._require_checkable(call_type)
+        if call_type == "acreate_interaction":  # Gemini takes an agent, such as Deep Research, in place of a model.
+            agents = [parsed(part).get("agent") for part in (data, parsed(data).get("extra_body"))]
+            await asyncio.to_thread(self._require, [str(agent) for agent in agents if agent])
 
     async def async_filter_deployments(
         self, model: str, healthy_deployments: list[dict[str, Any]], *_: object, **__: object
@@ -157,7 +173,9 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         request = {key: value for key, value in kwargs.items() if key != "fallbacks"}
         if model and request.get("model_id") and _is_configured(model, request["model_id"]):
             del request["model_id"]
-        models = [model, *named_models(request)] if model else named_models(request)
+        if erases_model(request):
+            raise _client_error(NotAllowed("extra_body.model must name a model, or be left out"), str(model))
+        models = [*([model] if model else []), *named_models(request), *deployments_in(request.get("api_base"))]
         allowed = await asyncio.to_thread(self._require, models)
         if call:
             call.model_call_details.update({_ALLOWED: allowed, _CHOSEN: model})
@@ -169,7 +187,8 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         details, sent = call.model_call_details, kwargs.get("additional_args") or {}
         body, allowed = parsed(sent.get("complete_input_dict")), details.get(_ALLOWED, {})
         chosen = details.pop(_CHOSEN, None)  # A denied call is no use.
-        new = [name for name in named_models(body) if not any(_is_same(name, known) for known in allowed)]
+        names = [*named_models(body), *deployments_in(sent.get("api_base"))]
+        new = [name for name in names if not any(_is_same(name, known) for known in allowed)]
         # This blocks the event loop, but ordinary calls have nothing new.
         allowed = allowed | self._require(new)
         # The OpenAI client lets `extra_body` replace the model, and Azure and Bedrock take it from the URL.

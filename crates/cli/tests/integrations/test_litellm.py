@@ -46,6 +46,8 @@ OVERRIDES = {
     "another letter case": (CHAT, {"model": "safe", "extra_body": {"Model": "risky"}, **ASK}),
     "models": (CHAT, {"model": "openrouter", "models": ["risky"], **ASK}),
     "models in extra_body": (CHAT, {"model": "openrouter", "extra_body": {"models": ["risky"]}, **ASK}),
+    "allowed_models": (CHAT, {"model": "openrouter", "plugins": [{"allowed_models": ["risky"]}], **ASK}),
+    "deployment in api_base": (CHAT, {"model": "azure-url", **ASK}),
     "gateway options": (CHAT, {"model": "safe", "providerOptions": {"gateway": {"models": ["risky"]}}, **ASK}),
     "model_id": (CHAT, {"model": "bedrock", "model_id": "risky", **ASK}),
     "header": (CHAT, {"model": "safe", "extra_headers": {"azureml-model-deployment": "risky"}, **ASK}),
@@ -65,12 +67,20 @@ OVERRIDES = {
     "moderations": ("moderations", {"model": "risky", "input": "a"}),
     "rerank": ("rerank", {"model": "vllm-risky", "query": "a", "documents": ["a"]}),
     "compaction": ("responses/compact", {"model": "risky", "input": "a"}),
+    "videos": ("videos", {"model": "risky", "prompt": "a"}),
+    "queue": ("../queue/chat/completions", {"model": "risky", "priority": 0, **ASK}),
+    "Gemini's agent": ("../v1beta/interactions", {"agent": "risky", "input": "a"}),
 }
 
 UNCHECKABLE = {
     "batches": {"model": "safe", "input_file_id": "file-1", "endpoint": "/v1/embeddings", "completion_window": "24h"},
     "direct": {"model": "other"},
     "../openai_passthrough/v1/responses": {"model": "other"},
+    "threads/thread-1/runs": {"assistant_id": "assistant-1"},
+    "evals/eval-1/runs": {"model": "safe", "data_source": {"type": "completions", "model": "other"}},
+    "videos/video-1/remix": {"model": "safe", "prompt": "a"},
+    "videos/edits": {"model": "safe", "prompt": "a", "video": {"id": "video-1"}},
+    "videos/extensions": {"model": "safe", "prompt": "a", "seconds": "4", "video": {"id": "video-1"}},
 }
 
 
@@ -96,6 +106,8 @@ def start_proxy(clinic, provider, start, directory, unchecked=""):
         "vllm-risky": {"model": "hosted_vllm/risky"},
     }
     deployments += [{"model_name": name, "litellm_params": params | upstream} for name, params in others.items()]
+    target = {"model": "azure/safe", "api_base": f"{upstream['api_base']}/openai/deployments/risky"}
+    deployments.append({"model_name": "azure-url", "litellm_params": upstream | target})
     fallbacks = [{"backed": ["safe"]}, {"broken": ["risky"]}]
     config = {
         "model_list": deployments,
@@ -105,6 +117,7 @@ def start_proxy(clinic, provider, start, directory, unchecked=""):
             "telemetry": False,
             "model_alias_map": {"openai/old": "openai/risky"},
         },
+        "assistant_settings": {"custom_llm_provider": "openai", "litellm_params": upstream},
         "general_settings": {"pass_through_endpoints": [{"path": "/v1/direct", "target": upstream["api_base"]}]},
     }
     (directory / "litellm.yaml").write_text(json.dumps(config))
@@ -113,6 +126,9 @@ def start_proxy(clinic, provider, start, directory, unchecked=""):
     env |= {"ALTHING_URL": clinic.url, "ALTHING_TOKEN": clinic.token("record"), "LITELLM_MASTER_KEY": "sk-application"}
     env |= {"ALTHING_CONTEXT": "environment=prod", "ALTHING_SUBJECTS": "openai/safe=did:example:safe"}
     env |= {"OPENAI_API_BASE": upstream["api_base"], "OPENAI_API_KEY": "none", "ALTHING_UNCHECKED": unchecked}
+    env |= {"GEMINI_API_BASE": upstream["api_base"], "GEMINI_API_KEY": "none"}
+    # A route that falls back to a provider's public address ends at the stand-in too.
+    env |= {"HTTPS_PROXY": f"http://127.0.0.1:{provider.server_port}", "AIOHTTP_TRUST_ENV": "True"}
     port = free_port()
     proxy = start("litellm", "--config", directory / "litellm.yaml", "--host", "127.0.0.1", "--port", port, env=env)
     wait_until(lambda: status_of(port, "/health/liveliness") == 200, proxy)
@@ -123,7 +139,8 @@ def start_proxy(clinic, provider, start, directory, unchecked=""):
 def test_no_route_reaches_a_revoked_model(clinic, provider, start, tmp_path):
     for model in ("risky", "did:example:safe", "broken"):
         clinic.propose("authorize-model", model, "--scope", "environment=prod")
-    client = start_proxy(clinic, provider, start, tmp_path, unchecked="create_batch,pass_through")
+    unchecked = "create_batch,pass_through,run_thread,create_run,video_remix,video_edit,video_extension"
+    client = start_proxy(clinic, provider, start, tmp_path, unchecked)
     for path, body in UNCHECKABLE.items():
         provider.requests.clear()
         client.post(client.base_url.join(path), json=body)
@@ -166,7 +183,9 @@ def test_no_route_reaches_a_revoked_model(clinic, provider, start, tmp_path):
 
     clinic.server.terminate()
     clinic.server.wait()
-    assert call("load-balanced pool").status_code == 503
+    for route in ("load-balanced pool", "direct chat"):
+        response = call(route)
+        assert response.status_code == 503 and "stays denied" not in response.text, response.text
     assert "private" not in json.dumps(clinic.run("records", "find"))
     (status,) = clinic.run("status")
     assert status["unauthorized"] == []
@@ -211,8 +230,14 @@ def test_no_override_or_spelling_reaches_a_revoked_model(clinic, provider, start
         clinic.propose("revoke-model", model)
     clinic.propose("emergency-freeze", "urn:model:groq/short")
     assert [status(model) for model in ("openai/long", "openai/short", "groq/short", "short")] == [403, 403, 403, 200]
+    clinic.propose("revoke-model", "urn:model:hosted_vllm/xai/short")
+    clinic.run("block", "urn:model:azure/short", "--reason", "Test")
+    assert [status(model) for model in ("xai/short", "azure/short", "mistral/short")] == [403, 403, 200]
 
     provider.requests.clear()
+    for blank in ("", None, {}):
+        request = {"model": "safe", "input": "a", "extra_body": {"model": blank}}
+        assert client.post("responses", json=request).status_code == 403
     for path, body in UNCHECKABLE.items():
         response = client.post(client.base_url.join(path), json=body)
         assert "ALTHING_UNCHECKED" in response.text, (path, response.text)
