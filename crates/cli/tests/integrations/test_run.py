@@ -67,6 +67,24 @@ def test_a_vote_elsewhere_cuts_a_running_stream(model_server, members, start):
     print(report)
 
 
+def test_a_socket_of_systemd_reaches_the_command(clinic, start):
+    clinic.propose("authorize-model", "triage")
+    port = free_port()
+    # The call that a daemon makes, from systemd's own library.
+    server = """
+import ctypes, socket
+assert ctypes.CDLL("libsystemd.so.0").sd_listen_fds(0) == 1
+connection, _ = socket.socket(fileno=3).accept()
+connection.recv(4096)
+connection.sendall(b"HTTP/1.0 200 OK\\r\\n\\r\\n")
+"""
+    places = [f"--setenv=ALTHING_{place}" for place in ("LEDGER", "KEYS", "STATE")]
+    activate = ["systemd-socket-activate", f"--listen=127.0.0.1:{port}", *places]
+    wrapper = start(*activate, ALTHING, "run", "triage", "--", sys.executable, "-c", server, env=clinic.env)
+    wait_until(lambda: status_of(port, "/") == 200, wrapper)
+    assert wrapper.wait(120) == 0
+
+
 def test_audited_records_and_cuts_a_stream_of_the_openai_client(clinic, provider, monkeypatch):
     for name, value in {
         "URL": clinic.url,
