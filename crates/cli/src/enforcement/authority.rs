@@ -218,9 +218,11 @@ impl Authority {
         &self,
         agent: &Subject,
         context: Context,
-        tool: &str,
         arguments: Option<Digest>,
     ) -> Result<(), CliError> {
+        // Naming another tool than the context does would mark the record as a conflict.
+        let tool = context.keys().find(|key| key.as_str() == "tool");
+        let tool = tool.and_then(|key| context.get(key));
         let line = json!({"timestamp": self.now(), "tool": tool, "arguments_sha256": arguments});
         match self {
             Self::Local { records, .. } => {

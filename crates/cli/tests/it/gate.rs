@@ -356,6 +356,9 @@ fn a_logged_model_is_found_in_any_spelling_and_no_spelling_evades_a_revocation()
     place.file("none.json", "{}");
     place.run("record prediction log.jsonl --subjects none.json");
     let records = place.json_lines("records find");
-    let reasons = records.iter().map(|record| &record["judgement"]["reason"]);
+    let calls = records
+        .iter()
+        .filter(|record| record["kind"] == "prediction");
+    let reasons = calls.map(|record| &record["judgement"]["reason"]);
     assert_eq!(reasons.collect::<Vec<_>>(), cases.map(|(_, reason)| reason));
 }

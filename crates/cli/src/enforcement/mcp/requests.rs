@@ -138,8 +138,7 @@ impl Requests {
             }
         }
         with_amount.map_or(Ok(()), |call| {
-            self.record("elicitation/create", &call, answers)
-                .map_err(Refusal::Denied)
+            self.record(&call, answers).map_err(Refusal::Denied)
         })
     }
 
@@ -161,8 +160,7 @@ impl Requests {
         let (call, is_retry) =
             self.identify("tools/call", judged.map_err(Refusal::DeniedTool)?, params)?;
         if !is_retry {
-            self.record(&tool, &call, arguments)
-                .map_err(Refusal::DeniedTool)?;
+            self.record(&call, arguments).map_err(Refusal::DeniedTool)?;
         }
         Ok(call)
     }
@@ -174,7 +172,7 @@ impl Requests {
         let params = message.object("params").unwrap_or_default();
         let (call, is_retry) = self.identify(method, context, &params)?;
         if !is_retry {
-            self.record(method, &call, message.get("params")?)
+            self.record(&call, message.get("params")?)
                 .map_err(Refusal::Denied)?;
         }
         Ok(call)
@@ -205,8 +203,7 @@ impl Requests {
         };
         // The first record does not show an amount that is stated only now.
         if call.context != origin.context {
-            self.record(method, &call, answers)
-                .map_err(Refusal::Denied)?;
+            self.record(&call, answers).map_err(Refusal::Denied)?;
         }
         Ok(call)
     }
@@ -257,12 +254,12 @@ impl Requests {
     }
 
     /// Recorded before it is forwarded, so that no crash leaves an action without a record.
-    fn record(&self, tool: &str, call: &Call, input: Option<&RawValue>) -> Result<(), String> {
+    fn record(&self, call: &Call, input: Option<&RawValue>) -> Result<(), String> {
         let Guard {
             authority, agent, ..
         } = &*self.guard;
         let digest = input.map(|input| Digest::of(input.get().as_bytes()));
-        let recorded = authority.record_action(agent, call.context.clone(), tool, digest);
+        let recorded = authority.record_action(agent, call.context.clone(), digest);
         recorded.map_err(|error| failed("record", &error.message))
     }
 

@@ -306,6 +306,9 @@ fn a_task_is_judged_by_its_call_and_recorded_once() {
         for method in ["tasks/get", "tasks/get", "tasks/update", "tasks/result"] {
             assert_eq!(ask(mcp, 2, method, task.clone(), &[&receipt]), receipt);
         }
+        assert_eq!(actions(&group), 1);
+        let within = json!({"taskId": "t", "inputResponses": {"a": {"content": {"amount": 50}}}});
+        assert_eq!(ask(mcp, 2, "tasks/update", within, &[&receipt]), receipt);
         let raise = json!({"taskId": "t", "inputResponses": {"a": {"content": {"amount": 5000}}}});
         assert_eq!(
             ask(mcp, 2, "tasks/update", raise, &[&receipt])["error"]["code"],
@@ -338,7 +341,7 @@ fn a_task_is_judged_by_its_call_and_recorded_once() {
                 (&json!(refused), &json!(403))
             );
         }
-        assert_eq!(actions(&group), 1);
+        assert_eq!(actions(&group), 2);
     }
 }
 
