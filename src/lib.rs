@@ -1,9 +1,9 @@
 //! Althing: an event-sourced governance ledger.
 //!
-//! A group of *nodes* decides together, by signed weighted votes, which AI models may run, which agents may act, and who
-//! belongs to the group. Every proposal, ballot, decision and grant is a typed event on a SHA-256 hash chain. Replaying
-//! the chain rebuilds the registry and the authorizations, byte for byte the same on every machine: every signature is
-//! checked and every decision is taken again.
+//! A group of *members* (*nodes* in type names) decides by signed, weighted votes which AI models may run, which agents
+//! may act, and who belongs to the group. Every proposal, ballot, decision and grant is a typed event on a SHA-256 hash
+//! chain. Replaying the chain verifies every signature, recomputes every decision, and rebuilds the same members and
+//! grants on every machine, byte for byte.
 //!
 //! To run an installation, as the host or as a replica, use `Node` in the `althing-hosting` crate. It adds replication,
 //! failover and stops that need no host. This crate has the ledger underneath.

@@ -1,4 +1,4 @@
-//! Common ground of the unit tests.
+//! Helpers shared by the unit tests.
 
 use proptest::test_runner::{Config, FileFailurePersistence};
 

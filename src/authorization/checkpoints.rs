@@ -33,7 +33,7 @@ impl HeadError {
         self.code.starts_with("checkpoint.")
     }
 
-    /// Returns whether it is the right ledger, but lacks the head. Entries from another member can put that right.
+    /// Returns whether it is the right ledger, but lacks the head. Fetching entries from another member can fix that.
     #[must_use]
     pub fn is_rollback(&self) -> bool {
         matches!(

@@ -1,4 +1,4 @@
-//! What can keep an installation from following the group.
+//! Faults that keep an installation from following the group.
 
 use super::Unavailable;
 use crate::rules::State;

@@ -1,4 +1,4 @@
-//! A ledger for any number of threads.
+//! A thread-safe handle to a ledger.
 
 #![allow(
     clippy::disallowed_types,
@@ -31,11 +31,11 @@ use crate::values::id::Subject;
 use crate::values::scope::Context;
 use crate::values::time::{Seconds, Timestamp};
 
-/// A group's ledger: it answers, tells what is recorded, and records what is submitted.
+/// A handle to a group's ledger. It answers checks, streams entries and records commands.
 ///
-/// Clones are the same ledger, for any thread. Answers know everything that was acknowledged before the question,
-/// also by other processes, and wait for no writer. All submissions go through one thread, which writes what waits
-/// in one durable write and lets other processes write in between.
+/// Clones share one ledger and can be used from any thread. A read sees every write that was acknowledged before it,
+/// including those of other processes, and never waits for a writer. One thread handles all submissions: it commits the
+/// queued ones in one durable write, and releases the write lock between writes.
 ///
 /// ```no_run
 /// use althing::{GrantKind, Context, Ledger, Subject};
@@ -66,19 +66,19 @@ enum Queue {
     Closed,
 }
 
-/// Settings of a ledger in use.
+/// Options for opening or founding a ledger.
 #[derive(Clone)]
 pub struct LedgerOptions {
-    /// Time that a write waits for other processes.
+    /// The timeout for the write lock.
     pub wait: LockTimeout,
-    /// The verifier of signatures.
+    /// The signature verifier.
     pub verifier: SharedVerifier,
-    /// The last entry up to which this machine has checked signatures, by the head of an earlier view: they are not
-    /// checked again. It is also a pinned head: a ledger that lacks it allows nothing and takes no submissions.
+    /// A head up to which this machine has already verified signatures, so that they are skipped. It also acts as a
+    /// pinned head: a ledger that lacks it allows nothing and refuses submissions.
     pub checked: Option<Head>,
     /// The clock that dates entries.
     pub clock: Arc<dyn Fn() -> Timestamp + Send + Sync>,
-    /// The observer that is told what happens.
+    /// Receives notifications about the ledger.
     pub observer: Arc<dyn LedgerObserver>,
 }
 
@@ -95,15 +95,15 @@ impl Default for LedgerOptions {
     }
 }
 
-/// Somebody who is told what happens to a ledger. What takes long keeps everybody waiting.
+/// Callbacks for a ledger's activity. They run synchronously, so a slow one delays readers and writers.
 pub trait LedgerObserver: Send + Sync {
-    /// Entries were acknowledged, here or by another process.
+    /// Called after entries were acknowledged, by this process or another.
     fn view_changed(&self, _view: &Arc<LedgerView>) {}
 
-    /// So many submissions were answered by one turn of the writer.
+    /// Called after each write, with the number of commands in it and its duration.
     fn wrote(&self, _submissions: usize, _took: Duration) {}
 
-    /// The ledger can't be written to, for another reason than before; or it can again.
+    /// Called when writes start failing, fail for a different reason, or work again.
     fn trouble_changed(&self, _trouble: Option<&WriteTrouble>) {}
 }
 
@@ -122,15 +122,15 @@ impl<S: Storage> std::fmt::Debug for Ledger<S> {
 }
 
 impl Ledger {
-    /// Opens the ledger in a directory: reads its history and checks every entry.
+    /// Opens the ledger in a directory, replaying and verifying every entry.
     ///
     /// # Errors
-    /// [`LedgerError`] where there is none, it is damaged, or its history breaks the rules.
+    /// [`LedgerError`] if there is no ledger, it is corrupt, or its history breaks the rules.
     pub fn open(dir: impl AsRef<Path>) -> Result<Self, LedgerError> {
         Self::open_with(dir, LedgerOptions::default())
     }
 
-    /// As [`open`](Self::open), with settings.
+    /// As [`open`](Self::open), with options.
     ///
     /// # Errors
     /// As [`open`](Self::open).
@@ -148,7 +148,7 @@ impl Ledger {
         ledger
     }
 
-    /// Reads the ledger in its directory from the first entry, after another history has taken the place of the one before.
+    /// Replays the directory from the first entry. Call this after its history was replaced, as by a failover.
     ///
     /// # Errors
     /// As [`open`](Self::open).
@@ -162,12 +162,12 @@ impl Ledger {
     /// Founds a ledger in a new directory.
     ///
     /// # Errors
-    /// [`LedgerError`] where there is one already, or the founding breaks a rule.
+    /// [`LedgerError`] if a ledger already exists there, or the founding breaks a rule.
     pub fn found(dir: impl AsRef<Path>, genesis: &Genesis) -> Result<Self, LedgerError> {
         Self::found_with(dir, genesis, LedgerOptions::default())
     }
 
-    /// As [`found`](Self::found), with settings.
+    /// As [`found`](Self::found), with options.
     ///
     /// # Errors
     /// As [`found`](Self::found).
@@ -192,7 +192,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         }))
     }
 
-    /// A ledger with a writer that is open already.
+    /// Creates a handle from an open writer.
     ///
     /// # Errors
     /// If its thread can't be started.
@@ -208,16 +208,16 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         Ok(ledger)
     }
 
-    /// The ledger as of now: its state, its head and its Merkle tree.
+    /// Returns the current state, head and Merkle tree.
     ///
     /// # Errors
-    /// [`LedgerError`] where it can't be known what other processes wrote. An old answer is never given instead.
+    /// [`LedgerError`] if what other processes wrote can't be read. It never falls back to a stale view.
     pub fn view(&self) -> Result<Arc<LedgerView>, Arc<LedgerError>> {
         self.0.live.current()
     }
 
-    /// The state as of now. What is due by now has happened in it, recorded or not; on a replica, only what was due
-    /// by the host's last signature.
+    /// Returns the current state with all passed deadlines applied, recorded or not. A replica applies only the
+    /// deadlines up to the host's last signature.
     ///
     /// # Errors
     /// As [`view`](Self::view).
@@ -225,8 +225,8 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         Ok(Arc::clone(self.authorizer()?.state()))
     }
 
-    /// The state of the present view at `now`, with all that is due by then. That is worked out once, not for each
-    /// question: nobody may record it for long.
+    /// Returns the view's state with the deadlines up to `now` applied. The result is cached, because those events may
+    /// go unrecorded for a long time.
     #[must_use]
     pub fn settled(&self, view: &LedgerView, now: Timestamp) -> Arc<State> {
         self.0.live.settled(view, now)
@@ -248,11 +248,12 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         Ok(answer.map(Answer::into_verdict)?)
     }
 
-    /// Records what follows from a command, and returns once it is durable. Empty where the command asks for what is
-    /// recorded already. A statement that is dated up to a minute ahead of this machine's clock waits until then.
+    /// Records a command and its consequences, and returns the new entries once they are durable. The result is empty
+    /// if the command was already recorded. A statement dated up to a minute ahead of this machine's clock waits until
+    /// then.
     ///
     /// # Errors
-    /// [`LedgerError::Refused`] where the rules say no, and nothing was recorded.
+    /// [`LedgerError::Refused`] if the rules refuse the command, which is then not recorded.
     pub fn submit(&self, command: Command) -> Result<Vec<Entry>, Arc<LedgerError>> {
         self.wait_for(&command);
         let results = self.submit_all(vec![command], None)?;
@@ -270,12 +271,12 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         }
     }
 
-    /// Hands commands to the writer. `answer` is called on its thread, with a result for each, once they are durable
-    /// or refused; it is dropped where the writer ends in a panic. Without a command it says that the writer has had
-    /// its turn.
+    /// Queues commands for the writer. `answer` is called on the writer's thread with one result per command, once they
+    /// are durable or refused. It is dropped if the writer panics. With no commands, it is called after the writer's
+    /// next pass.
     ///
     /// # Errors
-    /// [`LedgerError`] where the writer can't be opened, or the ledger is closed, a replica, a copy or rolled back.
+    /// [`LedgerError`] if the writer can't be opened, or the ledger is closed, a replica, a copy or rolled back.
     pub fn submit_then(
         &self,
         commands: Vec<Command>,
@@ -328,14 +329,14 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         sent.map_err(|_| LedgerError::Abandoned)
     }
 
-    /// Follows the ledger behind an entry that was seen before: first what was recorded since, then what comes.
-    /// [`Head::GENESIS`] begins with the founding.
+    /// Streams the entries after a known head: first those already recorded, then new ones. [`Head::GENESIS`] starts at
+    /// the founding.
     #[must_use]
     pub fn subscribe(&self, after: Head) -> Subscription<S> {
         Subscription::new(self.clone(), Arc::clone(&self.0.live), after)
     }
 
-    /// Lets the writer end when it has answered what it has, until somebody submits something.
+    /// Lets the writer thread exit once its queue is empty. The next submission restarts it.
     pub fn rest(&self) {
         let mut queue = self.queue();
         if matches!(*queue, Queue::Open(_)) {
@@ -343,19 +344,18 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         }
     }
 
-    /// Takes no more submissions. The writer ends when it has answered those that it has.
+    /// Refuses further submissions. The writer thread exits once its queue is empty.
     pub fn close(&self) {
         *self.queue() = Queue::Closed;
     }
 
-    /// Why the ledger can't be written to; `None` as far as is known.
+    /// Why the ledger can't be written to; `None` if no problem is known.
     #[must_use]
     pub fn trouble(&self) -> Option<WriteTrouble> {
         self.0.live.trouble()
     }
 
-    /// The view as it was last published, which other processes may have gone beyond; `None` while the ledger is
-    /// being opened.
+    /// The last published view, which may lack entries from other processes; `None` while the ledger is being opened.
     #[must_use]
     pub fn last_view(&self) -> Option<Arc<LedgerView>> {
         self.0.live.last()
@@ -367,7 +367,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         self.0.live.age()
     }
 
-    /// Returns whether [`view`](Self::view) has nothing to read, so that it answers at once.
+    /// Returns whether [`view`](Self::view) would return at once, with no new entries to read.
     #[must_use]
     pub fn is_current(&self) -> bool {
         self.0.live.is_current()

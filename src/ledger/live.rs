@@ -1,8 +1,8 @@
-//! The newest view of a ledger, kept up with what any process writes.
+//! The latest view of a ledger, updated with the writes of every process.
 //!
-//! Before an answer, two looks at the files tell whether there is more than what is known. Then one thread reads it
-//! for all that wait, without a turn to write: no writer waits for readers. While this process has its turn, nobody
-//! else can write, and what others wrote before is known already.
+//! Before each answer, two cheap file checks detect new entries. One thread then reads them for all waiting callers
+//! without taking the write lock, so readers never block a writer. While this process holds the write lock, nobody else
+//! can write and all earlier writes have been read.
 
 #![allow(
     clippy::disallowed_types,

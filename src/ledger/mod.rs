@@ -1,4 +1,4 @@
-//! An open ledger: read it, ask it, append to it and subscribe to it.
+//! An open ledger: reads, checks, submissions and subscriptions.
 
 mod authorize;
 mod handle;

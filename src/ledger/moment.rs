@@ -20,7 +20,7 @@ pub struct Moment {
     pub current: Arc<State>,
     /// The last entry that counts.
     pub head: Head,
-    /// The time to judge at.
+    /// The time at which questions are evaluated.
     pub at: Timestamp,
     authorizer: Option<(Authorizer, Timestamp)>,
 }
@@ -48,7 +48,7 @@ impl Moment {
         }
     }
 
-    /// The point at which `replay` stopped, judged at `at` or else at the time of its last entry.
+    /// The point at which `replay` stopped, evaluated at `at` or else at the time of its last entry.
     ///
     /// # Errors
     /// [`NoSuchPoint`] if the history has no such point.

@@ -32,7 +32,7 @@ impl FromStr for HistoryPoint {
 }
 
 impl HistoryPoint {
-    /// Returns whether an entry of this number and time lies behind this point.
+    /// Returns whether this point comes before an entry with this number and time.
     #[must_use]
     pub fn is_before(self, seq: u64, timestamp: Timestamp) -> bool {
         match self {
@@ -42,16 +42,16 @@ impl HistoryPoint {
     }
 }
 
-/// The entries that count for a question, and the time at which it is judged.
+/// The entries that count for a question, and the time at which it is evaluated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct AsOf {
-    /// Up to where the history counts; all of it unless given.
+    /// The last point of the history to use; `None` for all of it.
     pub known: Option<HistoryPoint>,
-    /// The time to judge at; that of what is known unless given.
+    /// The time to evaluate at; by default, that of `known`.
     pub judged: Option<Timestamp>,
 }
 
-/// Two entries are named where one says what is known.
+/// Both arguments name an entry, but only one can limit the history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("--as-known-at cannot be combined with a second entry number: give a time")]
 pub struct TwoEntries;
@@ -65,10 +65,10 @@ impl TwoEntries {
 }
 
 impl AsOf {
-    /// Returns what was known at entry `as_known_at`, of what held at `at`.
+    /// Selects the state at `at`, as it was known at entry `as_known_at`.
     ///
     /// # Errors
-    /// [`TwoEntries`] where both name an entry.
+    /// [`TwoEntries`] if both name an entry.
     pub const fn new(
         as_known_at: Option<u64>,
         at: Option<HistoryPoint>,
@@ -86,7 +86,7 @@ impl AsOf {
     }
 }
 
-/// The ledger has no state at a point: it is before the founding or behind the last entry.
+/// The requested point is before the founding or after the last entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the ledger has no state at that point: it is before the founding or after the last entry")]
 pub struct NoSuchPoint;
@@ -99,21 +99,21 @@ impl NoSuchPoint {
     }
 }
 
-/// A replay that stops at a point. Whoever has the lines hands them in, and can stop at any of them.
+/// A replay that stops at a given point. The caller supplies the lines one at a time.
 pub struct PastReplay<'v> {
     replay: Replay<'v>,
     at: HistoryPoint,
 }
 
 impl<'v> PastReplay<'v> {
-    /// A replay from the first line.
+    /// Starts a replay from the first line.
     #[must_use]
     pub fn new(verifier: &'v dyn SignatureVerifier, at: HistoryPoint) -> Self {
         let replay = Replay::new(verifier);
         Self { replay, at }
     }
 
-    /// Takes the next line, given without its line feed; false where it lies behind the point.
+    /// Replays the next line, given without its line feed. Returns `false` if the line is after the point.
     ///
     /// # Errors
     /// As [`Replay::entry`].
@@ -130,7 +130,7 @@ impl<'v> PastReplay<'v> {
     /// The state as of the last entry that counts, and that entry.
     ///
     /// # Errors
-    /// [`NoSuchPoint`] where the lines did not lead there.
+    /// [`NoSuchPoint`] if the lines did not reach the point.
     pub fn end(self) -> Result<(Arc<State>, Head), NoSuchPoint> {
         let head = self.replay.head();
         let state = self.replay.state().ok_or(NoSuchPoint)?;

@@ -1,4 +1,4 @@
-//! Saving what is intact and legal of a damaged ledger, elsewhere.
+//! Copies the valid prefix of a damaged ledger to a new directory.
 
 use std::io::{self, Read};
 use std::path::Path;
@@ -12,49 +12,48 @@ use crate::storage::copying::{SegmentPiece, make_copy};
 use crate::storage::{LedgerReader, OpenError};
 use crate::values::key::SignatureVerifier;
 
-/// Entries that a repair keeps, and those that it loses.
+/// What a repair keeps and what it loses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RepairPlan {
     /// The last entry that is kept.
     pub head: Head,
-    /// Number of bytes that are kept.
+    /// The number of bytes that are kept.
     pub kept_bytes: u64,
-    /// Number of bytes behind them that are not.
+    /// The number of bytes after them, which are lost.
     pub lost_bytes: u64,
-    /// Number of lines among the lost bytes that are intact by themselves, but continue nothing that is
-    /// kept.
+    /// The number of lost lines that are intact by themselves, but don't continue the kept chain.
     pub readable: u64,
-    /// The problem; `None` where nothing is.
+    /// The first problem; `None` if the ledger is intact.
     pub problem: Option<LedgerFault>,
     pieces: Vec<SegmentPiece>,
 }
 
-/// The first thing that is wrong with a ledger.
+/// The first problem found in a ledger.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LedgerFault {
     /// Its stable code.
     pub code: &'static str,
     /// The number of the line, or the number that it should have.
     pub seq: u64,
-    /// The start of the line, from the ledger's first byte.
+    /// The line's byte offset from the start of the ledger.
     pub offset: u64,
-    /// The problem, for people.
+    /// A human-readable description.
     pub message: String,
 }
 
 /// Why a ledger was not repaired.
 #[derive(Debug, thiserror::Error)]
 pub enum RepairError {
-    /// The damaged ledger can't be opened, or the new one not be made.
+    /// The damaged ledger can't be opened, or the new one can't be created.
     #[error(transparent)]
     Open(#[from] OpenError),
     /// The damaged ledger can't be read.
     #[error("the ledger can't be read: {0}")]
     Read(#[from] io::Error),
-    /// Not even the founding is intact and legal.
+    /// Not even the founding is valid.
     #[error("nothing of the ledger can be kept: line {}, byte {}: {}", .0.seq, .0.offset, .0.message)]
     Nothing(Box<LedgerFault>),
-    /// A newer version wrote it: what this one does not know is no damage, and must not be lost.
+    /// A newer version wrote the ledger. Unknown entries are not corruption, and must not be discarded.
     #[error("entry {}, byte {}: {}", .0.seq, .0.offset, .0.message)]
     NewerVersion(Box<LedgerFault>),
 }
@@ -72,11 +71,11 @@ impl RepairError {
     }
 }
 
-/// Copies the longest part of the ledger in `dir` whose chain is intact and whose every decision is
-/// what the rules give into `out`, which must not exist. Nothing in `dir` is touched (TAIL-3).
+/// Copies the longest prefix of the ledger in `dir` that has an intact chain and follows the rules to `out`, which must
+/// not exist. Nothing in `dir` is changed (TAIL-3).
 ///
 /// # Errors
-/// [`RepairError`]; there is nothing at `out` then.
+/// [`RepairError`], in which case nothing is left at `out`.
 pub fn repair(
     dir: &Path,
     out: &Path,

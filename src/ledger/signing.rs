@@ -1,4 +1,4 @@
-//! Statements that members sign, made of the state: proposals, ballots, withdrawals and keys.
+//! Builds and signs members' statements from the state: proposals, ballots, withdrawals and key changes.
 
 use std::path::Path;
 
@@ -25,25 +25,25 @@ use crate::values::merkle::TreeRoot;
 use crate::values::slug::Slug;
 use crate::values::time::Timestamp;
 
-/// A key that signs, with its journal.
+/// A signing key with its signing journal.
 #[derive(Debug)]
 pub struct JournaledKey {
     /// The key.
     pub key: SigningKey,
-    /// Its signed statements.
+    /// The journal of what it has signed.
     pub journal: SigningJournal,
 }
 
-/// Why something is not signed.
+/// Why a statement was not signed.
 #[derive(Debug, thiserror::Error)]
 pub enum SignError {
     /// The rules would refuse it.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The key is no member's.
+    /// The key does not belong to a member.
     #[error("no member votes with this key{}", if *was_known { " any more: it was replaced by another" } else { "" })]
     NoMember {
-        /// True if it was a member's once.
+        /// Whether it belonged to a member in the past.
         was_known: bool,
     },
     /// The member has left.
@@ -52,16 +52,16 @@ pub enum SignError {
         /// Its name.
         name: String,
     },
-    /// The journal says no, or fails.
+    /// The journal refused the statement, or failed.
     #[error(transparent)]
     Journal(#[from] JournalError),
-    /// The key fails.
+    /// The key could not sign.
     #[error(transparent)]
     Key(#[from] SigningKeyError),
-    /// The statement can't be written.
+    /// The statement can't be serialized.
     #[error(transparent)]
     Statement(#[from] StatementError),
-    /// The ledger's head can't be written as a checkpoint.
+    /// The ledger's head can't be encoded as a checkpoint.
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
 }
@@ -86,11 +86,11 @@ impl SignError {
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ProposalDraft {
-    /// The action that follows if it passes.
+    /// The action to carry out if it passes.
     pub action: Action,
-    /// Its subject, in a line.
+    /// A one-line summary.
     pub title: Title,
-    /// The case for it.
+    /// The reasons for the proposal.
     #[serde(default)]
     pub description: Prose,
     /// Anything else that voters should know.
@@ -99,7 +99,7 @@ pub struct ProposalDraft {
 }
 
 impl ProposalDraft {
-    /// Returns whether a proposal says the same, whoever signed it, and when.
+    /// Returns whether a proposal has this content, ignoring who signed it and when.
     #[must_use]
     pub fn is_said_by(&self, proposal: &Proposal) -> bool {
         self.action == proposal.action
@@ -110,10 +110,10 @@ impl ProposalDraft {
 }
 
 impl JournaledKey {
-    /// A key with its journal in the directory `key_dir`.
+    /// Opens the key's journal in `key_dir`.
     ///
     /// # Errors
-    /// [`JournalError`] where the journal can't be used.
+    /// [`JournalError`] if the journal can't be opened.
     pub fn open(key: SigningKey, key_dir: &Path) -> Result<Self, JournalError> {
         let journal = SigningJournal::open(key_dir, key.public_key())?;
         Ok(Self { key, journal })
@@ -151,8 +151,7 @@ impl JournaledKey {
         })
     }
 
-    /// Signs a head of the ledger in `files`, through the journal, which wants to see that it continues what the key
-    /// signed before.
+    /// Signs a head of the ledger in `files`. The journal first verifies that it extends what the key signed before.
     ///
     /// # Errors
     /// [`SignError`].
@@ -191,8 +190,8 @@ impl JournaledKey {
         Ok(self.key.sign(Statement::new(proposal)?)?)
     }
 
-    /// Signs a ballot, dated later than every earlier one of the member that is known here: in the ledger, or in the
-    /// journal of this key. So an honest member never signs two for one instant, whatever time it is given.
+    /// Signs a ballot, dated after the member's earlier ballots in the ledger and in this key's journal. An honest
+    /// member therefore never signs two ballots with one timestamp, whatever time is passed in.
     ///
     /// # Errors
     /// [`SignError`].
@@ -245,7 +244,7 @@ impl JournaledKey {
         Ok(self.key.sign(Statement::new(withdrawal)?)?)
     }
 
-    /// Signs the head of a log of records, of which nothing can be changed or left out then.
+    /// Signs the head of a record log, so that any later change to those records, or omission, is detectable.
     ///
     /// # Errors
     /// [`SignError`].
@@ -267,7 +266,7 @@ impl JournaledKey {
         Ok(self.key.sign(Statement::new(anchor)?)?)
     }
 
-    /// Signs a change of this key to others, which their holder has claimed.
+    /// Signs a rotation from this key to newly claimed keys.
     ///
     /// # Errors
     /// [`SignError`].
@@ -290,13 +289,13 @@ impl JournaledKey {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClaimedKey {
-    /// The keys, with the proof.
+    /// The public keys, with their proof of possession.
     pub keys: MemberKeys,
-    /// The holder's name for itself.
+    /// The name that the holder chose.
     pub name: Slug,
 }
 
-/// Claims keys for a member of a ledger: with the first one of a newcomer, or others for somebody who is a member.
+/// Signs a claim to keys for a ledger: a newcomer's first keys, or replacements for an existing member.
 ///
 /// # Errors
 /// [`SignError`].

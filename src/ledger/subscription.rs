@@ -25,10 +25,10 @@ const CHUNK: u64 = 1_000;
 /// Interval at which is looked for what other processes wrote.
 const LOOK: Duration = Duration::from_millis(200);
 
-/// The entries of a ledger behind one that was seen before, and those that come.
+/// A stream of the entries after a known head: first those already recorded, then new ones.
 ///
-/// Iterating waits for the next entry, and ends with the first error. Keep the [head](Entry::head) of the last entry
-/// that you have dealt with: a subscription behind it goes on where you left, and refuses another ledger.
+/// Iterating blocks until the next entry, and ends at the first error. Store the [head](Entry::head) of the last entry
+/// that you processed: a subscription from it resumes there, and fails on a different history.
 ///
 /// On the host, a subscription that has caught up records any deadlines that have passed, so that a
 /// read model agrees with [`Ledger::check`]. That can wait for the write lock. See [`read_only`](Self::read_only).
@@ -114,10 +114,10 @@ impl<S: Storage> Subscription<S> {
         self
     }
 
-    /// The next entry, if there is one within `patience`.
+    /// Waits up to `patience` for the next entry; `None` on a timeout.
     ///
     /// # Errors
-    /// [`LedgerError`] where the ledger can't be read, or does not hold the entry that was seen before.
+    /// [`LedgerError`] if the ledger can't be read, or no longer contains the last entry seen.
     pub fn next_within(&mut self, patience: Duration) -> Result<Option<Entry>, Arc<LedgerError>> {
         let start = Instant::now();
         while self.read.is_empty() && !self.read_on()? {

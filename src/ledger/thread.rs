@@ -1,7 +1,7 @@
-//! The one thread that writes.
+//! The writer thread.
 //!
-//! A durable write costs a sync, whatever its size. So the thread takes all that waits, decides one after the other,
-//! writes what follows at once, and answers. Between two writes other processes may write.
+//! A durable write costs one fsync whatever its size, so the thread uses group commit: it decides all queued commands
+//! in order, writes their entries together, and then answers. Other processes may write in between.
 
 #![allow(
     clippy::disallowed_types,
@@ -33,7 +33,7 @@ const TRIAL: Duration = Duration::from_secs(5);
 /// Number of commands that one durable write takes at most; a job is never parted.
 const GROUP: usize = 4_096;
 
-/// The entries that followed from a command, for any thread.
+/// The entries that a command produced, shareable between threads.
 pub type SharedResult = Result<Vec<Entry>, Arc<LedgerError>>;
 
 /// Commands that are answered together.

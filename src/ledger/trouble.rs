@@ -1,4 +1,4 @@
-//! Failures of the writer, and when it tries again.
+//! Write failures and retries.
 
 #![allow(
     clippy::disallowed_methods,
@@ -15,7 +15,7 @@ use crate::storage::{LockTimeout, OpenError};
 const SHORTEST: Duration = Duration::from_millis(200);
 const LONGEST: Duration = Duration::from_secs(3);
 
-/// Something that keeps the writer from its ledger.
+/// A problem that keeps the writer from using the ledger.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WriteTrouble {
     /// The stable code.

@@ -1,4 +1,4 @@
-//! Short ways to write what is proposed.
+//! Shorthands for common actions.
 
 use crate::rules::action::{Action, FreezeTarget, GrantTerms, RevocationTerms};
 use crate::values::id::Subject;
@@ -7,7 +7,7 @@ use crate::values::time::Seconds;
 /// The model `urn:model:NAME`.
 ///
 /// # Panics
-/// If `name` makes no URN.
+/// If `name` does not form a valid URN.
 #[must_use]
 pub fn model(name: &str) -> Subject {
     format!("urn:model:{name}")
@@ -18,7 +18,7 @@ pub fn model(name: &str) -> Subject {
 /// The agent `urn:agent:NAME`.
 ///
 /// # Panics
-/// If `name` makes no URN.
+/// If `name` does not form a valid URN.
 #[must_use]
 pub fn agent(name: &str) -> Subject {
     format!("urn:agent:{name}")
@@ -26,19 +26,19 @@ pub fn agent(name: &str) -> Subject {
         .expect("a name without spaces")
 }
 
-/// Lets a model run, without limit and without end.
+/// Authorizes a model, with no scope and no expiry.
 #[must_use]
 pub fn authorize(name: &str) -> Action {
     Action::AuthorizeModel(GrantTerms::unlimited(model(name)))
 }
 
-/// Lets an agent act, without limit and without end.
+/// Authorizes an agent, with no scope and no expiry.
 #[must_use]
 pub fn authorize_agent(name: &str) -> Action {
     Action::AuthorizeAgent(GrantTerms::unlimited(agent(name)))
 }
 
-/// Ends all grants of a model.
+/// Revokes all grants of a model.
 #[must_use]
 pub fn revoke(name: &str) -> Action {
     Action::RevokeModel(RevocationTerms {
@@ -47,7 +47,7 @@ pub fn revoke(name: &str) -> Action {
     })
 }
 
-/// Freezes a model for days.
+/// Freezes a model for a number of days.
 #[must_use]
 pub fn freeze(name: &str, days: u32) -> Action {
     Action::EmergencyFreeze {

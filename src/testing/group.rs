@@ -34,7 +34,7 @@ const START: u64 = 1_767_225_600_000_000;
 /// A founding by members of these weights, named `member-0`, `member-1`, …. The first has the role `safety`.
 ///
 /// # Panics
-/// If a weight is none.
+/// If a weight is invalid.
 #[must_use]
 pub fn genesis(weights: &[u64], policy: Policy, signatures: SignatureMode) -> Genesis {
     named_genesis(
@@ -85,10 +85,10 @@ fn named_genesis(
     }
 }
 
-/// A group with everything that it takes to drive it: keys and a clock. It keeps its history in memory.
+/// A group for tests, with its members' keys, a logical clock and an in-memory history.
 ///
-/// Members are meant by their number: founders first, then those that joined. Each statement takes a microsecond, so that
-/// no two are of one instant.
+/// Members are addressed by index: founders first, then those that joined. Each statement advances the clock by a
+/// microsecond, so no two share a timestamp.
 #[derive(Debug, Clone)]
 pub struct TestGroup {
     /// The state.
@@ -99,7 +99,7 @@ pub struct TestGroup {
     pub submitted: Vec<(Timestamp, Command)>,
     /// The logical time.
     pub now: Timestamp,
-    /// The members' present keys, in the order of admission.
+    /// The members' current keys, in order of admission.
     pub signers: Vec<SeededKey>,
     signatures: SignatureMode,
     /// Keys that a decision may register.
@@ -108,26 +108,26 @@ pub struct TestGroup {
 }
 
 impl TestGroup {
-    /// Founders of these weights without further requirements, with stand-in signatures.
+    /// Founds a group with these weights, an empty policy and stand-in signatures.
     #[must_use]
     pub fn of(weights: &[u64]) -> Self {
         Self::under(Policy::default(), weights)
     }
 
-    /// Founders of these weights under `policy`, with stand-in signatures.
+    /// Founds a group with these weights, `policy` and stand-in signatures.
     #[must_use]
     pub fn under(policy: Policy, weights: &[u64]) -> Self {
         Self::signing(SignatureMode::StandIn, policy, weights)
     }
 
-    /// Founders of these weights under `policy`, with signatures of a given kind.
+    /// Founds a group with these weights, `policy` and the given kind of signature.
     #[must_use]
     pub fn signing(signatures: SignatureMode, policy: Policy, weights: &[u64]) -> Self {
         let genesis = genesis(weights, policy, signatures);
         Self::founded(genesis, signatures, Constitution::default())
     }
 
-    /// Founders of these weights who live by other rules than every group does. No ledger can be made of it.
+    /// Founds a group with these weights and non-standard voting rules. Its history is not a valid ledger.
     #[must_use]
     pub fn with_rules(rules: Constitution, policy: Policy, weights: &[u64]) -> Self {
         let signatures = SignatureMode::StandIn;
@@ -164,10 +164,10 @@ impl TestGroup {
         }
     }
 
-    /// Records an event, whatever the rules say of it.
+    /// Records an event without checking it against the rules.
     ///
     /// # Panics
-    /// If it registers a key that this group has not made.
+    /// If it registers a key that this group did not generate.
     pub fn record(&mut self, at: Timestamp, event: Event) {
         Arc::make_mut(&mut self.state).apply(at, &event);
         let registered = match &event {
@@ -195,7 +195,7 @@ impl TestGroup {
         }
     }
 
-    /// Lets time pass.
+    /// Advances the clock.
     ///
     /// # Panics
     /// Above 2^53 − 1 seconds.
@@ -205,21 +205,21 @@ impl TestGroup {
         self.settle();
     }
 
-    /// Lets days pass.
+    /// Advances the clock by whole days.
     pub fn wait_days(&mut self, days: u32) {
         self.wait(Seconds::days(days).get());
     }
 
-    /// The next microsecond.
+    /// Advances the clock by a microsecond, and returns the new time.
     pub const fn tick(&mut self) -> Timestamp {
         self.now = self.now.next();
         self.now
     }
 
-    /// Submits a command now, and returns the event that it led to; none where it is recorded already.
+    /// Submits a command now, and returns its event; `None` if it was already recorded.
     ///
     /// # Errors
-    /// [`Refusal`] where the rules say no.
+    /// [`Refusal`] if the rules refuse it.
     pub fn submit(&mut self, command: &Command) -> Result<Option<Event>, Refusal> {
         self.submitted.push((self.now, command.clone()));
         if command.follows_time() {
@@ -238,19 +238,19 @@ impl TestGroup {
         Ok(event)
     }
 
-    /// A member's id by its number; it stays when the member's key changes.
+    /// The id of the member with this index. It does not change with the member's key.
     ///
     /// # Panics
-    /// If there is none of that number.
+    /// If there is no such member.
     #[must_use]
     pub fn id(&self, member: usize) -> NodeId {
         self.signers[member].node()
     }
 
-    /// A proposal yet to be signed.
+    /// An unsigned proposal.
     ///
     /// # Panics
-    /// Never: the title is one.
+    /// Never: the title is valid.
     pub fn draft(&mut self, by: usize, action: Action) -> Proposal {
         Proposal {
             created_at: self.tick(),
@@ -263,10 +263,10 @@ impl TestGroup {
         }
     }
 
-    /// Opens a vote, if the rules let it.
+    /// Opens a vote, unless the rules refuse it.
     ///
     /// # Errors
-    /// [`Refusal`] where they don't.
+    /// [`Refusal`] if the rules refuse it.
     ///
     /// # Panics
     /// If there is no such member.
@@ -306,7 +306,7 @@ impl TestGroup {
     /// Casts a ballot.
     ///
     /// # Errors
-    /// [`Refusal`] where the rules say no.
+    /// [`Refusal`] if the rules refuse it.
     pub fn vote(
         &mut self,
         by: usize,
@@ -317,7 +317,7 @@ impl TestGroup {
         self.submit(&Command::Vote(ballot))
     }
 
-    /// Lets members approve what the first of them proposes.
+    /// Has the first of these members propose the action, and the members approve it.
     ///
     /// # Panics
     /// If something is refused.
@@ -330,10 +330,10 @@ impl TestGroup {
         proposal
     }
 
-    /// Takes a proposal back.
+    /// Withdraws a proposal.
     ///
     /// # Errors
-    /// [`Refusal`] where the rules say no.
+    /// [`Refusal`] if the rules refuse it.
     ///
     /// # Panics
     /// If there is no such member or proposal.
@@ -348,7 +348,7 @@ impl TestGroup {
         self.submit(&Command::Withdraw(signed))
     }
 
-    /// Evidence that a member signed an approval and a rejection for one instant.
+    /// Evidence of equivocation: a member's approval and rejection with the same timestamp.
     ///
     /// # Panics
     /// If there is no such member or proposal.
@@ -365,7 +365,7 @@ impl TestGroup {
     /// A proposal.
     ///
     /// # Panics
-    /// If there is none.
+    /// If there is no such proposal.
     #[must_use]
     pub fn proposal(&self, proposal: ProposalId) -> &ProposalState {
         self.state
@@ -374,13 +374,13 @@ impl TestGroup {
             .expect("the proposal exists")
     }
 
-    /// Returns where a proposal is in its life.
+    /// Returns a proposal's status.
     #[must_use]
     pub fn status(&self, proposal: ProposalId) -> ProposalStatus {
         self.proposal(proposal).status
     }
 
-    /// Another key for a member, or the first one of a newcomer.
+    /// Generates new keys for a member or a newcomer.
     pub fn keys(&mut self, member: Option<usize>) -> (SeededKey, MemberKeys) {
         let signer = SeededKey::nth(self.signatures, self.next_key);
         self.next_key += 1;
@@ -401,10 +401,10 @@ impl TestGroup {
         (signer, keys)
     }
 
-    /// Lets a member change its own key.
+    /// Rotates a member's key.
     ///
     /// # Errors
-    /// [`Refusal`] where the rules say no.
+    /// [`Refusal`] if the rules refuse it.
     ///
     /// # Panics
     /// If there is no such member.
@@ -423,7 +423,7 @@ impl TestGroup {
         done
     }
 
-    /// The proposal that the group gives a member another key.
+    /// The action that replaces a member's key.
     pub fn replace_key(&mut self, member: usize) -> Action {
         let (signer, keys) = self.keys(Some(member));
         self.spare.push(signer);
@@ -431,10 +431,10 @@ impl TestGroup {
         Action::ReplaceKey { keys }
     }
 
-    /// The proposal that somebody joins.
+    /// The action that admits a new member.
     ///
     /// # Panics
-    /// If `weight` is none.
+    /// If `weight` is invalid.
     pub fn add(&mut self, weight: u64) -> Action {
         let (signer, keys) = self.keys(None);
         self.spare.push(signer);
@@ -447,14 +447,14 @@ impl TestGroup {
         }))
     }
 
-    /// The proposal that a member is removed.
+    /// The action that removes a member.
     #[must_use]
     pub fn remove(&self, member: usize) -> Action {
         let node = self.id(member);
         Action::RemoveNode { node }
     }
 
-    /// Another host for the next term, behind the last entry.
+    /// A failover to a new host for the next term, starting after the last entry.
     #[must_use]
     pub fn host_change(&self, to: usize) -> HostChange {
         let TreeRoot { size, root } = self.tree();
@@ -492,7 +492,7 @@ impl TestGroup {
         WholeTree::over(entries.iter().map(|it| LeafHash::of_entry(&it.hash))).tree_root()
     }
 
-    /// Another weight for a member.
+    /// The action that changes a member's weight.
     #[must_use]
     pub fn change(&self, member: usize, weight: u64) -> MemberChange {
         MemberChange {
@@ -504,7 +504,7 @@ impl TestGroup {
         }
     }
 
-    /// The numbers of the present members.
+    /// The indices of the current members.
     #[must_use]
     pub fn present(&self) -> Vec<usize> {
         let numbers = 0..self.signers.len();
@@ -516,7 +516,7 @@ impl TestGroup {
     /// The history as lines, one batch for each event.
     ///
     /// # Panics
-    /// Never: what the rules give can be written.
+    /// Never: events from the rules always serialize.
     #[must_use]
     pub fn batches(&self) -> Vec<EncodedBatch> {
         let mut head = Head::GENESIS;
@@ -563,7 +563,7 @@ impl TestGroup {
     /// A writer of this ledger in a new directory.
     ///
     /// # Panics
-    /// If it can't be made.
+    /// If it can't be created.
     #[must_use]
     pub fn writer_in(&self, dir: &Path) -> LedgerWriter<FileStore> {
         self.writer_on(FileStore::create(dir).expect("a new directory"))
@@ -572,7 +572,7 @@ impl TestGroup {
     /// A writer of this ledger on an empty store.
     ///
     /// # Panics
-    /// If the store does not take it.
+    /// If the store refuses the history.
     #[must_use]
     pub fn writer_on<L: EntryStore>(&self, mut store: L) -> LedgerWriter<L> {
         for batch in self.batches() {
@@ -584,7 +584,7 @@ impl TestGroup {
         LedgerWriter::open(store, verifier).expect("what the rules gave replays")
     }
 
-    /// Lets a writer of this ledger record what has happened since its last entry.
+    /// Appends to a writer of this ledger everything that has happened since its last entry.
     ///
     /// # Panics
     /// If it belongs to another ledger.

@@ -1,4 +1,4 @@
-//! Histories as lists of abstract steps, which shrink without ceasing to make sense.
+//! Histories as lists of abstract steps, which stay valid as they shrink.
 
 use std::fmt;
 
@@ -9,69 +9,68 @@ use crate::rules::kind::{Decision, GrantKind};
 use crate::rules::{Event, Policy, Refusal};
 use crate::values::time::Seconds;
 
-/// A founding and what is tried after it.
+/// A founding and the steps attempted after it.
 ///
-/// Every list of steps gives a valid ledger: what the rules refuse leaves no trace. So any step can be taken out, and the
-/// rest still makes sense.
+/// Every list of steps gives a valid ledger, because a refused step records nothing. Any step can therefore be removed
+/// while shrinking.
 #[derive(Clone, PartialEq, Eq)]
 pub struct GeneratedHistory {
     /// The founders' weights.
     pub weights: Vec<u64>,
-    /// The policy that they agree on.
+    /// The founding policy.
     pub policy: Policy,
     /// The steps, in order.
     pub steps: Vec<HistoryStep>,
 }
 
-/// Something that is tried. Members are meant by their number, proposals by how many were opened since (0 is the newest);
-/// both wrap around.
+/// An attempted step. Members are addressed by index, and proposals by age (0 is the newest); both wrap around.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum HistoryStep {
     /// Hours pass.
     WaitHours(u64),
     /// A member proposes something.
     Propose(usize, ProposedMatter),
-    /// A member votes, perhaps again and otherwise.
+    /// A member votes, or changes its vote.
     Vote(usize, usize, Decision),
     /// Everybody approves.
     Agree(usize),
-    /// A member changes its own key.
+    /// A member rotates its key.
     Rotate(usize),
-    /// A member contradicts itself, and somebody shows it.
+    /// A member equivocates, and the evidence is submitted.
     Contradict(usize, usize),
-    /// A proposer takes its proposal back.
+    /// A proposer withdraws its proposal.
     Withdraw(usize),
 }
 
-/// The proposed action. There are few subjects, so that grants and revocations meet.
+/// The proposed action. There are few subjects, so that grants and revocations often concern the same one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProposedMatter {
-    /// A model may run.
+    /// Authorize a model.
     Authorize {
         /// The model.
         model: usize,
-        /// For so many days from now on.
+        /// The number of days until the grant expires.
         days: Option<u32>,
-        /// In place of its oldest grant.
+        /// Whether it replaces the model's oldest grant.
         renews: bool,
     },
-    /// A model's grants end.
+    /// Revoke a model's grants.
     Revoke(usize),
-    /// A model is frozen for a day.
+    /// Freeze a model for a day.
     Freeze(usize),
-    /// The policy changes.
+    /// Replace the policy.
     Policy(Policy),
-    /// Somebody joins, with this weight.
+    /// Admit a member with this weight.
     Add(u64),
-    /// A member goes.
+    /// Remove a member.
     Remove(usize),
-    /// A member gets another weight.
+    /// Change a member's weight.
     Change(usize, u64),
-    /// A member gets another key.
+    /// Replace a member's key.
     ReplaceKey(usize),
 }
 
-/// The outcome of a step: what it led to, or why it was refused.
+/// The outcome of a step: its result, or the refusal.
 pub type StepOutcome = Result<Option<Event>, Refusal>;
 
 /// A story of one line a step, which is what a counterexample has to be.
@@ -94,7 +93,7 @@ impl GeneratedHistory {
         self.play_with(|_, _, _| {})
     }
 
-    /// Plays the history, and shows each step with the action that it proposed and what became of it.
+    /// Plays the history, and calls back with each step, the action that it proposed and its outcome.
     pub fn play_with(
         &self,
         see: impl FnMut(&TestGroup, &HistoryStep, (Option<&Action>, &StepOutcome)),
@@ -102,7 +101,8 @@ impl GeneratedHistory {
         self.play_on(TestGroup::under(self.policy.clone(), &self.weights), see)
     }
 
-    /// Plays the steps on a group that may have other rules or a past, and shows each as [`play_with`](Self::play_with).
+    /// Plays the steps on an existing group, which may have other rules or earlier entries, and calls back like
+    /// [`play_with`](Self::play_with).
     pub fn play_on(
         &self,
         mut group: TestGroup,

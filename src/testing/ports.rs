@@ -1,12 +1,12 @@
-//! Ports for servers that are yet to start.
+//! Ports for test servers.
 
 #![allow(clippy::disallowed_types, reason = "it asks the system")]
 
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicU16, Ordering};
 
-/// The first of `count` ports in a row that nobody has, and no other test gets. They are none of those that the system
-/// gives to connections: one of them might take it before the server starts.
+/// Returns the first of `count` consecutive free ports that no other test gets. They are outside the ephemeral range,
+/// where an outgoing connection could take one before the server starts.
 #[must_use]
 pub fn free_ports(count: u16) -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);

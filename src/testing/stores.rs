@@ -1,13 +1,13 @@
-//! Promises of every [`EntryStore`], whatever it keeps its lines in: a suite for those who write one.
+//! A conformance suite for implementations of [`EntryStore`].
 
 use crate::chain::line::{EncodedBatch, Head, NewEntry, encode_batch};
 use crate::storage::EntryStore;
 use crate::values::time::Timestamp;
 
-/// The `number`th line of a ledger that only a chain looks at.
+/// A placeholder entry for line `number`, valid only for the hash chain.
 ///
 /// # Panics
-/// If its time, so many seconds after the start of 1970, is no longer one.
+/// If `number` seconds after the Unix epoch is not a valid timestamp.
 #[must_use]
 pub fn entry(number: u64) -> NewEntry {
     NewEntry {
@@ -17,8 +17,8 @@ pub fn entry(number: u64) -> NewEntry {
     }
 }
 
-/// A batch of `size` lines behind `head`, a second for each line since 1970. Its chain is good, and the
-/// rules know nothing of it.
+/// A batch of `size` lines after `head`, dated one second per line from the Unix epoch. The chain is valid, but the
+/// rules would refuse the entries.
 ///
 /// # Panics
 /// If `size` is 0.
@@ -43,7 +43,7 @@ pub fn batches(sizes: &[u64]) -> Vec<Vec<u8>> {
 /// Appends batches of the given sizes.
 ///
 /// # Panics
-/// If the ledger does not take one.
+/// If the store refuses a batch.
 pub fn fill(ledger: &mut impl EntryStore, sizes: &[u64]) {
     for size in sizes {
         let head = *ledger.head();
@@ -62,10 +62,10 @@ pub fn contents(ledger: &impl EntryStore) -> Vec<u8> {
     bytes
 }
 
-/// Holds ledgers to the trait. `make` gives a new, empty one each time.
+/// Tests a store against the trait's contract. `make` returns a new, empty store each time.
 ///
 /// # Panics
-/// If one does something else.
+/// If the store breaks the contract.
 pub fn suite<L: EntryStore>(mut make: impl FnMut() -> L) {
     starts_empty(make());
     keeps_what_is_appended(make());

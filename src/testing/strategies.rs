@@ -9,8 +9,8 @@
 //! | [`histories`], [`histories_with_grants`] | fewer founders and steps, no requirements |
 //! | [`tamperings`], [`tampered_ledgers`] | a flip of the first bit, of a shorter history |
 //!
-//! A history is shrunk by taking steps out: any list of steps gives a valid ledger, so what is left
-//! is the few steps that it takes.
+//! A history shrinks by removing steps. Any list of steps gives a valid ledger, so only those that cause the failure
+//! remain.
 
 use proptest::collection::{btree_set, vec};
 use proptest::option;
@@ -37,7 +37,7 @@ pub fn electorates() -> impl Strategy<Value = Vec<u64>> {
     vec(prop_oneof![6 => 1..=4_u64, 1 => 1..=1_000_000_u64], 1..=6)
 }
 
-/// Decisions, more often in favour.
+/// Decisions, biased towards approval.
 pub fn decisions() -> impl Strategy<Value = Decision> {
     prop_oneof![
         5 => Just(Decision::Approve),
@@ -63,7 +63,7 @@ pub fn scopes() -> impl Strategy<Value = Scope> {
     })
 }
 
-/// Policies: none, three members for each grant, or the consent of somebody with the role `safety`.
+/// Policies: empty, three approvers for each grant, or an approver with the role `safety`.
 pub fn policies() -> impl Strategy<Value = Policy> {
     let requirement = |approvers, roles: &[&str]| Requirement {
         approvers,
@@ -90,7 +90,7 @@ pub fn policies() -> impl Strategy<Value = Policy> {
     )
 }
 
-/// Returns what can be proposed.
+/// Actions to propose.
 pub fn matters() -> impl Strategy<Value = ProposedMatter> {
     let member = 0..6_usize;
     let days = option::of(select(vec![5, 7, 8, 30]));
@@ -124,7 +124,7 @@ pub fn steps() -> impl Strategy<Value = HistoryStep> {
     ]
 }
 
-/// Histories of at most `most` steps. Whatever comes out leads to a valid ledger.
+/// Histories of at most `most` steps. Each gives a valid ledger.
 pub fn histories(most: usize) -> impl Strategy<Value = GeneratedHistory> {
     (electorates(), policies(), vec(steps(), 0..=most)).prop_map(|(weights, policy, steps)| {
         GeneratedHistory {
@@ -135,8 +135,8 @@ pub fn histories(most: usize) -> impl Strategy<Value = GeneratedHistory> {
     })
 }
 
-/// Histories in which a model is authorized, and then mostly revoked, or authorized anew in place of that, with at most
-/// `most` other steps before, between and behind. Plain [`histories`] seldom get that far.
+/// Histories in which a model is authorized, and then usually revoked or renewed, with at most `most` other steps
+/// before, between and after. Plain [`histories`] seldom get that far.
 pub fn histories_with_grants(most: usize) -> impl Strategy<Value = GeneratedHistory> {
     let places = (any::<usize>(), any::<usize>());
     let parts = (histories(most), 0..2_usize, places, 0..5);

@@ -1,34 +1,34 @@
 //! Ways to damage the bytes of a ledger.
 
-/// One change to the bytes of a ledger. Places wrap around, so that every value means something.
+/// One change to the bytes of a ledger. Positions wrap around, so every value is valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ByteTampering {
-    /// Turns one bit over.
+    /// Flips one bit.
     FlipBit {
-        /// In which byte.
+        /// The byte's position.
         byte: usize,
-        /// Its bit.
+        /// The bit within it.
         bit: u8,
     },
-    /// Takes a line out.
+    /// Deletes a line.
     DeleteLine(usize),
     /// Writes a line twice.
     DuplicateLine(usize),
     /// Exchanges two lines.
     SwapLines(usize, usize),
-    /// Puts a copy of a line somewhere else.
+    /// Inserts a copy of a line elsewhere.
     InsertLine {
         /// The line.
         line: usize,
-        /// Before which line.
+        /// The line to insert it before.
         before: usize,
     },
-    /// Cuts everything off from a byte on.
+    /// Truncates the ledger at a byte.
     Truncate(usize),
 }
 
 impl ByteTampering {
-    /// The damaged bytes. They can be the same as before: swapping a line with itself, say.
+    /// Returns the damaged bytes. They may be unchanged, as when a line is swapped with itself.
     ///
     /// # Panics
     /// If the ledger is empty.
@@ -55,8 +55,8 @@ impl ByteTampering {
         lines.concat()
     }
 
-    /// Returns where the damaged ledger first differs from the whole one: the number of the line, from 1.
-    /// `None` where both are the same.
+    /// Returns the number of the first line, from 1, at which the damaged ledger differs from the original; `None` if
+    /// they are equal.
     #[must_use]
     pub fn first_difference(ledger: &[u8], damaged: &[u8]) -> Option<u64> {
         let same = ledger

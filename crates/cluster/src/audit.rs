@@ -1,8 +1,7 @@
-//! A check that everything in a node's ledger was decided by those who could, for anyone who has the directory, and
-//! without a word from any node.
+//! An offline check that every entry in a node's ledger was decided by a quorum. It needs only the node's directory.
 //!
-//! It begins with the lines that the cluster began with, and for each height checks the certificate against the members
-//! as they were then, and decides the commands again. That must give the ledger, byte for byte.
+//! Starting from the genesis lines, it verifies each height's certificate against the members at that height, and
+//! re-executes the commands. The result must equal the ledger, byte for byte.
 
 use std::io::Read as _;
 use std::path::Path;
@@ -20,23 +19,23 @@ use althing::storage::LedgerReader;
 use althing::values::digest::Digest;
 use althing::values::id::LedgerId;
 
-/// The findings.
+/// The result of an audit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ClusterAudit {
     /// The ledger.
     pub ledger: LedgerId,
     /// The number of decided heights.
     pub heights: u64,
-    /// The number of signatures that were checked for that.
+    /// The number of certificate signatures that were verified.
     pub signatures: usize,
     /// The number of entries.
     pub entries: u64,
-    /// The hash of the last.
+    /// The hash of the last entry.
     pub head: Digest,
 }
 
-/// Checks the directory of a node. A running node may append meanwhile: what is decided is read after the ledger, so
-/// that nothing in the ledger lacks its decision.
+/// Audits a node's directory. The node may keep running: decisions are read after the ledger, so every entry has its
+/// decision.
 pub fn audit(dir: &Path) -> Result<ClusterAudit, ClusterError> {
     let mut recorded = Vec::new();
     let reader = LedgerReader::open(dir)?;

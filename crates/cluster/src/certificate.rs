@@ -1,4 +1,4 @@
-//! The reason of a decision: the signatures of more than two thirds of the weight.
+//! The proof of a decision: the signatures of more than two thirds of the weight.
 
 use std::collections::BTreeSet;
 

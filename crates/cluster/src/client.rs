@@ -17,7 +17,7 @@ use althing::Command;
 pub struct ClusterClient(BufReader<UnixStream>);
 
 impl ClusterClient {
-    /// Connects to the node in `dir`. An answer is waited for as long as it takes, or for `patience`.
+    /// Connects to the node in `dir`. `patience` is the read timeout; without it, calls wait indefinitely.
     pub fn connect(dir: &Path, patience: Option<Duration>) -> Result<Self, ClusterError> {
         let stream = UnixStream::connect(dir.join(SOCKET));
         let stream = stream.and_then(|stream| stream.set_read_timeout(patience).map(|()| stream));
@@ -28,8 +28,8 @@ impl ClusterClient {
         Ok(Self(BufReader::new(stream)))
     }
 
-    /// Orders a command and waits for its outcome. Where the connection breaks, the command may be decided or not;
-    /// submitting it again does no harm.
+    /// Submits a command and waits for its outcome. If the connection breaks, the outcome is unknown; submitting again
+    /// is safe.
     pub fn submit(&mut self, command: Command) -> Result<CommandOutcome, ClusterError> {
         self.ask(&ControlRequest::Submit(Box::new(command)))
     }

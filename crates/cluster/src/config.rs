@@ -11,17 +11,17 @@ use althing::values::id::NodeId;
 
 const CONFIG_FILE: &str = "cluster.toml";
 
-/// The settings that a node has to be told. Everything else that nodes must agree on is the same everywhere.
+/// A node's own settings. Parameters that nodes must agree on are not configurable.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterConfig {
-    /// The member's id. Its key lies in `keys/`.
+    /// The member's id. Its key is in `keys/`.
     pub node: NodeId,
     /// The address and port that it listens on for other nodes.
     pub listen: String,
     /// The addresses and ports of the other nodes.
     pub peers: Vec<String>,
-    /// The file with the passphrase of the key, relative to the node's directory; none where the key is not encrypted.
+    /// The file with the key's passphrase, relative to the node's directory; `None` if the key is not encrypted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub passphrase_file: Option<PathBuf>,
 }

@@ -1,5 +1,5 @@
-//! The way in which clients on the same machine talk to a node: a Unix socket in its directory, one request a line and
-//! one answer to each, as JSON. Whoever may open the socket may submit; what is submitted is signed.
+//! The protocol for local clients: a Unix socket in the node's directory, with one JSON request per line and one
+//! response to each. Anyone who can open the socket may submit, because commands are signed.
 
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -27,9 +27,9 @@ const MAX_LINE_BYTES: u64 = 1 << 20;
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ControlRequest {
-    /// Order a command, and say what became of it.
+    /// Submit a command, and return its outcome.
     Submit(Box<Command>),
-    /// Say how the node is.
+    /// Return the node's status.
     Status,
 }
 
@@ -40,11 +40,11 @@ pub struct ReplicaStatus {
     pub node: NodeId,
     /// The ledger.
     pub ledger: LedgerId,
-    /// True if it takes part in decisions.
+    /// Whether it takes part in consensus.
     pub is_validator: bool,
-    /// This node's weight, 0 where it does not take part.
+    /// This node's weight; 0 if it is not a validator.
     pub weight: u64,
-    /// The weight of all.
+    /// The total weight of all validators.
     pub weight_of_all: u64,
     /// The last decided height.
     pub height: u64,
@@ -56,20 +56,20 @@ pub struct ReplicaStatus {
     pub is_idle: bool,
     /// The number of entries in its ledger.
     pub entries: u64,
-    /// The hash of the last.
+    /// The hash of the last entry.
     pub head: Digest,
-    /// The number of peers that it is connected to.
+    /// The number of connected peers.
     pub peers: usize,
-    /// The number of commands that wait.
+    /// The number of pending commands.
     pub waiting: usize,
 }
 
 /// A request to the application.
 #[derive(Debug)]
 pub enum ApplicationRequest {
-    /// Order a command, and tell the outcome.
+    /// Submit a command, and return its outcome.
     Submit(Box<Command>, oneshot::Sender<CommandOutcome>),
-    /// Say how the node is.
+    /// Return the node's status.
     Status(oneshot::Sender<ReplicaStatus>),
 }
 
@@ -88,8 +88,8 @@ impl Drop for ControlSocket {
 }
 
 impl ControlSocket {
-    /// Listens in a node's directory. The ledger's lock must be held: a socket that is there is what a process left
-    /// that ended without warning.
+    /// Listens in a node's directory. The caller must hold the ledger's lock, so any existing socket is left over from
+    /// a crash.
     pub fn listen(dir: &Path) -> io::Result<Self> {
         let path = dir.join(SOCKET);
         remove_if_there(&path)?;

@@ -1,4 +1,4 @@
-//! Failures of a node, and of those who look after it.
+//! Errors of a node and its tools.
 
 use std::borrow::Cow;
 use std::error::Error;
@@ -16,13 +16,13 @@ use althing::rules::statement::StatementError;
 use althing::storage::OpenError;
 use althing::values::label::ParseTextError;
 
-/// A stable code, and a sentence for people with what was expected and what was found.
+/// An error with a stable code, and a message that says what was expected and what was found.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("{message}")]
 pub struct ClusterError {
     /// The code.
     pub code: Cow<'static, str>,
-    /// The sentence.
+    /// The message.
     pub message: String,
 }
 

@@ -1,4 +1,4 @@
-//! The judgement on a value. Every node makes it for itself before it votes.
+//! Validates a value. Every node does so before it votes.
 
 use super::error::ClusterError;
 use super::value::ClusterValue;

@@ -1,21 +1,21 @@
-//! Nodes that do not trust each other agree on one ledger.
+//! Byzantine fault-tolerant replication of one ledger among nodes that don't trust each other.
 //!
-//! Commands are ordered by Byzantine fault-tolerant consensus (Malachite, Tendermint BFT), in which every member of the
-//! group votes with its weight and its voting key. A height decides a batch of signed commands, the entry that they
-//! follow and a time; every node decides the commands itself, and all ledgers are the same, byte for byte. While less
-//! than a third of the weight is faulty in any way whatever, no two nodes ever record different histories, and while
-//! more than two thirds are up and connected, what is submitted is decided.
+//! Consensus (Malachite, an implementation of Tendermint) orders the commands, and every member takes part with its
+//! weight and voting key. Each height decides a batch of signed commands, the entry that they follow, and a time. Every
+//! node executes the commands itself, so all ledgers are identical, byte for byte. While less than a third of the
+//! weight is faulty, honest nodes never record different histories. While more than two thirds is up and connected,
+//! every submitted command is decided.
 //!
 //! | module | what it does |
 //! | --- | --- |
-//! | [`engine`] | the one place that knows the consensus engine |
-//! | [`value`] | what is agreed on, and its one text |
+//! | [`engine`] | the integration with the consensus engine |
+//! | [`value`] | what is agreed on, and its canonical text |
 //! | `judge` | whether a value may be decided |
 //! | `replica` | ledger, decisions and candidates of one node |
-//! | `mempool` | commands that wait |
-//! | `application` | between the engine and the replica |
-//! | `certificate`, [`audit`] | why something was decided, for anyone to check |
-//! | [`run`], [`control`], [`client`] | a node as a process, and those who talk to it |
+//! | `mempool` | pending commands |
+//! | `application` | connects the engine to the replica |
+//! | `certificate`, [`audit`] | proofs of decisions, and their offline verification |
+//! | [`run`], [`control`], [`client`] | the node's process and its local clients |
 //! | `setup`, [`config`] | a new cluster |
 //! | [`program`] | the program |
 

@@ -1,8 +1,8 @@
-//! Commands that wait for a height.
+//! Commands that are waiting to be decided.
 //!
-//! A command comes from a client of this node, who waits for its outcome, or from another node. Each is kept once. A
-//! node passes on its own clients' commands, again and again until they are decided, and no others: what one node
-//! forgets, the node that the client asked does not.
+//! A command comes from a local client, which waits for its outcome, or from another node. Duplicates are dropped. A
+//! node rebroadcasts its own clients' commands until they are decided, and no others, so the node that a client asked
+//! never loses one.
 
 use std::time::{Duration, Instant};
 

@@ -9,30 +9,30 @@ use althing::values::digest::Digest;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "outcome", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum CommandOutcome {
-    /// It was decided, and this follows from it.
+    /// It was decided, and produced these entries.
     Recorded {
         /// The height.
         height: u64,
         /// The entries, in the ledgers of all nodes.
         entries: Vec<RecordedEntry>,
     },
-    /// It asks for what was recorded before.
+    /// It was already recorded.
     Unchanged {
         /// The last decided height.
         height: u64,
     },
     /// The rules refuse it.
     Refused {
-        /// The last decided height: it was refused on the state after it.
+        /// The last decided height, whose state the command was checked against.
         height: u64,
         /// The stable code.
         code: String,
-        /// The reason, for people.
+        /// A human-readable reason.
         message: String,
     },
 }
 
-/// An entry that follows from a command.
+/// An entry that a command produced.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordedEntry {

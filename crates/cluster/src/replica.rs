@@ -1,5 +1,4 @@
-//! Knowledge of a cluster's node, without the engine: its ledger, the decisions behind it, and the values that may come
-//! next.
+//! A node's state without the engine: its ledger, its decisions and the candidate values.
 
 use std::fs;
 use std::path::Path;

@@ -17,23 +17,23 @@ use super::replica::ClusterReplica;
 use althing::keys::{ConsensusJournal, KeyStore};
 use althing::{Member, State};
 
-/// The place of a node's keys.
+/// The subdirectory with a node's keys.
 pub const KEY_DIR: &str = "keys";
 
 /// The most requests of clients that wait for the application.
 const REQUESTS: usize = 1000;
 
-/// The reason for which a node ended.
+/// Why a node exited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NodeExit {
-    /// It was asked to.
+    /// It received SIGTERM or SIGINT.
     Asked,
-    /// It has caught up with what its key signed before. To take part again it needs a new process: the engine leaves
-    /// traces in its own.
+    /// It has caught up with what its key signed before. It needs a new process to vote again, because the engine can't
+    /// be restarted in the same one.
     CaughtUp,
 }
 
-/// Runs the node in `dir` until it is asked to end by SIGTERM or SIGINT, or has caught up.
+/// Runs the node in `dir` until SIGTERM or SIGINT, or until it has caught up.
 pub fn run(dir: &Path) -> Result<NodeExit, ClusterError> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -90,7 +90,7 @@ async fn run_engine(
     }
 }
 
-/// The node's signer, with the key that its member votes with by now; with its first one where it is no member yet.
+/// The node's signer, with its member's current voting key, or its first key if it is not a member yet.
 pub fn signer(
     dir: &Path,
     config: &ClusterConfig,

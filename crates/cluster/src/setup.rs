@@ -1,4 +1,4 @@
-//! Directories for nodes: of a new cluster on this machine, and of a newcomer.
+//! Creates node directories, for a new cluster on this machine or for a joining node.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -6,8 +6,8 @@
 //! DIR/undecided/        one file a value, until the height is decided
 //! ```
 //!
-//! All of it is on disk before anybody hears of it. A node that forgot which value it proposed, or which it voted for,
-//! would contradict itself after a crash.
+//! Everything is durable before it is sent. A node that forgot which value it proposed or voted for would equivocate
+//! after a crash.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};

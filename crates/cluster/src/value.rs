@@ -1,7 +1,7 @@
-//! The subject of a height's decision: commands, the entry that they follow, and the time that they get.
+//! The value decided at a height: commands, the entry that they follow, and their timestamp.
 //!
-//! A value is one JSON object, whose name is the hash of its text behind a domain tag. There is one text for one value;
-//! everything else is refused when it is read.
+//! A value is one JSON object, identified by the hash of a domain tag and its text. Each value has one canonical text,
+//! and parsing refuses any other.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -16,15 +16,15 @@ use althing::values::id::LedgerId;
 use althing::values::time::Timestamp;
 use althing::{Command, Head};
 
-/// The longest value, in bytes.
+/// The maximum size of a value, in bytes.
 pub const MAX_VALUE_BYTES: usize = 2 << 20;
 
-/// The most commands in one value.
+/// The maximum number of commands in a value.
 pub const MAX_COMMANDS: usize = 1000;
 
 const DOMAIN: &[u8] = b"althing/value/v1\n";
 
-/// Commands for one height. They are not judged yet.
+/// The commands for one height, not yet validated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CommandBatch {
@@ -38,7 +38,7 @@ pub struct CommandBatch {
     pub ledger: LedgerId,
     /// The number of the entry that they follow.
     pub seq: u64,
-    /// The time of their entries: the proposer's.
+    /// The timestamp of their entries, chosen by the proposer.
     pub time: Timestamp,
 }
 
@@ -52,7 +52,7 @@ impl CommandBatch {
     }
 }
 
-/// A batch with its one text.
+/// A batch with its canonical text.
 #[derive(Debug, Clone)]
 pub struct ClusterValue {
     /// The batch.
@@ -62,7 +62,7 @@ pub struct ClusterValue {
 }
 
 impl ClusterValue {
-    /// Writes a batch.
+    /// Serializes a batch.
     pub fn new(batch: CommandBatch) -> Result<Self, ClusterError> {
         let text = to_raw_value(&batch).map_err(malformed)?;
         check_size(text.get(), batch.commands.len())?;
@@ -70,7 +70,7 @@ impl ClusterValue {
         Ok(Self { batch, text })
     }
 
-    /// Reads a value from its one text.
+    /// Parses a value from its canonical text.
     pub fn parse(text: &str) -> Result<Self, ClusterError> {
         check_size(text, 0)?;
         let value = Self::new(serde_json::from_str(text).map_err(malformed)?)?;
@@ -80,7 +80,7 @@ impl ClusterValue {
         Ok(value)
     }
 
-    /// The value's name in votes.
+    /// The value's id in votes.
     pub fn id(&self) -> ValueId {
         id_of(self.text.get())
     }
@@ -102,7 +102,7 @@ fn check_size(text: &str, commands: usize) -> Result<(), ClusterError> {
     Ok(())
 }
 
-/// The name of a text.
+/// The id of a value with this text.
 pub fn id_of(text: &str) -> ValueId {
     ValueId(Digest::of(&[DOMAIN, text.as_bytes()].concat()))
 }

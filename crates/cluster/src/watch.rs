@@ -1,7 +1,7 @@
-//! Recent consensus messages of all nodes, and contradictions among them.
+//! Recent consensus messages of all nodes, kept to detect equivocation.
 //!
-//! Whoever says one thing to some and another to others is heard by nobody twice. So each node keeps what it has heard,
-//! and passes on what speaks against a decision: of two messages that contradict each other one does.
+//! An equivocating node may send each peer only one of its messages. So each node keeps what it receives, and relays
+//! messages that conflict with a decision: of two conflicting messages, at least one does.
 
 use std::collections::BTreeMap;
 

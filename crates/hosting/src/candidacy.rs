@@ -1,4 +1,4 @@
-//! Letting another member write the ledger.
+//! Failover: electing another member as the host.
 
 use std::io;
 use std::path::Path;
@@ -40,12 +40,12 @@ pub(crate) fn promised_term(dir: &Path) -> io::Result<Option<u64>> {
     Ok(own.max(ELECTION.load::<Endorsed>(dir)?.map(|vote| vote.term)))
 }
 
-/// A change of host that a member asks signatures for, kept beside its copy of the ledger.
+/// A member's bid to become the host, stored beside its replica while it collects signatures.
 #[derive(Debug)]
 pub struct Candidacy;
 
 impl Candidacy {
-    /// Asks for signatures under "from the last entry here on, this member writes the ledger", with its own as the first.
+    /// Stands for election as the host from the replica's last entry on, and adds this member's own signature.
     ///
     /// # Errors
     /// [`CopyError`].
@@ -91,7 +91,7 @@ impl Candidacy {
         Ok(election)
     }
 
-    /// The change that the member with this copy asks signatures for.
+    /// Loads the candidacy that is stored with this replica, if any.
     ///
     /// # Errors
     /// If the file can't be read.
@@ -99,10 +99,10 @@ impl Candidacy {
         CANDIDACY.load(dir)
     }
 
-    /// Adds the good ones of some signatures to those that there are.
+    /// Adds those of the signatures that are valid.
     ///
     /// # Errors
-    /// If they can't be kept.
+    /// If they can't be stored.
     pub fn add(
         dir: &Path,
         given: &HostElection,
@@ -126,7 +126,7 @@ impl Candidacy {
         Ok(Some(election))
     }
 
-    /// Signs a change of host that another member asks for, if its history has everything that this member has signed.
+    /// Signs for another member's candidacy, if its history contains everything that this member has cosigned.
     ///
     /// # Errors
     /// [`CopyError`].
@@ -154,7 +154,7 @@ impl Candidacy {
         decide(state, &command, now.max(state.now), &MlDsaVerifier).is_ok()
     }
 
-    /// Takes it back, where there is one.
+    /// Withdraws the candidacy, if there is one.
     ///
     /// # Errors
     /// If the file can't be removed.
@@ -162,11 +162,11 @@ impl Candidacy {
         CANDIDACY.remove(dir)
     }
 
-    /// Notes that it was won: the ledger in `dir` is written here from now on, and `old` is to learn of it. Returns what the
-    /// old host has not recorded.
+    /// Records a won election: `dir` becomes the host's ledger, and `old` is to be notified. Returns the statements
+    /// that the old host did not record.
     ///
     /// # Errors
-    /// If that can't be written down.
+    /// If that can't be stored.
     pub fn take_over(dir: &Path, election: &HostElection, old: &Host) -> io::Result<Vec<Command>> {
         Self::finish(dir, election, old)?;
         let _lock = place::Lock::side_files(dir)?;
@@ -189,10 +189,10 @@ impl Candidacy {
         Self::withdraw(dir)
     }
 
-    /// Tells the old host that another member writes the ledger, until it has answered.
+    /// Notifies the old host of the election, unless it has already acknowledged it.
     ///
     /// # Errors
-    /// If what there is to tell can't be read.
+    /// If the pending notification can't be read.
     pub fn tell_old_host(
         dir: &Path,
         connect: impl FnOnce(&str) -> Result<HttpHost, CopyError>,

@@ -1,4 +1,4 @@
-//! The questions that members have for whoever writes their ledger.
+//! The requests that members send to the host.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,33 +15,33 @@ pub type Connection = Arc<dyn HostConnection + Send + Sync>;
 /// Connects to an address by other means than HTTP.
 pub type Connector = Arc<dyn Fn(&str) -> Connection + Send + Sync>;
 
-/// The way to a host. Nothing that comes from there is believed.
+/// A connection to a host. Its responses are untrusted, and callers verify them.
 pub trait HostConnection {
-    /// The lines behind an entry, in whole batches; none where nothing is recorded within `wait`.
+    /// The lines after an entry, in whole batches; empty if nothing is recorded within `wait`.
     ///
     /// # Errors
-    /// [`HostError`]; so for all that is asked.
+    /// [`HostError`], as for every method of this trait.
     fn entries(&self, after: u64, wait: Duration) -> Result<Vec<u8>, HostError>;
 
-    /// The last head that the host signed, with the signatures of others.
+    /// The host's last signed head, with its cosignatures.
     fn checkpoint(&self) -> Result<Checkpoint, HostError>;
 
     /// Adds signatures to the host's head, and returns it with all of them.
     fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError>;
 
-    /// Has a statement recorded. Returns the numbers of the entries that followed from it.
+    /// Submits a statement, and returns the numbers of the entries that it produced.
     fn submit(&self, command: &Command) -> Result<Vec<u64>, HostError>;
 
-    /// Has the state recorded, for receipts.
+    /// Asks the host to record the state, for receipts.
     fn record_state(&self) -> Result<(), HostError>;
 
-    /// The proof that the first `to` entries there continue the first `from`.
+    /// A consistency proof that the host's first `to` entries extend its first `from`.
     fn consistency(&self, from: u64, to: u64) -> Result<ConsistencyProof, HostError>;
 
-    /// The change of host that a member asks signatures for.
+    /// The failover for which this member is collecting signatures.
     fn candidacy(&self) -> Result<HostElection, HostError>;
 
-    /// Hands in signatures for it. With enough of them it is carried out.
+    /// Submits signatures for that candidacy. The failover happens once there are enough.
     fn elect(&self, election: &HostElection) -> Result<HostElection, HostError>;
 
     /// Returns entries to a host that lost them, and learns how many it has now. `None` if it doesn't support that.
@@ -85,10 +85,10 @@ fn unsupported() -> HostError {
     }
 }
 
-/// Why a host did not answer as it should.
+/// Why a request to a host failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum HostError {
-    /// Nobody answers.
+    /// The host can't be reached.
     #[error("{url} can't be reached: {problem}")]
     Unreachable {
         /// The address.
@@ -96,19 +96,19 @@ pub enum HostError {
         /// The problem.
         problem: String,
     },
-    /// It says no.
+    /// The host refused the request.
     #[error("{url}{}{detail} [{code}]", if url.is_empty() { "" } else { " says: " })]
     Refused {
         /// The address.
         url: String,
-        /// The stable code of its answer.
+        /// The stable error code in its response.
         code: String,
         /// The reason.
         detail: String,
-        /// Its advice.
+        /// The host's hint.
         hint: Option<String>,
     },
-    /// Its answer is not one to the question.
+    /// The host returned an invalid response.
     #[error("{url} returned an invalid response: {problem}")]
     Malformed {
         /// The address.
@@ -121,7 +121,7 @@ pub enum HostError {
     Address {
         /// The address.
         url: String,
-        /// The expectation.
+        /// What was expected instead.
         problem: &'static str,
     },
 }

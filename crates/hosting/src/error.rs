@@ -8,24 +8,24 @@ use althing::keys::KeyStoreError;
 use althing::ledger::signing::SignError;
 use althing::{LedgerError, LedgerId, State, Timestamp};
 
-/// Why a copy is not up to date, or its host not to be believed.
+/// Why a replica is not up to date, or its host can't be trusted.
 #[derive(Debug, thiserror::Error)]
 pub enum CopyError {
-    /// The host does not answer as it should.
+    /// A request to the host failed.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// The copy can't be used.
+    /// The replica's ledger can't be used.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
-    /// The host's ledger is another group's.
+    /// The host serves another group's ledger.
     #[error("expected the ledger {expected}, found {found}")]
     OtherGroup {
-        /// The group that was asked for.
+        /// The expected ledger id.
         expected: LedgerId,
-        /// The group that is there.
+        /// The id of the ledger that it serves.
         found: LedgerId,
     },
-    /// Whoever answers was the host once.
+    /// The server is a former host.
     #[error("that server missed a failover: the host is {name}{}. Run `althing join` with the host's address; if that is the same server, run `althing join MEMBER-URL` there", url.as_ref().map_or_else(String::new, |url| format!(", at {url}")))]
     FormerHost {
         /// The name of the host.
@@ -33,7 +33,7 @@ pub enum CopyError {
         /// The host's address.
         url: Option<String>,
     },
-    /// The host shows another history than before.
+    /// The host's history conflicts with one that it showed before.
     #[error(
         "the host forked: it shows another history than before{}. Elect a new host with `althing host stand`, \
          or accept its history with `althing join URL --discard-history`",
@@ -45,12 +45,12 @@ pub enum CopyError {
         /// The file with the proof, if there is one.
         proof: Option<PathBuf>,
     },
-    /// Somebody else answers at a member's domain.
+    /// A member's domain serves a head that the member did not sign.
     #[error(
         "{domain} publishes a checkpoint that {name} has not signed: someone else may control the domain"
     )]
     OtherMember {
-        /// The domain that is registered.
+        /// The registered domain.
         domain: String,
         /// The member's name.
         name: String,
@@ -64,12 +64,12 @@ pub enum CopyError {
     /// The host wrote something that the rules refuse.
     #[error("the host wrote an entry that the rules refuse: {0}")]
     Illegal(#[source] LedgerError),
-    /// The host does not sign how far the ledger has grown.
+    /// The host has not signed its head.
     #[error(
         "the checkpoint has no valid signature of the host: check the address, and that the host has its current machine key"
     )]
     Unsigned,
-    /// The host's clock, or this one, is wrong.
+    /// The host's clock or this machine's is wrong.
     #[error(
         "the host's signature is dated {seconds} s in the future: its clock is wrong, or this machine's"
     )]
@@ -77,7 +77,7 @@ pub enum CopyError {
         /// The difference.
         seconds: u64,
     },
-    /// The host's last word is old.
+    /// The host's last signature is too old.
     #[error("the host's latest signature is from {0}: it has stopped signing, or a clock is wrong")]
     Silent(Timestamp),
     /// The host dates new entries before what members have signed.
@@ -85,21 +85,21 @@ pub enum CopyError {
         "the host dated entry {0} before a checkpoint that it had already signed without it; a host that was restored from a backup does this once"
     )]
     Backdated(u64),
-    /// The member's key does not sign the host's head.
+    /// The member's key could not cosign the host's head.
     #[error(transparent)]
     Sign(#[from] SignError),
     /// The member's key can't be used.
     #[error(transparent)]
     Key(#[from] KeyStoreError),
-    /// The host took a statement, and did not record it.
+    /// The host accepted a statement, but did not record it.
     #[error("the host accepted the statement twice but did not record it")]
     Dropped,
-    /// The statement is kept, and sent as soon as the host answers.
+    /// The statement is stored, and will be sent when the host answers.
     #[error(
         "the statement is signed and kept: it will be sent as soon as the host accepts writes ({0})"
     )]
     Kept(#[source] HostError),
-    /// A file beside the copy can't be used.
+    /// A file beside the replica can't be read or written.
     #[error(transparent)]
     Io(#[from] io::Error),
 }
@@ -136,7 +136,7 @@ impl CopyError {
         }
     }
 
-    /// Returns whether the host broke a rule, as opposed to being out of reach.
+    /// Returns whether the host broke a rule, as opposed to being unreachable.
     #[must_use]
     pub const fn is_misconduct(&self) -> bool {
         matches!(

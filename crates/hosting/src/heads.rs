@@ -1,4 +1,4 @@
-//! The host's side of checkpoints: it signs how far the ledger has grown, and collects who has seen the same.
+//! The host's side of checkpoints: it signs the ledger's head and collects cosignatures.
 
 mod leaves;
 
@@ -32,7 +32,8 @@ pub struct SignedHeads {
 }
 
 impl SignedHeads {
-    /// The heads of the ledger in `dir`, which `key` signs. Without one they are as others signed them.
+    /// Opens the heads of the ledger in `dir`, to be signed with `key`. Without a key, they carry only the signatures
+    /// of others.
     #[must_use]
     pub fn open(dir: &Path, key: Option<JournaledKey>) -> Self {
         Self {
@@ -44,10 +45,10 @@ impl SignedHeads {
         }
     }
 
-    /// The present head, signed in this second, with all other signatures that there are.
+    /// The current head, signed within this second, with all known cosignatures.
     ///
     /// # Errors
-    /// [`SignError`] where the key does not sign it.
+    /// [`SignError`] if the key can't sign it.
     pub fn present(&mut self, view: &LedgerView, now: Timestamp) -> Result<Checkpoint, SignError> {
         let (head, state) = (view.tree_head(), &view.state);
         let mut others = Vec::new();
@@ -76,7 +77,7 @@ impl SignedHeads {
         Ok(self.keep(all, now))
     }
 
-    /// Adds the signatures of members to the present head.
+    /// Adds members' cosignatures to the current head.
     ///
     /// # Errors
     /// As [`present`](Self::present).
@@ -133,10 +134,10 @@ pub(crate) fn sign_head(
     Ok(checkpoint)
 }
 
-/// One checkpoint of a head with the last good signature of each member that signed one of several.
+/// Merges checkpoints of one head, keeping each member's latest valid signature.
 ///
 /// # Errors
-/// [`SignError`] where the head is of no tree.
+/// [`SignError`] if the head is not a valid tree head.
 #[deprecated(since = "0.1.1", note = "`Node` merges checkpoints when it syncs")]
 pub fn merged(
     head: &TreeHead,

@@ -1,4 +1,4 @@
-//! The way to a host over HTTPS.
+//! The HTTPS connection to a host.
 
 use std::sync::Mutex;
 use std::time::{Duration, UNIX_EPOCH};
@@ -60,10 +60,11 @@ pub(crate) struct Answer {
 }
 
 impl HttpHost {
-    /// The host at an address. Where it asks who is there, the first of `keys` logs in that signs heads for a member.
+    /// Creates a connection to the host at an address. If it requires a login, the first of `keys` that signs heads for
+    /// a member is used.
     ///
     /// # Errors
-    /// [`HostError::Address`] for anything but HTTPS, or HTTP on this machine.
+    /// [`HostError::Address`] for anything but HTTPS, or HTTP on loopback.
     pub fn new(url: &str, keys: Vec<SigningKey>) -> Result<Self, HostError> {
         let (agent, uri) = connect(url)?;
         Ok(Self::with_agent(url, agent, &uri, keys))
@@ -261,7 +262,7 @@ impl HttpHost {
 }
 
 impl HttpHost {
-    /// The last head that the member at this address knows, as it shows it to everybody.
+    /// Fetches the latest head that the member at this address publishes.
     ///
     /// # Errors
     /// [`HostError`].

@@ -17,13 +17,13 @@ pub(crate) const WRONG_CLOCK: &str = "session.clock";
 /// What precedes the host's time in its refusal, in every release.
 const HOST_TIME: &str = "here it is ";
 
-/// "This is a machine of the member with this key": signed with it, for one host and moment (SIGN-9).
+/// A login that proves possession of a member's machine key, valid for one host and time (SIGN-9).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HostLogin {
     /// When it was signed.
     pub at: Timestamp,
-    /// The host's name and port, as in the header `host`.
+    /// The host's name and port, as in the `Host` header.
     pub audience: String,
     /// The key that signs heads for the member.
     pub key: PublicKey,

@@ -1,11 +1,11 @@
-//! The key that signs heads for a member, where it is stored.
+//! Locates the key that signs heads for a member.
 
 use crate::error::CopyError;
 use althing::keys::{KeyStore, KeyStoreError, StoredKey, StoredSecret};
 use althing::ledger::signing::JournaledKey;
 use althing::{PublicKey, State};
 
-/// The place of a key that signs heads for a member. Each part of a program opens it for itself.
+/// The location of a key that signs heads for a member. Each part of a program opens it separately.
 #[derive(Debug, Clone)]
 pub struct MachineKey {
     keys: KeyStore,
@@ -24,19 +24,19 @@ impl MachineKey {
         }
     }
 
-    /// All machine keys of a user.
+    /// All machine keys in a key store.
     ///
     /// # Errors
-    /// [`KeyStoreError`] where they can't be read.
+    /// [`KeyStoreError`] if the store can't be read.
     pub fn all(keys: &KeyStore) -> Result<Vec<Self>, KeyStoreError> {
         let stored = keys.machine_keys().list()?.into_iter();
         Ok(stored.map(|it| Self::named(keys, &it.name)).collect())
     }
 
-    /// A key, if it is among a user's; that of a member without a machine key is the one that votes.
+    /// Finds a key that has no passphrase in the store. For a member without a machine key, this is its voting key.
     ///
     /// # Errors
-    /// [`KeyStoreError`] where they can't be read.
+    /// [`KeyStoreError`] if the store can't be read.
     pub fn of(keys: &KeyStore, key: &PublicKey) -> Result<Option<Self>, KeyStoreError> {
         for store in [keys.machine_keys(), keys.clone()] {
             let mut stored = store.list()?.into_iter();
@@ -50,7 +50,7 @@ impl MachineKey {
         Ok(None)
     }
 
-    /// The key of the host, if it is among a user's, or else that of the first member whose key is.
+    /// Finds the host's key in the store, or else that of the first member whose key is there.
     ///
     /// # Errors
     /// As [`of`](Self::of).
@@ -77,7 +77,7 @@ impl MachineKey {
     /// Opens the key, and its journal.
     ///
     /// # Errors
-    /// [`CopyError`] where it can't be used, or has a passphrase.
+    /// [`CopyError`] if the key can't be used, or has a passphrase.
     pub fn open(&self) -> Result<JournaledKey, CopyError> {
         let key = self.store.load(&self.name, || Ok(None))?;
         let journal = self.keys.open_journal(key.public_key());

@@ -22,7 +22,7 @@ pub struct SentStatement {
     pub sent_at: Timestamp,
 }
 
-/// The statements of the copy in a directory that are not known to be recorded.
+/// The statements that the replica in a directory has sent, and that are not known to be recorded.
 ///
 /// # Errors
 /// If they can't be read.

@@ -1,4 +1,4 @@
-//! Heads that members publish at their domains: where they meet, two histories come to light.
+//! Detects split views by comparing the heads that members publish at their domains.
 
 use std::thread;
 
@@ -12,11 +12,12 @@ use althing::{Checkpoint, State};
 /// The most domains that are asked at a time.
 const MOST: usize = 32;
 
-/// Compares a copy with what other members publish at `https://DOMAIN/.well-known/althing`. Who does not answer is left out.
+/// Compares a replica with the heads that other members publish at `https://DOMAIN/.well-known/althing`. Unreachable
+/// members are skipped.
 ///
 /// # Errors
-/// [`CopyError::OtherHistory`] where the host has shown somebody another history, and [`CopyError::OtherMember`] where a
-/// domain shows a head that its member has not signed: then it is somebody else's.
+/// [`CopyError::OtherHistory`] if the host has shown a member a different history, and [`CopyError::OtherMember`] if a
+/// domain serves a head that its member has not signed.
 pub fn compare_published(copy: &LedgerCopy, state: &State) -> Result<(), CopyError> {
     let members = state.head_signers().into_iter().filter_map(|member| {
         let domain = state.members.get(member.node)?.domain.as_ref()?;

@@ -19,7 +19,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
 pub(crate) const CONNECT: Duration = Duration::from_secs(5);
 
-/// A service that is told something now and then, and says whether it has taken it.
+/// An HTTP endpoint that receives JSON notifications, such as a webhook.
 #[derive(Debug)]
 pub struct HttpReceiver {
     agent: Agent,
@@ -30,7 +30,7 @@ impl HttpReceiver {
     /// The receiver at an address.
     ///
     /// # Errors
-    /// [`HostError::Address`] for anything but HTTPS, or HTTP on this machine.
+    /// [`HostError::Address`] for anything but HTTPS, or HTTP on loopback.
     pub fn new(url: &str) -> Result<Self, HostError> {
         let (agent, _) = connect(url)?;
         let url = url.to_owned();
@@ -43,10 +43,10 @@ impl HttpReceiver {
         &self.url
     }
 
-    /// Hands in a JSON text.
+    /// Posts a JSON text.
     ///
     /// # Errors
-    /// [`HostError`] unless the receiver says that it has taken it: a status from 200 to 299.
+    /// [`HostError`] unless the response has a 2xx status.
     pub fn tell(&self, headers: &[(&str, &str)], body: &str) -> Result<(), HostError> {
         match self.post(headers, body)? {
             (200..300, _) => Ok(()),

@@ -1,4 +1,4 @@
-//! What the recorded events add up to.
+//! The state derived from the recorded events.
 
 use althing::chain::line::Line;
 use althing::chain::verify::ChainVerifier;

@@ -1,4 +1,4 @@
-//! Actions: the event by which each is carried out and what stands in its way; and the grants that come of it.
+//! Actions: the event that carries out each, what can prevent it, and the resulting grants.
 
 use std::collections::BTreeMap;
 

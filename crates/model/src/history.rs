@@ -1,4 +1,4 @@
-//! Histories: how they begin, what each event changes, and whether one that somebody else wrote is legal.
+//! Histories: the founding, the effect of each event, and validation of a history written elsewhere.
 
 use std::collections::BTreeSet;
 
@@ -13,20 +13,20 @@ use althing::{
 
 use crate::{KeyPair, Member, Model, RefusalCode, SharedVerifier, Vote, require};
 
-/// The first entry of a history that the rules don't lead to.
+/// The first entry of a history that the rules would not have produced.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("entry {seq} is illegal: {reason}")]
 pub struct IllegalEntry {
     /// Its number.
     pub seq: u64,
-    /// The code of the refusal, or `entry.unexpected` where the rules lead to something else.
+    /// The refusal's code, or `entry.unexpected` if the rules produce a different event.
     pub reason: RefusalCode,
 }
 
 impl Model {
     const MAX_FOUNDERS: usize = 64;
 
-    /// A group that is founded at `at` and lives under `constitution`.
+    /// Founds a group at `at`, governed by `constitution`.
     ///
     /// # Errors
     /// The code of the refusal.
@@ -69,10 +69,10 @@ impl Model {
         Ok(model)
     }
 
-    /// Lives through a history, and returns the group at its end.
+    /// Replays a history, and returns the resulting group.
     ///
     /// # Errors
-    /// [`IllegalEntry`] for the first one that the rules don't lead to.
+    /// [`IllegalEntry`] for the first entry that the rules would not have produced.
     pub fn replay(
         entries: &[Entry],
         constitution: Constitution,

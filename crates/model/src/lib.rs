@@ -1,8 +1,8 @@
 //! The rules of Althing written a second time, as an oracle for tests and simulations.
 //!
-//! A [`Model`] is made from the specification's chapter on the constitution, and shares values with the library, never
-//! rules. It keeps what happened and counts everything anew for each question: slow, plain, and easy to hold against the
-//! text, whose rules it names.
+//! A [`Model`] is written from the specification's chapter on the constitution. It shares value types with the library,
+//! but no rules. It keeps the history and recounts everything for each query, which is slow, but easy to compare with
+//! the rules that it cites.
 //!
 //! ```
 //! use althing::Policy;
@@ -41,10 +41,10 @@ pub use history::IllegalEntry;
 /// The stable code of a refusal.
 pub type RefusalCode = &'static str;
 
-/// The check of signatures, as ledgers take it.
+/// A signature verifier, as ledgers use it.
 pub type SharedVerifier = Arc<dyn SignatureVerifier + Send + Sync>;
 
-/// A group, as the specification sees it.
+/// A group, as the specification defines it.
 #[derive(Clone)]
 pub struct Model {
     constitution: Constitution,
@@ -91,11 +91,11 @@ struct Vote {
 }
 
 impl Model {
-    /// Takes a command at `at`, and returns everything that is recorded by it: what was due before, the event that it
-    /// causes, and what follows.
+    /// Submits a command at `at`, and returns all events that it records: those already due, the command's own, and its
+    /// consequences.
     ///
     /// # Errors
-    /// The code of the refusal. What was due before is recorded all the same.
+    /// The code of the refusal. Events that were already due are still recorded.
     pub fn submit(
         &mut self,
         command: &Command,
@@ -114,7 +114,7 @@ impl Model {
         Ok(self.history.iter().skip(before).cloned().collect())
     }
 
-    /// Lets time pass: everything that is due by `until` happens, each at its time (CON-13).
+    /// Advances time: records everything that is due by `until`, each at its own time (CON-13).
     pub fn settle(&mut self, until: Timestamp) {
         // First what follows from the last entry, then the deadlines in their order (CON-14).
         while let Some((vote, at)) = self.decided_early().or_else(|| self.first_due(until)) {
@@ -139,20 +139,20 @@ impl Model {
         self.present().map(|member| (member.node, member.weight))
     }
 
-    /// The place of a proposal in its life; none where there is no such proposal.
+    /// A proposal's status; `None` if there is no such proposal.
     #[must_use]
     pub fn status(&self, proposal: ProposalId) -> Option<ProposalStatus> {
         let vote = self.votes.iter().find(|vote| vote.id == proposal);
         vote.map(|vote| vote.status)
     }
 
-    /// The grants that no decision has ended, in the order in which they were given.
+    /// The grants that no decision has ended, in order of issue.
     pub fn standing_grants(&self) -> impl Iterator<Item = GrantId> {
         let grants = self.grants().map(|grant| grant.grant_id);
         grants.filter(|grant| self.stands(*grant))
     }
 
-    /// Returns whether a subject may act at `at`, once everything has happened that is due by then.
+    /// Returns whether a subject may act at `at`, with the deadlines up to then applied.
     #[must_use]
     pub fn may_act(
         &self,

@@ -1,4 +1,4 @@
-//! Votes: what they have to reach, what counts, and how they end.
+//! Votes: their thresholds, the tally and the outcome.
 
 use althing::rules::Event;
 use althing::rules::action::Action;

@@ -1,4 +1,4 @@
-//! The place of a ledger's table: a URL.
+//! The URL of a ledger's database.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -17,10 +17,10 @@ const MAX_SCHEMA_BYTES: usize = 63;
 
 /// A database, and the schema in it that holds one ledger.
 ///
-/// `postgres://user@host1,host2/database?schema=althing&sslrootcert=/etc/ssl/ca.pem`. Besides what
-/// `tokio-postgres` takes: `schema`, and `sslrootcert`, the authorities whose certificates are believed
-/// instead of the system's. `sslmode` is `require` unless all hosts are this machine; the server's
-/// certificate and name are always checked, so `verify-full` says the same.
+/// For example, `postgres://user@host1,host2/database?schema=althing&sslrootcert=/etc/ssl/ca.pem`. It takes the options
+/// of `tokio-postgres`, plus `schema` and `sslrootcert`, the CAs to trust instead of the system's. `sslmode` defaults
+/// to `require` unless all hosts are local. TLS always verifies the server's certificate and name, so `verify-full` is
+/// equivalent.
 #[derive(Clone)]
 pub struct DatabaseAddress {
     pub(super) config: Config,
@@ -28,13 +28,13 @@ pub struct DatabaseAddress {
     pub(super) root_certificates: Option<PathBuf>,
 }
 
-/// A text is no such URL.
+/// Why a text is not a valid database URL.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DatabaseAddressError {
-    /// It is none of PostgreSQL.
+    /// It is not a valid PostgreSQL URL.
     #[error("expected a URL such as postgres://user@host/database: {0}")]
     Malformed(String),
-    /// The name of the schema is not one.
+    /// The schema name is invalid.
     #[error(
         "expected a schema of 1 to 63 lowercase letters, digits and underscores that does not start \
          with a digit, found {0:?}"

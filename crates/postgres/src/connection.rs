@@ -1,4 +1,4 @@
-//! A connection that is made again where it breaks.
+//! A connection that reconnects after a failure.
 
 use std::fs;
 use std::io;

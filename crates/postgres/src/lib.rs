@@ -1,11 +1,12 @@
 //! One ledger for many machines of one operator, in PostgreSQL.
 //!
-//! The table is the ledger: a row holds the lines of one append, byte for byte, and a trigger lets nobody append but
-//! behind the head. Each machine keeps a copy in the form of any other ledger, which it has verified (see
-//! [`upstream`](althing::storage::upstream)). So everything that reads works as it does without a server, and the server
-//! is believed nothing: the rules are replayed on what it gives, and what it gave once it must hold for ever.
+//! The table is the ledger: each row holds the lines of one append, byte for byte, and a trigger refuses rows that
+//! don't extend the head. Each machine keeps a verified cache in the usual file format (see
+//! [`upstream`](althing::storage::upstream)), so reads work as they do for a directory. The database is untrusted: its
+//! entries are replayed against the rules, and it must never change or lose one that it has served.
 //!
-//! This survives the loss of a server, not a lie of one. `docs/postgresql.md` says when to use it, and how to set it up.
+//! This tolerates a server that crashes, but not a malicious one. `docs/postgresql.md` says when to use it and how to
+//! set it up.
 
 #![allow(
     clippy::disallowed_methods,

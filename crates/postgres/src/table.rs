@@ -29,10 +29,9 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// The ledger of one schema, through one connection.
 ///
-/// Compare-and-append is the constraints': a row, which is a batch, continues the last one or is refused.
-/// An append whose answer is lost is tried again as it is, on whatever server takes writes by then: its
-/// hash tells it from anybody else's, so it is there once. Turns are an advisory lock, which the
-/// end of a connection gives back.
+/// The table's constraints implement compare-and-append: a row, which is one batch, must extend the last one. If the
+/// response to an append is lost, it is retried unchanged on whichever server accepts writes by then, and its hash
+/// prevents duplicates. The write lock is an advisory lock, released when the connection ends.
 pub struct PostgresTable {
     address: DatabaseAddress,
     /// Time that the first server is waited for.
@@ -63,7 +62,7 @@ impl fmt::Debug for PostgresTable {
 }
 
 impl PostgresTable {
-    /// The table at `address`. Nothing is connected yet.
+    /// The table at `address`. This does not connect yet.
     #[must_use]
     pub fn new(address: DatabaseAddress) -> Self {
         Self {
@@ -75,16 +74,14 @@ impl PostgresTable {
         }
     }
 
-    /// Looks for a server for so long, instead of a minute, when the one that it had is gone, and gives a
-    /// server so long for an append.
+    /// Sets the timeout for an append, and for finding another server after a disconnect. The default is a minute.
     #[must_use]
     pub const fn with_patience(mut self, patience: Duration) -> Self {
         self.patience = patience;
         self
     }
 
-    /// Looks for a server for so long at first, too: one may just be taking another's place. Without
-    /// this, the first look decides.
+    /// Sets how long the first connection waits for a server, as during a failover. By default it tries once.
     #[must_use]
     pub const fn waiting(mut self, wait: LockTimeout) -> Self {
         self.first = match wait {
@@ -94,7 +91,7 @@ impl PostgresTable {
         self
     }
 
-    /// Tells `tell`, in a sentence, whenever it begins to wait for a server.
+    /// Calls `tell` with a message whenever it starts waiting for a server.
     #[must_use]
     pub fn telling(mut self, tell: impl Fn(&str) + Send + Sync + 'static) -> Self {
         self.tell = Some(Box::new(tell));

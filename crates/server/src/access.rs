@@ -1,4 +1,4 @@
-//! Scopes, and who may ask for what.
+//! Token scopes and access control.
 
 mod bindings;
 mod people;
@@ -30,20 +30,21 @@ use althing::{Digest, NodeId, Timestamp};
 pub(crate) use people::{KeySession, Person};
 pub use proxy::{ProxyLogin, ProxyRule};
 
-/// Something that a token opens.
+/// A permission that a token grants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TokenScope {
-    /// Asking whether somebody may act.
+    /// Checking whether a subject may act.
     Check,
-    /// Everything that can be read, checks included.
+    /// Reading everything, including checks.
     Read,
-    /// Handing in signed statements, and having the state recorded for receipts.
+    /// Submitting signed statements, and recording the state for receipts.
     Submit,
-    /// Asking, and recording what models and agents did.
+    /// Checking, and recording what models and agents did.
     #[serde(alias = "predict")]
     Record,
-    /// Having the service's member propose, vote and withdraw; and reading, because nobody signs what they can't see.
+    /// Having the server's member propose, vote and withdraw. It includes reading, so that clients can see what they
+    /// sign.
     Sign,
 }
 
@@ -94,12 +95,12 @@ impl FromStr for TokenScope {
     }
 }
 
-/// Access without a token.
+/// What clients may do without a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AccessMode {
-    /// Anyone may read, and hand in statements, which carry their signatures. What the service signs takes a token.
+    /// Anyone may read, and submit signed statements. Having the server sign still needs a token.
     Open,
-    /// Nobody may do anything.
+    /// Clients need a token or a login.
     Tokens,
 }
 

@@ -1,4 +1,4 @@
-//! The connections that are open, and which of them gives way where there are too many.
+//! Tracks open connections, and chooses which to close when there are too many.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

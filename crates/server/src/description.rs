@@ -1,4 +1,4 @@
-//! Routes with their descriptions, of which the service's own description is made (OpenAPI 3.1).
+//! Route descriptions, from which the OpenAPI 3.1 document is generated.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Answers to what can't be done: problem documents (RFC 9457) with the stable codes of the library.
+//! Error responses: problem documents (RFC 9457) with the library's stable codes.
 
 use std::fmt::Display;
 use std::io;

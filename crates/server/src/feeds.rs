@@ -1,4 +1,4 @@
-//! Open votes, ends and decisions, for feed readers and calendars.
+//! Open votes, expiries and decisions, for feed readers and calendars.
 
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};

@@ -1,4 +1,4 @@
-//! The ledger's files, for mirrors. One after the other, they are the ledger.
+//! The ledger's segment files, for mirrors. Concatenated, they are the whole ledger.
 
 use std::sync::Arc;
 

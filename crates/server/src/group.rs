@@ -1,4 +1,4 @@
-//! Views of the group: what holds now, or held then.
+//! Views of the group, now or at a point in its history.
 
 use std::sync::{Arc, Mutex, PoisonError};
 

@@ -1,4 +1,4 @@
-//! The history, part by part: never more than a bounded number of entries for one request.
+//! The history in pages, with a bounded number of entries per request.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Requests of members whose copies follow this ledger.
+//! Requests from replicas of this ledger.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,14 +1,14 @@
-//! The HTTP service: a ledger for programs and people on other machines.
+//! The HTTP server, which makes a ledger available to programs and people on other machines.
 //!
 //! ```text
 //! connections ──► access ──► answers: views of the group, lines of the files, pages
 //!                    └─────► statements ──► the ledger's one writer
 //! ```
 //!
-//! Every answer knows what was acknowledged before the question, whoever recorded it. Statements come signed. Told so,
-//! the service holds the key of one member, and signs for clients whose tokens allow it.
+//! Every response reflects all writes that were acknowledged before the request, by any process. Clients submit signed
+//! statements. Optionally, the server holds one member's key and signs for clients whose tokens allow it.
 //!
-//! [`serve`] runs a service until the process is told to end. [`tokens`] are made beside it.
+//! [`serve`] runs a server until SIGTERM or SIGINT. [`tokens`] manages its access tokens.
 
 #![allow(
     clippy::disallowed_methods,
@@ -79,41 +79,41 @@ pub use mail::{MailAddress, MailSettings};
 pub use options::ServerOptions;
 pub use public_url::PublicUrl;
 
-/// The settings of a service.
+/// A server's settings.
 #[derive(Debug)]
 pub struct ServerConfig {
-    /// The directory of the ledger, which holds the tokens, too.
+    /// The ledger directory, which also holds the tokens.
     pub ledger: PathBuf,
-    /// The address to listen at.
+    /// The address to listen on.
     pub listen: SocketAddr,
     /// The certificate and its key, for TLS.
     pub tls: Option<TlsFiles>,
     /// True if other machines may connect without TLS.
     pub insecure: bool,
-    /// Access without a token.
+    /// What clients may do without a token.
     pub access: AccessMode,
-    /// The key that signs heads of the ledger and of records for the member whose machine this is.
+    /// The machine key, which signs the heads of the ledger and of the records for this installation's member.
     pub machine: Option<MachineKey>,
-    /// The member that proposes, votes and withdraws for clients with the scope `sign`; nobody unless given.
+    /// The member that proposes, votes and withdraws for clients with the scope `sign`, if any.
     pub signer: Option<JournaledKey>,
-    /// Time that a write waits for other processes.
+    /// The timeout for the write lock.
     pub wait: LockTimeout,
-    /// The most connections at a time.
+    /// The maximum number of open connections.
     pub connections: usize,
-    /// Time that a client may take to send a request or to take in an answer, and that a request waits for its turn.
+    /// The timeout for a client to send a request or read a response, and for a queued request.
     pub patience: Duration,
-    /// Time that requests may take to end when the process is told to end.
+    /// How long open requests may take to finish at shutdown.
     pub grace: Duration,
-    /// The address under which people reach the service, where it is another one.
+    /// The server's public address, if it differs from the one that it listens on.
     pub url: PublicUrl,
-    /// The address of a service that is told of every entry.
+    /// A webhook URL to which every entry is posted.
     pub webhook: Option<String>,
-    /// The people who get mail about what is new.
+    /// Mail notifications.
     pub mail: Option<MailSettings>,
 }
 
 impl ServerConfig {
-    /// A service for this machine alone, of the ledger in a directory.
+    /// Default settings for serving the ledger in a directory on loopback.
     #[must_use]
     pub fn new(ledger: PathBuf) -> Self {
         Self {
@@ -135,29 +135,29 @@ impl ServerConfig {
     }
 }
 
-/// The place of a certificate and its key, as PEM.
+/// The paths of a TLS certificate and its key, in PEM format.
 #[derive(Debug, Clone)]
 pub struct TlsFiles {
-    /// The certificate, and those above it.
+    /// The certificate chain.
     pub certificate: PathBuf,
     /// The private key.
     pub key: PathBuf,
 }
 
-/// Why a service can't run.
+/// Why a server can't run.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
-    /// Others could read along.
+    /// Other machines could connect without TLS.
     #[error(
         "{0} can be reached from other machines, and without TLS anyone on the way could read tokens"
     )]
     Insecure(SocketAddr),
-    /// The system refuses the address.
+    /// The address can't be bound.
     #[error("can't listen on {address}: {source}")]
     Address {
         /// The address.
         address: SocketAddr,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
     /// The certificate or the key can't be used.
@@ -177,7 +177,7 @@ pub enum ServeError {
     /// The webhook can't be used.
     #[error("the webhook can't be used: {0}")]
     Webhook(HostError),
-    /// A thread or the runtime can't be had.
+    /// A thread or the runtime can't be started.
     #[error("the service can't run: {0}")]
     Runtime(#[from] io::Error),
 }
@@ -198,9 +198,8 @@ impl ServeError {
     }
 }
 
-/// Runs a service until the process is told to end (SIGTERM, SIGINT), answers what it has taken, and returns.
-/// `listening` is told the address as soon as there is one. There is no writer where another member writes the ledger: the
-/// service keeps its copy up to date then.
+/// Runs a server until SIGTERM or SIGINT, finishes open requests, and returns. `listening` is called with the address
+/// once it is bound. On a replica, the server follows the host instead of writing the ledger.
 ///
 /// # Errors
 /// [`ServeError`].

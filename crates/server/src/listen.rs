@@ -1,4 +1,4 @@
-//! Sockets: where may be listened, connections and their limits, the end.
+//! Listening sockets, connection limits and shutdown.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;

@@ -1,6 +1,6 @@
-//! Mail about everything that is new on *Today*, handed to the machine's own mail program.
+//! Mail about everything that is new on *Today*, sent through the machine's `sendmail`.
 //!
-//! That program knows the way to the operator's relay, its password, and what to do while the relay is away.
+//! That program handles the relay's address and password, and retries while the relay is down.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -34,13 +34,13 @@ use althing_views::{SettledState, feeds};
 /// The people who get mail, and the program that sends it.
 #[derive(Debug, Clone)]
 pub struct MailSettings {
-    /// The addresses.
+    /// The recipients.
     pub to: Vec<MailAddress>,
-    /// A program that takes a message as `sendmail -t` does.
+    /// A program that reads a message as `sendmail -t` does.
     pub program: PathBuf,
 }
 
-/// An address that can stand in the head of a message.
+/// An address that is safe to put in a mail header.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MailAddress(String);
 

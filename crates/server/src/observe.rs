@@ -1,4 +1,4 @@
-//! One line of the log and one count for every request, under an id that the client may choose.
+//! Logs and counts every request, under an id that the client may choose.
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};

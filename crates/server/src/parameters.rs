@@ -1,4 +1,4 @@
-//! Parameters and bodies as they come in.
+//! Parses request parameters and bodies.
 
 use std::fmt::Display;
 use std::str::FromStr;

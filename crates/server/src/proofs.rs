@@ -1,5 +1,4 @@
-//! Proofs for those who trust no server: that an entry stands in the ledger's tree, that a tree continues another, and
-//! that a grant holds.
+//! Proofs for clients that don't trust the server: inclusion, consistency and receipts for grants.
 
 use std::sync::Arc;
 

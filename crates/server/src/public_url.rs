@@ -1,4 +1,4 @@
-//! The address under which people reach the service: behind a proxy it may be another, below a path.
+//! The server's public address. Behind a proxy it may have another host name and a path.
 
 use std::str::FromStr;
 
@@ -10,7 +10,7 @@ use hyper::Request;
 use hyper::body::Incoming;
 use tower::Service as _;
 
-/// An address such as `https://council.example/althing`, without a slash at its end.
+/// An address such as `https://council.example/althing`, without a trailing slash.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PublicUrl {
     url: String,

@@ -1,4 +1,4 @@
-//! Records that services hand in: of what their models and agents did.
+//! Accepts usage records from services.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -1,4 +1,4 @@
-//! All routes, and what holds for every answer.
+//! All routes, and the middleware that applies to every response.
 
 mod first_release;
 

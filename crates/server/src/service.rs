@@ -1,4 +1,4 @@
-//! The state behind all answers, and whoever asks for one.
+//! The state shared by all handlers, and the caller's identity.
 
 use std::io;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Limits that clients share, so that none of them can take a service from the others.
+//! Per-client shares of the server's capacity, so that no client can starve the others.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

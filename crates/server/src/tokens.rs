@@ -1,11 +1,12 @@
-//! Bearer tokens: made once, shown once, kept as hashes.
+//! Bearer tokens, which are shown once and stored as hashes.
 //!
 //! ```text
 //! althing_1f3c9a02_8d…e1      prefix, id, 32 random bytes
 //! LEDGER/tokens.json          {"tokens": [{"id", "name", "scopes", "sha256", "created_at", "expires_at"}]}
 //! ```
 //!
-//! The file is its owner's alone. What it holds opens nothing: it is the SHA-256 of 256 random bits.
+//! Only its owner can read the file. Its contents grant no access: each is the SHA-256 hash of a token with 256 random
+//! bits.
 
 mod bindings;
 
@@ -38,34 +39,34 @@ const MODE: u32 = 0o600;
 /// The most bytes of the file.
 const MAX_BYTES: u64 = 4 << 20;
 
-/// A token as it is kept.
+/// A stored token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ApiToken {
-    /// Its id, which is no secret.
+    /// Its id, which is not secret.
     pub id: String,
-    /// Its owner, for people.
+    /// A human-readable name for its owner.
     pub name: Label,
     /// Its scopes.
     pub scopes: Vec<TokenScope>,
     /// The hash of the whole token.
     pub sha256: Digest,
-    /// When it was made.
+    /// When it was created.
     pub created_at: Timestamp,
-    /// The first instant at which it opens nothing.
+    /// The first instant at which it is no longer valid.
     pub expires_at: Option<Timestamp>,
 }
 
-/// A new token, with what only its owner gets to see.
+/// A new token with its secret, which is shown only once.
 #[derive(Debug, Clone)]
 pub struct NewToken {
-    /// The token as it is kept.
+    /// The stored token.
     pub token: ApiToken,
     /// The whole token.
     pub secret: String,
 }
 
-/// Why tokens can't be used, made or revoked.
+/// Why tokens can't be read, created or revoked.
 #[derive(Debug, thiserror::Error)]
 pub enum TokenError {
     /// The file can't be read or written.
@@ -73,13 +74,13 @@ pub enum TokenError {
     Io {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
-    /// Others may read the file or write to it.
+    /// Other users can read or write the file.
     #[error("{0}: other users have access; expected mode 0600")]
     Permissions(PathBuf),
-    /// The file is not what this program writes.
+    /// The file is malformed.
     #[error("{path}: {problem}")]
     Malformed {
         /// The file.
@@ -90,7 +91,7 @@ pub enum TokenError {
     /// There is no such token.
     #[error("there is no token {0}")]
     Unknown(String),
-    /// The machine gives no random bytes.
+    /// The system's random number generator failed.
     #[error("the system random number generator failed")]
     Randomness,
 }
@@ -126,10 +127,10 @@ impl TokenFile {
         Self(files::resolve(dir).join(FILE))
     }
 
-    /// All tokens, expired ones too. None where there is no file.
+    /// All tokens, including expired ones. The list is empty if there is no file.
     ///
     /// # Errors
-    /// [`TokenError`] where the file can't be used.
+    /// [`TokenError`] if the file can't be used.
     pub fn list(&self) -> Result<Vec<ApiToken>, TokenError> {
         Ok(read_private::<Content>(&self.0)?.unwrap_or_default().tokens)
     }
@@ -145,10 +146,10 @@ impl TokenFile {
         Ok(tokens.find(|it| is_wanted(it) && is_in_time(it)))
     }
 
-    /// Makes a token.
+    /// Creates a token.
     ///
     /// # Errors
-    /// [`TokenError`]; then there is no such token.
+    /// [`TokenError`], in which case no token is created.
     pub fn create(
         &self,
         name: Label,
@@ -190,10 +191,10 @@ impl TokenFile {
         Ok(NewToken { token, secret })
     }
 
-    /// Takes a token back: it opens nothing from now on.
+    /// Revokes a token, with immediate effect.
     ///
     /// # Errors
-    /// [`TokenError::Unknown`] where there is none with this id.
+    /// [`TokenError::Unknown`] if no token has this id.
     pub fn revoke(&self, id: &str) -> Result<ApiToken, TokenError> {
         self.change(|tokens| {
             let index = tokens.iter().position(|token| token.id == id);

@@ -1,5 +1,5 @@
-//! Every entry for another service, one after the other, each until the service has taken it. The form is that of
-//! [Standard Webhooks](https://www.standardwebhooks.com), for which there are libraries everywhere.
+//! Posts every entry to a webhook in order, retrying each until it is accepted. Requests follow [Standard
+//! Webhooks](https://www.standardwebhooks.com), which has libraries for most languages.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,5 @@
-//! Dishonest members. They know their key, their copy of the ledger and what honest members want, and choose freely what
-//! they say, to whom and when. None of them is written to be caught.
+//! Dishonest members. Each knows its key, its replica and what honest members want, and freely chooses what to send, to
+//! whom and when. None is written to be caught.
 
 use std::sync::Arc;
 
@@ -18,15 +18,15 @@ use crate::random::Random;
 use crate::scenario::Behaviour;
 use crate::witness::Heard;
 
-/// A moment in which a dishonest member acts: a few times a day.
+/// A dishonest member's opportunity to act, which comes a few times a day.
 pub struct Turn<'a> {
-    /// The group, as its own copy of the ledger shows it now.
+    /// The state of the member's own replica.
     pub state: &'a State,
-    /// The entries of that copy.
+    /// The entries of that replica.
     pub entries: &'a [Arc<Entry>],
     /// The time.
     pub now: Timestamp,
-    /// The key that votes for it.
+    /// The member's voting key.
     pub key: &'a SeededKey,
     pub(crate) members: usize,
     pub(crate) opinions: &'a Opinions,
@@ -43,16 +43,16 @@ pub(crate) enum Message {
     Whisper(usize, Heard),
 }
 
-/// The acts of a member with the behaviour `custom`.
+/// A script for members with the behaviour `custom`.
 pub type Adversary = dyn Fn(&mut Turn<'_>) + Sync;
 
 impl Turn<'_> {
-    /// A number below `limit`, by chance.
+    /// A random number below `limit`.
     pub fn below(&mut self, limit: u64) -> u64 {
         self.random.below(limit)
     }
 
-    /// A ballot of its own, of whatever time.
+    /// Signs a ballot as this member, with any timestamp.
     #[must_use]
     pub fn ballot(&self, on: &ProposalState, how: Decision, cast_at: Timestamp) -> Signed<Ballot> {
         self.ballot_of(self.key.node(), on, how, cast_at)
@@ -75,7 +75,7 @@ impl Turn<'_> {
         })
     }
 
-    /// The vote that honest members don't want. Of what nobody planned they want nothing.
+    /// The decision that honest members don't want. They are against every unplanned proposal.
     #[must_use]
     pub fn unwanted(&self, on: &ProposalState) -> Decision {
         opposite(opinion(self.opinions, on.id, 0))
@@ -86,7 +86,7 @@ impl Turn<'_> {
         self.said.push((after_hours, Message::Command(command)));
     }
 
-    /// Tells something to the member of a number, after some hours, and to nobody else.
+    /// Sends a message to the member with this index only, after some hours.
     pub fn whisper(&mut self, to: usize, after_hours: u64, heard: Heard) {
         self.said.push((after_hours, Message::Whisper(to, heard)));
     }

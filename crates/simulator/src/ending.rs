@@ -1,4 +1,4 @@
-//! The end of a run: everybody says what it has to say, and the promises about the whole are checked.
+//! The end of a run: members send their remaining statements, and the final invariants are checked.
 
 use althing::keys::seeded::StandInVerifier;
 use althing::replay::replay;

@@ -1,4 +1,4 @@
-//! The host, who writes the ledger and shows it to the others. A two-faced one shows two.
+//! The host, which writes and serves the ledger. A two-faced one serves two histories.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
-//! Groups with dishonest members, played over the real rules of Althing and held to what these promise.
+//! Simulates groups with dishonest members on Althing's real rules, and checks invariants.
 //!
-//! A [`Scenario`] is a group, what it votes on, and what goes wrong: members that lie, flood, forge or say nothing, a slow
-//! network, crashes, a host that shows two histories. A run follows from the scenario and a seed, on every machine. Each
-//! member has a copy of the ledger and checks every entry of it; each run is held to the [`Promise`]s.
+//! A [`Scenario`] describes a group, its votes and its faults: members that equivocate, flood, forge or stay silent, a
+//! slow network, crashes, or a host that forks. The same scenario and seed give the same run on every machine. Each
+//! member keeps a replica and verifies every entry. Each run is checked against the invariants, called [`Promise`]s.
 //!
 //! ```
 //! use althing_simulator::{Scenario, run};
@@ -18,8 +18,8 @@
 //! # Ok::<(), althing_simulator::ScenarioError>(())
 //! ```
 //!
-//! A [`Simulation`] takes a member, a promise or rules of your own. A [`Sweep`] asks the rules who can decide, stop or
-//! lock up a group, and compares them with [others](RuleSet).
+//! A [`Simulation`] accepts your own adversary, invariant or rules. A [`Sweep`] computes which coalitions can decide,
+//! block or lock up a group, and compares Althing's rules with [others](RuleSet).
 
 mod chart;
 mod dishonest;
@@ -62,20 +62,20 @@ pub use witness::Heard;
 use crate::host_rule::HostRule;
 use crate::world::World;
 
-/// Plays a scenario.
+/// Runs a scenario.
 ///
 /// # Errors
-/// [`ScenarioError`] where it does not fit together.
+/// [`ScenarioError`] if the scenario is invalid.
 pub fn run(scenario: &Scenario, seed: u64) -> Result<Report, ScenarioError> {
     Simulation::default().run(scenario, seed)
 }
 
-/// The examples of the guide are run with the documentation's own.
+/// Runs the examples of the simulation guide as doctests.
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/simulation.md")]
 pub struct SimulationGuide;
 
-/// A way to play scenarios, with a member, a promise or rules of one's own.
+/// Runs scenarios with a custom adversary, host, invariant or rules.
 #[derive(Clone, Copy, Default)]
 pub struct Simulation<'f> {
     adversary: Option<&'f Adversary>,
@@ -91,7 +91,7 @@ impl std::fmt::Debug for Simulation<'_> {
 }
 
 impl<'f> Simulation<'f> {
-    /// Lets members with the behaviour `custom` do what `adversary` says, a few times a day.
+    /// Calls `adversary` a few times a day for each member with the behaviour `custom`.
     #[must_use]
     pub const fn with_adversary(mut self, adversary: &'f Adversary) -> Self {
         self.adversary = Some(adversary);
@@ -105,24 +105,24 @@ impl<'f> Simulation<'f> {
         self
     }
 
-    /// Holds every run to one more promise.
+    /// Adds an invariant to check in every run.
     #[must_use]
     pub const fn with_promise(mut self, promise: &'f CustomPromise) -> Self {
         self.promise = Some(promise);
         self
     }
 
-    /// Lets all replicas carry out other rules.
+    /// Makes all replicas use another implementation of the rules.
     #[must_use]
     pub const fn with_engine(mut self, engine: Engine) -> Self {
         self.engine = engine;
         self
     }
 
-    /// Plays a scenario. The first broken promise ends the run and stands in its report.
+    /// Runs a scenario. The first violated invariant ends the run, and is in the report.
     ///
     /// # Errors
-    /// [`ScenarioError`] where the scenario does not fit together.
+    /// [`ScenarioError`] if the scenario is invalid.
     pub fn run(&self, scenario: &Scenario, seed: u64) -> Result<Report, ScenarioError> {
         self.play(scenario, &[], seed)
     }
@@ -147,7 +147,7 @@ impl<'f> Simulation<'f> {
         Ok(Report::new(scenario, seed, world))
     }
 
-    /// The smallest scenario that breaks the same promise as this one; this one where it breaks none.
+    /// Shrinks a scenario while it still violates the same invariant. It is unchanged if it violates none.
     #[must_use]
     pub fn smallest(&self, scenario: &Scenario, seed: u64) -> Scenario {
         shrink::smallest(scenario, |it| {

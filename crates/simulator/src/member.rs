@@ -1,4 +1,4 @@
-//! Members and their tools: what an honest one does when it looks after the group's business.
+//! Members, and the routine of an honest one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Pictures of sweeps: from which weight on a group locks itself up, or is taken over.
+//! Charts of sweeps: the weight at which a group locks up or is taken over.
 
 use althing::rules::action::Matter;
 use maud::{Markup, html};
@@ -38,7 +38,8 @@ impl Fate {
 }
 
 impl Sweep {
-    /// An SVG picture with two bars for each row. What only stops something is left out: a minority is meant to do that.
+    /// An SVG chart with two bars per row. Weights that merely block a proposal are omitted, because minorities are
+    /// meant to be able to do that.
     #[must_use]
     pub fn to_svg(&self) -> String {
         let does_more = |row: &&SweepRow| {

@@ -1,4 +1,4 @@
-//! Planned votes: what is proposed, what honest members think of it, and who draws it up.
+//! Planned votes: the action, the opinion of honest members, and the proposer.
 
 use std::fmt;
 
@@ -20,14 +20,14 @@ use crate::world::World;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Opinion {
-    /// They are for it.
+    /// They approve.
     #[default]
     Approve,
-    /// They are against it.
+    /// They reject.
     Reject,
-    /// They take no side.
+    /// They abstain.
     Abstain,
-    /// Every second one is against it.
+    /// Every second one rejects.
     Divided,
 }
 
@@ -55,13 +55,13 @@ pub enum PlannedAction {
     Freeze(Slug),
     /// Lifts the freeze of a model.
     Lift(Slug),
-    /// Admits somebody who joins later.
+    /// Admits a member that `joins_later`.
     Admit(Slug),
     /// Removes a member.
     Remove(Slug),
-    /// Gives a member another key.
+    /// Replaces a member's key.
     ReplaceKey(Slug),
-    /// Gives a member another weight.
+    /// Changes a member's weight.
     Weigh {
         /// The member.
         member: Slug,

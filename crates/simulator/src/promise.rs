@@ -1,4 +1,4 @@
-//! Promises that every run is held to.
+//! The invariants that are checked in every run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,14 +17,14 @@ use serde::Serialize;
 use crate::replica::{Engine, Replica};
 use crate::witness::{Finding, Heard, Witness};
 
-/// A promise that every run is held to.
+/// An invariant that is checked in every run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, thiserror::Error)]
 #[serde(rename_all = "kebab-case")]
 pub enum Promise {
-    /// Whoever has the same entries has the same state.
+    /// Replicas with the same entries have the same state.
     #[error("The same entries give the same state on every replica and in every replay.")]
     SameState,
-    /// Members are believed only what they signed.
+    /// Nothing counts for a member unless it signed it.
     #[error("Every statement carries its member's signature.")]
     Signatures,
     /// A minority decides nothing but a freeze.
@@ -33,43 +33,43 @@ pub enum Promise {
          twice as much weight for as against."
     )]
     Majority,
-    /// The last ballot counts, however they arrive.
+    /// A member's latest ballot counts, in whatever order its ballots arrive.
     #[error(
         "Of the ballots that reach the host in time, the one that the member signed last counts."
     )]
     LastWord,
-    /// Besides their last word, nothing that members say has an effect on votes.
+    /// Nothing that a member sends, other than its latest ballot, affects a vote.
     #[error("Each vote ends as if every member had cast only its last ballot.")]
     NothingElse,
-    /// Honest members are not accused, and evidence takes nothing from anybody.
+    /// Honest members are never accused, and evidence alone takes away no rights.
     #[error("No honest member is accused, and evidence changes no seat or weight.")]
     Innocence,
-    /// What time can't explain is found out.
+    /// Equivocation is detected.
     #[error("Equivocation seen by honest members is recorded as evidence.")]
     Evidence,
-    /// Everything that is due is done, and everybody hears of it.
+    /// Everything that is due is recorded, and reaches every member.
     #[error("Every vote ends in time, and every honest member learns the result.")]
     Progress,
     /// The group can always repair itself.
     #[error("Two or more honest members with a majority of the weight can still decide.")]
     WayBack,
-    /// The promise that the program itself asks for.
+    /// The invariant that the caller added.
     #[error("The custom invariant.")]
     Custom,
 }
 
-/// A broken promise.
+/// A violation of an invariant.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Breach {
-    /// The promise.
+    /// The invariant.
     pub promise: Promise,
     /// The day of the run.
     pub day: u64,
-    /// The finding.
+    /// What went wrong.
     pub found: String,
 }
 
-/// A promise of one's own: it is shown each entry, with the state before it, and says what is wrong.
+/// A custom invariant. It is called with each entry and the state before it, and returns an error for a violation.
 pub type CustomPromise = dyn Fn(&State, &Entry) -> Result<(), String> + Sync;
 
 /// A checker that looks over the shoulders of honest members.

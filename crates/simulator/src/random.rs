@@ -1,4 +1,4 @@
-//! Chance from a seed, the same on every machine and in every version.
+//! Seeded randomness, the same on every machine and in every version.
 
 use althing::Digest;
 

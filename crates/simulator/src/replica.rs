@@ -1,4 +1,4 @@
-//! Replicas: a state, the entries that it comes from, and the rules between the two.
+//! Replicas: entries, the state derived from them, and the rules that derive it.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,15 +12,14 @@ use althing::{Command, Entry, Event, Genesis, Refusal, SignatureVerifier, State,
 /// The event that a command leads to, none where it is recorded already, or why there is none.
 type Decided = Result<Option<Event>, Refusal>;
 
-/// The rules as replicas carry them out. Another function in place of one of these shows what a change, or a mistake,
-/// would do.
+/// The three functions that implement the rules. Replace one to see the effect of a change or a bug.
 #[derive(Clone, Copy)]
 pub struct Engine {
-    /// Judges a command.
+    /// Returns a command's event, or refuses it.
     pub decide: fn(&State, &Command, Timestamp, &dyn SignatureVerifier) -> Decided,
-    /// Says what is due.
+    /// Returns the next event that is due.
     pub due: fn(&State, Timestamp) -> Option<DatedEvent>,
-    /// Does what an event says.
+    /// Applies an event to the state.
     pub apply: fn(&mut State, Timestamp, &Event),
 }
 

@@ -1,4 +1,4 @@
-//! Reports of runs: what became of each vote, and what happened on which day.
+//! Reports of runs: the outcome of each vote, and each day's events.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -28,23 +28,23 @@ use crate::{chart, replica};
 pub struct Report {
     /// The scenario's name.
     pub scenario: String,
-    /// The thing that one learns from it.
+    /// What the scenario demonstrates.
     pub lesson: String,
     /// The seed.
     pub seed: u64,
     /// The planned votes, in the order of the scenario.
     pub votes: Vec<VoteReport>,
-    /// The members that contradicted themselves and were found out.
+    /// The members that were caught equivocating.
     pub accused: Vec<Slug>,
     /// The number of commands that the host refused, and of entries that members refused, by code.
     pub refusals: BTreeMap<&'static str, u64>,
     /// The number of entries of the ledger.
     pub entries: u64,
-    /// The hash of the state that it comes to.
+    /// The hash of the final state.
     pub state: Digest,
     /// The events, day by day.
     pub timeline: Vec<ReportRow>,
-    /// The first promise that was broken, if one was.
+    /// The first violated invariant, if any.
     pub breach: Option<Breach>,
     /// How long each planned vote took, if it ended.
     pub decision_times: Vec<DecisionTime>,
@@ -67,7 +67,7 @@ pub(crate) struct PlayedLedger {
 pub struct VoteReport {
     /// Its title.
     pub title: String,
-    /// Its state at the end; none where it was never opened.
+    /// Its final status; `None` if it was never opened.
     pub status: Option<ProposalStatus>,
     /// The reason in a few words.
     pub reason: String,
@@ -78,7 +78,7 @@ pub struct VoteReport {
 pub struct ReportRow {
     /// The day, from 0.
     pub day: u64,
-    /// The event, in the words of every ledger's timeline.
+    /// The event, worded as in a ledger's timeline.
     pub what: String,
     /// The number of times on that day.
     pub times: u64,
@@ -232,7 +232,7 @@ impl Report {
             .collect()
     }
 
-    /// The run as pages in one file, with the look and the sentences of a real ledger's.
+    /// The run as a self-contained HTML report, styled like a real ledger's pages.
     #[must_use]
     pub fn page(&self) -> String {
         let PlayedLedger { state, entries } = &self.ledger;

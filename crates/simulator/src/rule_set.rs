@@ -1,11 +1,11 @@
-//! Rules to compare: those that every group has, and those that others thought of.
+//! Voting rules to compare: Althing's own and some alternatives.
 
 use althing::rules::Constitution;
 use althing::rules::policy::Rule;
 use althing::values::time::Seconds;
 use serde::{Deserialize, Serialize};
 
-/// Rules that a group could live under. A ledger knows the first ones only.
+/// A set of voting rules. Real ledgers support only the first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RuleSet {
@@ -20,7 +20,7 @@ pub enum RuleSet {
     ThreeQuarters,
     /// All of the weight for everything.
     Everybody,
-    /// Two thirds have to vote, and two thirds of those who take a side to approve: the rule of `pqc-ai-governance`.
+    /// Two thirds must vote, and two thirds of those who don't abstain must approve, as in `pqc-ai-governance`.
     Quorum,
 }
 
@@ -48,7 +48,7 @@ impl RuleSet {
         }
     }
 
-    /// The rules as the engine takes them.
+    /// The rules in the form that the engine uses.
     #[must_use]
     pub fn constitution(self) -> Constitution {
         let share = |text: &str| text.parse().ok();

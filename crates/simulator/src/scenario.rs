@@ -10,16 +10,16 @@ use serde::{Deserialize, Serialize};
 use crate::plan::{Opinion, PlannedAction};
 use crate::rule_set::RuleSet;
 
-/// A group, what it votes on, and what goes wrong. Its text is TOML.
+/// A group, its votes and its faults. It is parsed from TOML.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Scenario {
     /// Its name.
     pub name: String,
-    /// The thing that one learns from it.
+    /// What the scenario demonstrates.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub lesson: String,
-    /// The rules that the group lives under.
+    /// The group's voting rules.
     #[serde(default, skip_serializing_if = "is_default")]
     pub rules: RuleSet,
     /// The network between the members.
@@ -33,12 +33,12 @@ pub struct Scenario {
     /// Members that are cut off or down for a while.
     #[serde(default, skip_serializing_if = "is_default")]
     pub outages: Vec<Outage>,
-    /// The group's further requirements for grants.
+    /// The group's additional requirements for grants.
     #[serde(default, skip_serializing_if = "is_default")]
     pub policy: Policy,
 }
 
-/// A member, or several that are alike.
+/// A member, or several identical ones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MemberPlan {
@@ -56,7 +56,7 @@ pub struct MemberPlan {
     /// The way it behaves.
     #[serde(default, skip_serializing_if = "is_default")]
     pub behaviour: Behaviour,
-    /// True if it is no founder. A vote can admit it.
+    /// Whether it is admitted by a later vote instead of being a founder.
     #[serde(default, skip_serializing_if = "is_default")]
     pub joins_later: bool,
 }
@@ -73,39 +73,39 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Behaviour {
-    /// Votes as honest members want, and shows the contradictions of others.
+    /// Votes as planned, and reports equivocation by others.
     #[default]
     Honest,
-    /// Never says anything.
+    /// Never sends anything.
     Silent,
-    /// Signs two things for one instant, or for one place of consensus, and tells them to whom and when it likes.
+    /// Equivocates: signs conflicting ballots or consensus messages, and chooses who gets which, and when.
     Liar,
-    /// Changes its mind again and again.
+    /// Keeps changing its vote.
     FlipFlopper,
     /// Votes against what honest members want, and proposes what they don't.
     Opponent,
-    /// Says more in a minute than a member may in a day.
+    /// Sends more statements in a minute than the daily budget allows.
     Spammer,
-    /// Repeats what others said, also in another place.
+    /// Replays the statements of others, also out of context.
     Replayer,
-    /// Votes in the name of others, and makes up evidence against them.
+    /// Forges the ballots of others, and evidence against them.
     Forger,
-    /// Acts as a member although it is none.
+    /// Acts as a member without being one.
     Outsider,
-    /// As the host, shows two halves of the group two histories, and makes up decisions.
+    /// As the host, shows each half of the group a different history, and fabricates decisions.
     TwoFaced,
-    /// Does what a program says: see [`Simulation::with_adversary`](crate::Simulation::with_adversary).
+    /// Follows a script: see [`Simulation::with_adversary`](crate::Simulation::with_adversary).
     Custom,
 }
 
-/// A network that is slow and loses messages. What is lost is said again.
+/// A network that delays and loses messages. Lost messages are resent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Network {
-    /// The longest time that a message takes.
+    /// The maximum delay of a message.
     #[serde(default)]
     pub delay_hours: u32,
-    /// The part of the messages that is lost.
+    /// The percentage of messages that are lost.
     #[serde(default)]
     pub loss_percent: u32,
 }
@@ -116,7 +116,7 @@ pub struct Network {
 pub struct VotePlan {
     /// The day on which it is proposed.
     pub day: u32,
-    /// The proposer; the first honest founder where absent.
+    /// The proposer; by default, the first honest founder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<Slug>,
     /// The opinion of honest members.
@@ -134,9 +134,10 @@ pub struct Outage {
     pub members: Vec<Slug>,
     /// The first day.
     pub from_day: u32,
-    /// The day on which it is over.
+    /// The day on which it ends.
     pub until_day: u32,
-    /// True if they are down, and start again from what they have stored; else they reach only each other.
+    /// If true, they are down and restart from their stored entries. Otherwise they are partitioned, and reach only
+    /// each other.
     #[serde(default, skip_serializing_if = "is_default")]
     pub crash: bool,
 }
@@ -147,23 +148,23 @@ impl Outage {
     }
 }
 
-/// Why a scenario can't be played.
+/// Why a scenario can't be run.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ScenarioError {
-    /// The text is no scenario.
+    /// The text is not a valid scenario.
     #[error("{0}")]
     Syntax(String),
-    /// A value doesn't fit the others, or is out of range.
+    /// A value is out of range, or inconsistent with another.
     #[error("{place}: expected {expected}, found {found}")]
     Value {
-        /// The value's place.
+        /// Where the value is in the scenario.
         place: String,
         /// The expected value.
         expected: String,
-        /// The value.
+        /// The actual value.
         found: String,
     },
-    /// Nobody could found such a group.
+    /// The rules refuse the group's founding.
     #[error("cannot found the group: {0}")]
     Founding(String),
 }
@@ -200,16 +201,16 @@ pub(crate) fn expect(
 type Checked = Result<(), ScenarioError>;
 
 impl Scenario {
-    /// The longest text, in bytes.
+    /// The maximum size of a scenario's text, in bytes.
     pub const MAX_BYTES: usize = 64 * 1024;
 
-    /// The most members, founders or not.
+    /// The maximum number of members, including those that join later.
     pub const MAX_MEMBERS: u32 = 24;
 
     /// The last day on which something can be planned.
     pub const MAX_DAY: u32 = 365;
 
-    /// The members, each by itself.
+    /// The members one by one, with each `count` expanded.
     #[must_use]
     pub fn each_member(&self) -> Vec<MemberPlan> {
         let each = |plan: &MemberPlan| -> Vec<MemberPlan> {
@@ -227,10 +228,10 @@ impl Scenario {
         self.members.iter().flat_map(each).collect()
     }
 
-    /// Checks what the types can't.
+    /// Checks the constraints that the types don't express.
     ///
     /// # Errors
-    /// [`ScenarioError`] with the first value that can't stand.
+    /// [`ScenarioError`] for the first invalid value.
     pub fn validate(&self) -> Checked {
         let total: u64 = (self
             .members
@@ -344,7 +345,7 @@ impl Scenario {
 }
 
 impl MemberPlan {
-    /// Returns whether it is there from the beginning.
+    /// Returns whether the member is a founder.
     #[must_use]
     pub fn is_founder(&self) -> bool {
         !self.joins_later && self.behaviour != Behaviour::Outsider

@@ -1,4 +1,4 @@
-//! The smallest scenario that still breaks a promise.
+//! Shrinks a scenario that violates an invariant.
 
 use althing::Weight;
 

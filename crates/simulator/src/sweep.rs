@@ -1,4 +1,4 @@
-//! Who can decide, stop or lock up a group: the rules are asked about every part of it.
+//! Which coalitions can decide, block or lock up a group, found by trying them all against the rules.
 
 use std::fmt;
 
@@ -13,38 +13,38 @@ use crate::rule_set::RuleSet;
 use crate::scenario::{MemberPlan, Scenario, ScenarioError};
 use crate::trial::{Stance, Trial};
 
-/// The abilities of parts of groups under some rules.
+/// What coalitions can do, for several groups and rule sets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Sweep {
-    /// One row for each group, its rules and what is voted on under the same conditions.
+    /// One row per group, rule set and class of proposals with the same requirements.
     pub rows: Vec<SweepRow>,
 }
 
-/// The least weights that make a difference to a vote.
+/// The smallest coalition weights that change a vote's outcome.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct SweepRow {
     /// The group.
     pub group: String,
     /// The rules.
     pub rules: RuleSet,
-    /// The matter that is voted on.
+    /// The kinds of proposal that the row covers.
     pub matters: Vec<Matter>,
     /// The weight of the whole group.
     pub total: u64,
-    /// The least weight that decides although nobody else approves; none where not even everybody does.
+    /// The smallest weight that passes a proposal alone; `None` if not even the whole group can.
     pub decides: Option<u64>,
-    /// The least weight without whose vote nothing passes, though all others approve.
+    /// The smallest weight that blocks a proposal by not voting, while all others approve.
     pub silence: Option<u64>,
-    /// The least weight whose rejection stops everything.
+    /// The smallest weight that blocks a proposal by rejecting it.
     pub rejection: Option<u64>,
-    /// The least weight that stops everything by contradicting itself.
+    /// The smallest weight that blocks a proposal by equivocating.
     pub lies: Option<u64>,
-    /// The least weight that decides although it should not: half of all or less, or one member of several. Whoever wants to
-    /// end something may be alone, and for a freeze a minority is enough.
+    /// The smallest weight that passes a proposal although it should not: at most half of the total, or one member of
+    /// several. A single member may revoke, and a minority may freeze.
     pub takeover: Option<u64>,
-    /// The least weight whose lasting silence stops two others or more with more than half of the weight.
+    /// The smallest weight whose permanent silence blocks two or more other members with more than half of the weight.
     pub lockup: Option<u64>,
-    /// True if something fails that would pass if somebody objected.
+    /// Whether an added rejection can make a failing proposal pass.
     pub objection_helps: bool,
 }
 
@@ -63,7 +63,7 @@ const TYPICAL: [&str; 4] = [
 ];
 
 impl Sweep {
-    /// Asks about groups that many have.
+    /// Sweeps a built-in set of typical groups.
     ///
     /// # Errors
     /// Never: all of them can be founded.
@@ -72,10 +72,10 @@ impl Sweep {
         Self::over(&groups?, &RuleSet::ALL)
     }
 
-    /// Asks about the members and the policy of each scenario, under each of the rules.
+    /// Sweeps the members and policy of each scenario, under each rule set.
     ///
     /// # Errors
-    /// [`ScenarioError`] where a group can't be founded, or has too many members that differ.
+    /// [`ScenarioError`] if a group can't be founded, or has too many distinct members.
     pub fn over(groups: &[Scenario], rules: &[RuleSet]) -> Result<Self, ScenarioError> {
         let mut rows: Vec<SweepRow> = Vec::new();
         for group in groups {
@@ -242,7 +242,7 @@ impl SweepRow {
         } == *other
     }
 
-    /// The matter that is voted on, in words.
+    /// The row's kinds of proposal, in words.
     #[must_use]
     pub fn votes_on(&self) -> String {
         let name = |matter: &Matter| match matter {
@@ -259,7 +259,7 @@ impl SweepRow {
         }
     }
 
-    /// The facts that a group should know before it chooses these rules.
+    /// Warnings for a group that considers these rules.
     #[must_use]
     pub fn remarks(&self) -> String {
         let remarks = [

@@ -1,4 +1,4 @@
-//! Votes that never were: what would become of them if members voted in some way. The engine decides.
+//! Hypothetical votes: the outcome that the engine gives if members vote in a given way.
 
 use althing::keys::seeded::SeededKey;
 use althing::rules::evidence::{ContradictingBallots, Evidence};

@@ -1,4 +1,4 @@
-//! Witnesses: what members hold against each other, from what they were told.
+//! Gossip between members, and the evidence that they derive from it.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +13,12 @@ use althing::{Ballot, Digest, NodeId, PublicKey, Signed, State, Timestamp};
 
 use crate::replica::Replica;
 
-/// Something that one member tells another.
+/// A message from one member to another.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Heard {
-    /// A ballot, whoever else has it.
+    /// A ballot, whether or not the host has it.
     Ballot(Signed<Ballot>),
-    /// A message in a round of consensus.
+    /// A consensus message.
     Choice(ConsensusPlace, SignedChoice),
     /// The last head that the host has shown.
     Head(SignedHead),

@@ -1,4 +1,4 @@
-//! The history in the form of the audit log of `pqc-ai-governance`, for programs that read that.
+//! The history in the audit log format of `pqc-ai-governance`.
 
 use serde::Serialize;
 use serde_json::Value;
@@ -26,15 +26,15 @@ pub struct AuditEntry {
     pub details: Value,
 }
 
-/// A reader of a history from its first entry on.
+/// Converts a history, starting from its first entry.
 #[derive(Debug, Default)]
 pub struct AuditLog {
     log: althing::audit::AuditLog,
 }
 
 impl AuditLog {
-    /// Takes the next entry, and returns what that log has for it: one entry for each founder, and nothing for what it
-    /// has no operation for, such as freezes and changes of keys or of the policy.
+    /// Converts the next entry. The founding gives one audit entry per founder. Events that the format lacks, such as
+    /// freezes, key changes and policy changes, give none.
     pub fn read(&mut self, entry: &Entry) -> Vec<AuditEntry> {
         let entries = self.log.read(entry).into_iter().map(|entry| AuditEntry {
             timestamp: entry.timestamp,

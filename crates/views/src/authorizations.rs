@@ -18,21 +18,21 @@ use althing::{
 /// One grant.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct GrantView {
-    /// The grant, by the proposal that gave it.
+    /// The grant's id, which is that of its proposal.
     pub id: GrantId,
-    /// The grant in a sentence, made from its terms.
+    /// The grant's terms as a sentence.
     pub sentence: String,
     /// Its kind: `model`, `agent` or `delegation`.
     pub kind: GrantKind,
-    /// `granted`, or the reason for which it allows nothing now.
+    /// `granted`, or the reason why it allows nothing now.
     pub status: CheckReason,
-    /// The grant that a part of is passed on.
+    /// The grant that this one is delegated from.
     pub parent: Option<GrantId>,
     /// Its terms, as they were signed.
     pub terms: GrantTerms,
-    /// The time of the decision that gave it.
+    /// When it was granted.
     pub granted_at: Timestamp,
-    /// The first instant at which it is over by itself.
+    /// When it expires; it is no longer valid at that instant.
     pub expires_at: Option<Timestamp>,
     /// The time of the decision that ended it.
     pub ended_at: Option<Timestamp>,
@@ -82,7 +82,7 @@ impl GrantView {
         }
     }
 
-    /// Returns whether its time is over.
+    /// Returns whether it has expired.
     #[must_use]
     pub fn is_over(&self, at: Timestamp) -> bool {
         self.expires_at.is_some_and(|end| end <= at)
@@ -162,14 +162,14 @@ impl ListedGrant {
 /// All grants.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct AuthorizationList {
-    /// The time of each status.
+    /// The time that the statuses are for.
     pub at: Timestamp,
-    /// The grants, in the order in which they were given.
+    /// The grants, in order of issue.
     pub authorizations: Vec<GrantView>,
 }
 
 impl AuthorizationList {
-    /// All grants that a group ever gave.
+    /// Lists all grants that the group has ever issued.
     #[must_use]
     pub fn of(state: &SettledState<'_>) -> Self {
         let grants = state.grants.iter();
@@ -212,14 +212,14 @@ pub fn table(state: &SettledState<'_>) -> String {
     text
 }
 
-/// A freeze that is on.
+/// An active freeze.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct FreezeView {
     /// The subject, or `*`.
     pub target: FreezeTarget,
-    /// Its beginning.
+    /// When it began.
     pub from: Timestamp,
-    /// The first instant at which it is over by itself.
+    /// When it expires; it no longer applies at that instant.
     pub until: Timestamp,
     /// The decision that imposed it.
     pub by: ProposalId,
@@ -228,7 +228,7 @@ pub struct FreezeView {
 }
 
 impl FreezeView {
-    /// The freezes that are on, of one subject or of all.
+    /// The active freezes, for one subject or for all.
     #[must_use]
     pub fn all(state: &SettledState<'_>, subject: Option<&Subject>) -> Vec<Self> {
         let freezes = state.grants.freezes(state.at);
@@ -258,25 +258,26 @@ impl FreezeView {
 pub struct CheckView {
     /// True if the subject may act.
     pub allowed: bool,
-    /// The answer in sentences: why, or why not, and what can be done.
+    /// The answer in words, with its reason and any remedy.
     pub sentence: String,
-    /// The reason, for programs.
+    /// The reason, as a stable code.
     pub reason: CheckReason,
-    /// The one who wants to act.
+    /// The model or agent.
     pub subject: Subject,
-    /// As what.
+    /// The kind of grant that was checked.
     pub kind: GrantKind,
     /// The time of the answer.
     pub at: Timestamp,
-    /// The last entry that the answer knows of.
+    /// The last entry that the answer is based on.
     pub as_of_seq: u64,
     /// The grant that allows it, or the one that comes closest.
     pub grant: Option<GrantId>,
-    /// The circumstances that the grant is not for: `artifact`, where other weights run than were approved.
+    /// The context keys that are outside the grant's scope, such as `artifact` if the weights are not the approved
+    /// ones.
     pub outside: BTreeSet<ScopeKey>,
-    /// The limits that whoever acts has to keep.
+    /// The limits that the caller must enforce.
     pub obligations: BTreeMap<ScopeKey, u64>,
-    /// The greatest age of this answer, in seconds.
+    /// How long this answer may be used, in seconds.
     pub fresh_within: Option<Seconds>,
 }
 

@@ -1,4 +1,4 @@
-//! A checkpoint and who stands behind it.
+//! A checkpoint and its signers.
 
 use serde::Serialize;
 
@@ -6,14 +6,14 @@ use super::nodes::NodeName;
 use althing::chain::checkpoint::CheckpointEndorsement;
 use althing::{Checkpoint, Digest, NodeId, State};
 
-/// A checkpoint that was held against its ledger.
+/// A checkpoint that was verified against its ledger.
 #[derive(Debug, Clone, Serialize)]
 pub struct CheckpointView {
     /// The signed note.
     pub checkpoint: String,
-    /// The number of entries that it is over.
+    /// The number of entries that it covers.
     pub size: u64,
-    /// The root over their hashes.
+    /// The Merkle root over those entries.
     pub root: Digest,
     /// True if more than half of the weight has signed it.
     pub is_settled: bool,
@@ -32,12 +32,12 @@ pub struct CheckpointSigner {
     pub node: NodeName,
     /// Its weight.
     pub weight: u64,
-    /// The time of its signature, as it says, in seconds since 1970.
+    /// The time stated in its signature, in seconds since the Unix epoch.
     pub posix_seconds: u64,
 }
 
 impl CheckpointView {
-    /// A checkpoint with the endorsement that it has in `then`, the state as of its last entry.
+    /// A checkpoint with its signers' weights in `then`, the state as of its last entry.
     #[must_use]
     pub fn of(checkpoint: &Checkpoint, endorsement: &CheckpointEndorsement, then: &State) -> Self {
         let signer = |(id, posix_seconds): &(NodeId, u64)| CheckpointSigner {

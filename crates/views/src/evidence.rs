@@ -1,4 +1,4 @@
-//! Evidence that a member contradicted itself, and whether people have judged it.
+//! Evidence of equivocation, and whether the group has acted on it.
 
 use serde::Serialize;
 
@@ -15,18 +15,18 @@ use althing::{Digest, ProposalId, Timestamp};
 /// One piece of evidence in a list.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct EvidenceSummary {
-    /// The entry that keeps both statements.
+    /// The entry that records both statements.
     pub seq: u64,
     /// The time of that entry.
     pub at: Timestamp,
-    /// The member that contradicted itself.
+    /// The member that equivocated.
     pub node: NodeName,
-    /// The contradiction, in a sentence.
+    /// The equivocation, in a sentence.
     pub sentence: String,
     /// The proposal that both ballots are on.
     pub proposal_id: Option<ProposalId>,
-    /// True once the group has decided something about the member since, or the member has left. Until then it waits
-    /// for people: the machine draws no conclusion.
+    /// Whether the group has since decided something about the member, or the member has left. Evidence alone has no
+    /// automatic consequence.
     pub is_judged: bool,
 }
 
@@ -74,7 +74,7 @@ pub struct EvidenceList {
 }
 
 impl EvidenceList {
-    /// All evidence that a group has.
+    /// Lists all of the group's evidence.
     #[must_use]
     pub fn of(state: &SettledState<'_>) -> Self {
         let evidence = state.evidence.iter();
@@ -84,18 +84,18 @@ impl EvidenceList {
     }
 }
 
-/// One piece of evidence with the two statements, for anybody to check alone.
+/// One piece of evidence with both statements, so that anyone can verify it independently.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct EvidenceView {
     /// Its summary in lists.
     #[serde(flatten)]
     pub summary: EvidenceSummary,
-    /// Both statements, in the form in which they can be submitted to any copy of the ledger.
+    /// Both statements, in a form that can be submitted to any replica of the ledger.
     pub evidence: Evidence,
 }
 
 impl EvidenceView {
-    /// Evidence from an entry of the group's ledger; `None` where the group has none such.
+    /// The evidence in an entry of the group's ledger; `None` if the group has no such evidence.
     #[must_use]
     pub fn of(state: &SettledState<'_>, evidence: Evidence) -> Option<Self> {
         let place = (evidence.node(), evidence.place());
@@ -105,7 +105,7 @@ impl EvidenceView {
         Some(Self { summary, evidence })
     }
 
-    /// The two statements side by side, value by value.
+    /// The two statements side by side, field by field.
     #[must_use]
     pub fn compared(&self) -> Vec<ComparedValue> {
         match &self.evidence {
@@ -116,7 +116,7 @@ impl EvidenceView {
     }
 }
 
-/// A value of two statements that contradict each other.
+/// One field of two conflicting statements.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ComparedValue {
     /// Its name.

@@ -1,18 +1,17 @@
-//! Entries of a history that are wanted.
+//! Filters for ledger entries.
 
 use althing::rules::event::OPERATIONS;
 use althing::values::time::ParseTimestampError;
 use althing::{Entry, Event, Founder, NodeId, State, Timestamp};
 
-/// Conditions on entries. The default wants every entry.
+/// Conditions on entries. The default matches every entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EntryFilter {
-    /// One of these operations; any where there are none.
+    /// One of these operations; any operation if the list is empty.
     pub operations: Vec<String>,
-    /// About the proposal whose id starts like this.
+    /// About the proposal with this id prefix.
     pub proposal: Option<String>,
-    /// By, or about, the member with this name, or with an id that starts like this (with or without
-    /// `did:pqaid:`).
+    /// By or about the member with this name or id prefix (with or without `did:pqaid:`).
     pub actor: Option<String>,
     /// At this time or later.
     pub since: Option<Timestamp>,
@@ -23,26 +22,26 @@ pub struct EntryFilter {
 /// The longest name, id or start of one that is looked for.
 const MAX_WANTED_BYTES: usize = 512;
 
-/// A part of a filter that can't be read.
+/// Why a filter parameter is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FilterError {
     /// There is no such operation.
     #[error("expected an operation, such as vote_cast")]
     Operation,
-    /// The text is no time.
+    /// The text is not a valid time.
     #[error(transparent)]
     Time(#[from] ParseTimestampError),
-    /// Nothing is called like this.
+    /// The text is too long for a name or id.
     #[error("expected at most {MAX_WANTED_BYTES} bytes")]
     TooLong,
 }
 
 impl EntryFilter {
-    /// Takes a part of a filter as programs and pages name it: `operation`, `proposal`, `actor`, `since`,
-    /// `until`. False where `name` is none of these.
+    /// Sets one parameter by name: `operation`, `proposal`, `actor`, `since` or `until`. Returns `false` for any other
+    /// `name`.
     ///
     /// # Errors
-    /// [`FilterError`] where `value` is not what the part asks for.
+    /// [`FilterError`] if `value` is invalid for that parameter.
     pub fn take(&mut self, name: &str, value: &str) -> Result<bool, FilterError> {
         if value.len() > MAX_WANTED_BYTES {
             return Err(FilterError::TooLong);
@@ -60,7 +59,7 @@ impl EntryFilter {
         Ok(true)
     }
 
-    /// The parts by their names: what [`take`](Self::take) makes this filter of.
+    /// The filter as named parameters, from which [`take`](Self::take) rebuilds it.
     #[must_use]
     pub fn parts(&self) -> Vec<(&'static str, String)> {
         let operations = (self.operations.iter()).map(|it| ("operation", it.clone()));
@@ -72,7 +71,7 @@ impl EntryFilter {
         parts.chain(since).chain(until).collect()
     }
 
-    /// Returns whether an entry is wanted. `state` knows the members' names.
+    /// Returns whether an entry matches. `state` supplies the members' names.
     #[must_use]
     pub fn wants(&self, entry: &Entry, state: &State) -> bool {
         let Entry {

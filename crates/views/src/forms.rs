@@ -1,4 +1,4 @@
-//! Forms in which people fill in proposals, one for each kind.
+//! Proposal forms, one for each kind.
 
 mod fields;
 pub(crate) mod rows;
@@ -29,7 +29,7 @@ use althing::{
     Weight,
 };
 
-/// A form, and what was filled in.
+/// A form with its entered values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProposalForm {
     /// The kind of the proposal.
@@ -37,18 +37,18 @@ pub struct ProposalForm {
     values: BTreeMap<String, String>,
 }
 
-/// A field that can't be read as what it is for.
+/// A field with an invalid value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{label}: {problem}")]
 pub struct FormProblem {
-    /// The words before the field.
+    /// The field's label.
     pub label: &'static str,
     /// The problem with it.
     pub problem: String,
 }
 
 impl ProposalForm {
-    /// The form of a kind, filled in with what `value` has for each field.
+    /// Creates the form for a kind, calling `value` for each field's text.
     pub fn new(kind: ProposalKind, mut value: impl FnMut(&'static str) -> String) -> Self {
         let names = fields(kind).into_iter().map(|field| field.name);
         Self::from_pairs(kind, names.map(|name| (name.to_owned(), value(name))))
@@ -87,19 +87,19 @@ impl ProposalForm {
         Self::new(kind, |name| given.get(name).cloned().unwrap_or_default())
     }
 
-    /// The text of a field, as somebody has filled it in.
+    /// The text entered in a field.
     #[must_use]
     pub fn value(&self, name: &str) -> &str {
         self.values.get(name).map_or("", String::as_str)
     }
 
-    /// Returns whether nobody has filled in anything.
+    /// Returns whether all fields are empty.
     #[must_use]
     pub fn is_blank(&self) -> bool {
         self.values.is_empty()
     }
 
-    /// Leads to the form on a server, as it is filled in.
+    /// A link to the form on a server, with these values filled in.
     #[must_use]
     pub fn link(&self) -> String {
         self.query("/propose")
@@ -117,10 +117,10 @@ impl ProposalForm {
         )
     }
 
-    /// The proposal that was filled in.
+    /// Converts the form into a proposal.
     ///
     /// # Errors
-    /// [`FormProblem`] with the first field that can't be read.
+    /// [`FormProblem`] for the first invalid field.
     pub fn draft(&self) -> Result<ProposalDraft, FormProblem> {
         let mut draft = ProposalDraft {
             action: self.action()?,
@@ -332,7 +332,7 @@ impl ProposalForm {
 
 /// Forms that are filled in already, for what people want most.
 impl ProposalForm {
-    /// A grant for somebody that has none.
+    /// A form that authorizes a subject without a grant.
     #[must_use]
     pub fn allow(kind: GrantKind, subject: &Subject) -> Self {
         let kind = match kind {
@@ -343,7 +343,7 @@ impl ProposalForm {
         Self::with(kind, [("subject", subject.to_string())])
     }
 
-    /// A grant on the same terms, in place of one that ends.
+    /// A form that renews a grant on the same terms.
     #[must_use]
     pub fn renew(grant: &GrantView) -> Self {
         let terms = &grant.terms;
@@ -370,7 +370,7 @@ impl ProposalForm {
         Self::with(Self::allow(grant.kind, &terms.subject).kind, values)
     }
 
-    /// A grant's approved facts, to change them. The limits and the end stay as they are.
+    /// A form that changes a grant's approved facts, and keeps its limits and expiry.
     #[doc(hidden)]
     #[must_use]
     pub fn change_facts(state: &State, id: GrantId) -> Option<Self> {
@@ -413,7 +413,7 @@ impl ProposalForm {
         self
     }
 
-    /// The end of all grants of somebody.
+    /// A form that revokes all of a subject's grants.
     #[must_use]
     pub fn recall(kind: GrantKind, subject: &Subject) -> Self {
         let kind = match kind {
@@ -425,7 +425,7 @@ impl ProposalForm {
         Self::with(kind, [("subject", subject.to_string()), ("title", title)])
     }
 
-    /// A freeze.
+    /// A form that freezes a subject.
     #[must_use]
     pub fn freeze(subject: &Subject) -> Self {
         // A title is no longer than a subject may be.
@@ -434,7 +434,7 @@ impl ProposalForm {
         Self::with(ProposalKind::EmergencyFreeze, values)
     }
 
-    /// The end of a freeze.
+    /// A form that lifts a freeze.
     #[must_use]
     pub fn lift(target: &FreezeTarget) -> Self {
         let title = match target {
@@ -445,7 +445,7 @@ impl ProposalForm {
         Self::with(ProposalKind::LiftFreeze, values)
     }
 
-    /// The policy, to change it.
+    /// A form that changes the policy.
     #[must_use]
     pub fn amend(policy: &Policy) -> Self {
         let policy = serde_json::to_string_pretty(policy).unwrap_or_default();
@@ -471,7 +471,7 @@ impl ProposalForm {
         )
     }
 
-    /// A change of a member.
+    /// A form that changes a member.
     #[must_use]
     pub fn change(kind: ProposalKind, node: NodeId) -> Self {
         Self::with(kind, [("node", node.to_string())])

@@ -1,10 +1,10 @@
-//! Views of a ledger: what its group decided, and what waits for a decision, as JSON and as pages.
+//! Views of a ledger's decisions and open votes, as JSON and as HTML pages.
 //!
-//! The command line, the server and the pages all show the same things in the same words. Each view is made of a
-//! [`SettledState`], so that none of them shows a vote as open that is over. What an action does is always said by its
-//! [preview](althing::rules::preview), which is made from the signed terms; a proposer's title stands below it.
+//! The command line, the server and the pages share these views and their wording. Each is built from a
+//! [`SettledState`], so none shows an ended vote as open. An action is always described by its
+//! [preview](althing::rules::preview), which is generated from the signed terms; the proposer's title appears below it.
 //!
-//! Text in a view is as it stands in the ledger. Whoever shows it escapes it: see [`text`].
+//! Text in a view is unescaped, as in the ledger. Escape it before displaying it: see [`text`].
 
 pub mod answer;
 pub mod audit;
@@ -48,12 +48,12 @@ use althing::authorization::{LocalDenial, RevokedAgents};
 use althing::rules::grants::CheckReason;
 use althing::{GrantId, State, Timestamp};
 
-/// A view with a JSON form of its own.
+/// A view with a versioned JSON format.
 pub trait View: Serialize {
-    /// The name and version of the JSON form, such as `althing.proposal/1`.
+    /// The name and version of the JSON format, such as `althing.proposal/1`.
     const SCHEMA: &'static str;
 
-    /// The JSON form: the members of the view, and `schema` with the name of the form.
+    /// The view's fields as JSON, plus `schema` with the format's name.
     fn to_json(&self) -> Value {
         json(Self::SCHEMA, self)
     }
@@ -83,7 +83,7 @@ forms! {
     why::WhyView = "althing.authorization-why/1";
 }
 
-/// The members of `value`, and `schema`. What is no object leaves `schema` alone.
+/// The fields of `value`, plus `schema`. If `value` is not an object, the result has only `schema`.
 #[must_use]
 pub fn json(schema: &str, value: &(impl Serialize + ?Sized)) -> Value {
     let mut object = Map::new();
@@ -94,7 +94,7 @@ pub fn json(schema: &str, value: &(impl Serialize + ?Sized)) -> Value {
     Value::Object(object)
 }
 
-/// A group at one time, with everything that was due by then.
+/// A group's state at one time, with the deadlines up to that time applied.
 #[derive(Debug, Clone)]
 pub struct SettledState<'a> {
     /// The time.
@@ -108,13 +108,13 @@ pub struct SettledState<'a> {
 }
 
 impl<'a> SettledState<'a> {
-    /// The group of a recorded state at `at`.
+    /// Applies the deadlines up to `at` to a recorded state.
     #[must_use]
     pub fn new(recorded: &'a State, at: Timestamp) -> Self {
         Self::known(recorded, at, at)
     }
 
-    /// The group at `at`, as far as is known by `until`: nobody knows what else the host has recorded.
+    /// The group at `at`, with deadlines applied only up to `until`, because the host may have recorded more since.
     #[must_use]
     pub fn known(recorded: &'a State, at: Timestamp, until: Timestamp) -> Self {
         Self {
@@ -126,7 +126,7 @@ impl<'a> SettledState<'a> {
         }
     }
 
-    /// The group at `at`, whose state with everything that was due is at hand.
+    /// The group at `at`, from a state that already has its deadlines applied.
     #[must_use]
     pub const fn at_hand(recorded: &'a State, settled: &'a State, at: Timestamp) -> Self {
         Self {

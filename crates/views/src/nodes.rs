@@ -13,7 +13,7 @@ use althing::rules::state::ProposalState;
 use althing::values::slug::Slug;
 use althing::{Digest, Member, NodeId, PublicKey, State, Timestamp};
 
-/// A member, wherever a view speaks of one.
+/// A reference to a member in a view.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 pub struct NodeName {
     /// Its id.
@@ -23,7 +23,7 @@ pub struct NodeName {
 }
 
 impl NodeName {
-    /// The name of somebody who is or was a member.
+    /// The id and name of a current or former member.
     #[must_use]
     pub fn of(state: &State, id: NodeId) -> Self {
         let name = state.members.name_of(id);
@@ -31,7 +31,7 @@ impl NodeName {
     }
 }
 
-/// A member, or somebody who was one.
+/// A current or former member.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct NodeView {
     /// Its id and name.
@@ -39,34 +39,34 @@ pub struct NodeView {
     pub node: NodeName,
     /// Its weight.
     pub weight: u64,
-    /// Its part of all votes, in percent.
+    /// Its share of the total weight, in percent.
     pub share: String,
     /// Its roles.
     pub roles: BTreeSet<Slug>,
-    /// The domain at which it publishes what it has seen.
+    /// The domain at which it publishes its checkpoints.
     pub domain: Option<Slug>,
-    /// True if it writes the ledger.
+    /// Whether it is the host.
     pub is_host: bool,
-    /// The fingerprint of the key that votes for it.
+    /// The fingerprint of its voting key.
     pub voting_key: Option<Digest>,
-    /// The fingerprint of the key that signs for its machines.
+    /// The fingerprint of its machine key.
     pub machine_key: Option<Digest>,
     /// The time of its admission.
     pub joined_at: Timestamp,
     /// The time of its removal.
     pub left_at: Option<Timestamp>,
-    /// Its part in the last decisions.
+    /// Its participation in recent decisions.
     pub participation: Participation,
     /// The evidence against it.
     pub evidence: Vec<EvidenceSummary>,
 }
 
-/// The part of a member in the last hundred decisions.
+/// A member's participation in the last hundred decisions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 pub struct Participation {
-    /// The decisions that it voted on, in time or for the record.
+    /// The number of decisions that it voted on, in time or afterwards for the record.
     pub votes: usize,
-    /// The decisions that it could vote on.
+    /// The number of decisions that it could vote on.
     pub decisions: usize,
 }
 
@@ -102,7 +102,7 @@ impl fmt::Display for Participation {
 }
 
 impl NodeView {
-    /// A member, or somebody who was one; `None` for anybody else.
+    /// The view of a current or former member; `None` for any other id.
     #[must_use]
     pub fn of(state: &SettledState<'_>, id: NodeId) -> Option<Self> {
         let member = state.members.get(id)?;
@@ -144,11 +144,11 @@ impl NodeView {
 pub struct NodeList {
     /// The members, in the order of admission.
     pub nodes: Vec<NodeView>,
-    /// Those who left, in the order of admission.
+    /// The former members, in order of admission.
     pub former: Vec<NodeView>,
     /// The weight of all members.
     pub total_weight: u64,
-    /// Everything that the group should know about its weights and its policy.
+    /// Warnings about the group's weights and policy.
     pub remarks: Vec<String>,
 }
 

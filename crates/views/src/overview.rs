@@ -7,38 +7,38 @@ use super::authorizations::{AuthorizationList, FreezeView, GrantView};
 use super::nodes::{NodeList, NodeName};
 use althing::{Digest, LedgerId, Timestamp};
 
-/// Everything that holds, and where in the history that is.
+/// The group's state, and the point in the history that it is for.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct StateView {
     /// The ledger.
     pub ledger: LedgerId,
-    /// The group's name for itself.
+    /// The group's name.
     pub name: String,
     /// The member that writes the ledger.
     pub host: NodeName,
     /// The number of entries.
     pub entries: u64,
-    /// The hash of the last one.
+    /// The hash of the last entry.
     pub head: Digest,
-    /// The time of all this.
+    /// The time that the view is for.
     pub at: Timestamp,
     /// The hash of the state as it is recorded.
     pub state_hash: Digest,
-    /// True if the signatures were checked when the state was made.
+    /// Whether signatures were verified when the state was built.
     pub signatures_checked: bool,
     /// The members.
     #[serde(flatten)]
     pub members: NodeList,
-    /// All grants in the order in which they were given.
+    /// All grants, in order of issue.
     pub authorizations: Vec<GrantView>,
     /// The number of open votes.
     pub open_proposals: usize,
-    /// The freezes that are on.
+    /// The active freezes.
     pub freezes: Vec<FreezeView>,
 }
 
 impl StateView {
-    /// The state behind the entry whose hash is `head`.
+    /// The state after the entry whose hash is `head`.
     #[must_use]
     pub fn of(state: &SettledState<'_>, head: Digest, signatures_checked: bool) -> Self {
         Self::with_hash(state, head, signatures_checked, state.recorded.hash())

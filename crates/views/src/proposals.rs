@@ -20,29 +20,29 @@ use althing::{
 pub struct ProposalSummary {
     /// The proposal.
     pub proposal_id: ProposalId,
-    /// The action, in words made from the signed terms: what people decide by.
+    /// The action in words, generated from the signed terms. Voters should decide by this.
     pub preview: Preview,
-    /// The proposer's words, which promise nothing.
+    /// The proposer's title, which is not binding.
     pub title: String,
     /// The kind of action.
     pub kind: ProposalKind,
     /// The model, agent or member that it is about.
     pub subject: Option<String>,
-    /// Its place in the life of a proposal.
+    /// Its status.
     pub status: ProposalStatus,
     /// The proposing member.
     pub proposer: NodeName,
-    /// The weight that approves; of a decided one as it was counted then, like all weights.
+    /// The approving weight. For a decided proposal, all weights are as counted at the decision.
     pub approve_weight: u64,
-    /// The weight that rejects.
+    /// The rejecting weight.
     pub reject_weight: u64,
-    /// The weight that both are a part of.
+    /// The total weight that both are measured against.
     pub total_weight: u64,
-    /// The time of its opening.
+    /// When it was opened.
     pub opened_at: Timestamp,
-    /// The first instant at which no ballot is taken.
+    /// The deadline. A ballot must come before this instant to count.
     pub deadline: Timestamp,
-    /// The time of the end.
+    /// When the vote ended.
     pub ended_at: Option<Timestamp>,
 }
 
@@ -99,13 +99,13 @@ impl ProposalList {
     }
 }
 
-/// One proposal with everything that decides it.
+/// One proposal with its terms, requirements and votes.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct ProposalView {
     /// Its summary in lists.
     #[serde(flatten)]
     pub summary: ProposalSummary,
-    /// The proposer's case for it.
+    /// The proposer's reasons.
     pub description: String,
     /// The signed terms.
     pub action: Action,
@@ -115,15 +115,15 @@ pub struct ProposalView {
     pub proposal_hash: Digest,
     /// The entry that opened it.
     pub seq: u64,
-    /// Everything that it needs to pass, in words.
+    /// Its requirements for passing, in words.
     pub needs: Vec<String>,
-    /// Everything that it would lack if nobody voted any more, in words; nothing where it would pass.
+    /// The requirements that it does not meet yet, in words; empty if it would pass with the current votes.
     pub shortfalls: Vec<String>,
-    /// False where it would not pass any more although everybody approved: it has to be proposed again.
+    /// False if it would fail even if everyone approved. It then has to be proposed again.
     pub can_pass: bool,
     /// The members at its opening, with their votes.
     pub votes: Vec<MemberVote>,
-    /// The end of the vote.
+    /// How the vote ended.
     pub ended: Option<ProposalEnd>,
 }
 
@@ -134,9 +134,9 @@ pub struct MemberVote {
     pub voter: NodeName,
     /// Its weight at the opening.
     pub weight: u64,
-    /// Its weight now: nothing where it left.
+    /// Its current weight; 0 if it has left.
     pub weight_now: u64,
-    /// Its last vote; none where it has not voted.
+    /// Its latest vote, if it has voted.
     pub decision: Option<Decision>,
     /// Its reason, in its own words.
     pub rationale: Option<String>,
@@ -144,18 +144,18 @@ pub struct MemberVote {
     pub cast_at: Option<Timestamp>,
     /// The entry that recorded the vote.
     pub seq: Option<u64>,
-    /// The reason for which the vote does not count as it was given.
+    /// Why the vote does not count as cast.
     pub remark: Option<&'static str>,
-    /// True while the proposal waits for its vote, or for it to be given again.
+    /// Whether the proposal is waiting for this member to vote, or to vote again.
     pub is_awaited: bool,
 }
 
-/// The end of a vote.
+/// How a vote ended.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct ProposalEnd {
-    /// The time of the end.
+    /// When the vote ended.
     pub at: Timestamp,
-    /// The entry that says so; none where that is due, but yet to be recorded.
+    /// The entry that records the end; absent if it is due but not yet recorded.
     pub seq: Option<u64>,
     /// The reasons, in sentences.
     pub reasons: Vec<String>,

@@ -1,4 +1,4 @@
-//! Everything that waits for somebody: votes, renewals, freezes, evidence.
+//! What needs attention: votes, renewals, freezes and evidence.
 
 use std::{fmt, io};
 
@@ -21,24 +21,24 @@ use althing::rules::state::VoteEnd;
 use althing::values::time::Seconds;
 use althing::{Digest, Grant, GrantId, GrantKind, NodeId, ProposalId, State, Timestamp};
 
-/// Everything that waits for one member, or for everybody.
+/// What needs the attention of one member, or of the whole group.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct StatusView {
-    /// The time of all this.
+    /// The time that the view is for.
     pub at: Timestamp,
-    /// The member; none where everybody is meant.
+    /// The member; absent if the view is for the whole group.
     pub node: Option<NodeName>,
     /// The open votes, the next deadline first.
     pub votes: Vec<OpenVote>,
-    /// The votes that ended since the entry that was named, in the order of their ends.
+    /// The votes that ended after the given entry, in the order in which they ended.
     pub ended: Vec<EndedVote>,
-    /// The grants that end before a vote that was opened now would.
+    /// The grants that would expire before a vote opened now ends.
     pub ending: Vec<GrantView>,
-    /// The freezes that are on.
+    /// The active freezes.
     pub freezes: Vec<FreezeView>,
-    /// The evidence that people have yet to judge.
+    /// The evidence that the group has not acted on yet.
     pub evidence: Vec<EvidenceSummary>,
-    /// The models and agents that this member used without being allowed. Other members' uses are theirs to see.
+    /// The models and agents that this member used without authorization. Other members' uses are private.
     pub unauthorized: Vec<UnauthorizedUse>,
 }
 
@@ -48,11 +48,11 @@ pub struct OpenVote {
     /// The proposal.
     #[serde(flatten)]
     pub proposal: ProposalSummary,
-    /// Everything that it would lack if nobody voted any more, in words.
+    /// The requirements that it does not meet yet, in words.
     pub shortfalls: Vec<String>,
     /// The members whose votes it waits for.
     pub waits_for: Vec<NodeName>,
-    /// The member's own vote; none where it is not in the electorate, or nobody is named.
+    /// The member's own vote; absent if it is not in the electorate, or no member was given.
     pub own: Option<MemberVote>,
 }
 
@@ -82,12 +82,12 @@ pub struct EndedVote {
     /// The proposal.
     #[serde(flatten)]
     pub proposal: ProposalSummary,
-    /// Its end.
+    /// How it ended.
     pub ended: ProposalEnd,
 }
 
 impl StatusView {
-    /// Everything that waits for `node`, or for everybody, and what was decided since an entry.
+    /// The status for `node` or the whole group, with the decisions after an entry.
     #[must_use]
     pub fn of(state: &SettledState<'_>, node: Option<NodeId>, since: Option<u64>) -> Self {
         let evidence = EvidenceList::of(state).evidence.into_iter();
@@ -106,7 +106,7 @@ impl StatusView {
         }
     }
 
-    /// The same with what the member's own records say.
+    /// Adds the unauthorized uses from the member's own records.
     #[must_use]
     pub fn with_uses(
         mut self,
@@ -121,12 +121,12 @@ impl StatusView {
     }
 }
 
-/// A heading and everything below it, in the words of the terminal, the pages and the feed.
+/// A heading with its items, worded the same in the terminal, the pages and the feed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StatusSection {
     /// The heading.
     pub title: &'static str,
-    /// True for what is wrong, and not only due.
+    /// Whether it reports a problem, rather than something that is merely due.
     pub is_urgent: bool,
     /// The items.
     pub items: Vec<StatusItem>,
@@ -141,42 +141,42 @@ impl StatusSection {
     /// The heading of votes that wait for the member itself.
     pub const YOURS: &'static str = "Waiting for your vote";
 
-    /// The heading of models and agents that this member used all the same.
+    /// The heading of models and agents that this member used without authorization.
     pub const UNAUTHORIZED: &'static str = "Used without being allowed";
 }
 
-/// One thing that waits for somebody, or was decided.
+/// One pending item or recent decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StatusItem {
-    /// The thing, in a sentence that is made from signed terms.
+    /// The item in a sentence, generated from the signed terms.
     pub sentence: String,
-    /// The thing itself.
+    /// What the item is about.
     pub subject: StatusSubject,
-    /// Its beginning.
+    /// When it began.
     pub since: Timestamp,
-    /// A time, and what it is the time of, such as "until".
+    /// A time with its label, such as "until".
     pub time: Option<(&'static str, Timestamp)>,
-    /// Anything else, in a sentence, or nothing.
+    /// A further sentence; may be empty.
     pub remark: String,
-    /// A proposal that is at hand, and what one would do with it.
+    /// A prefilled proposal that would resolve the item, with its label.
     pub remedy: Option<(&'static str, ProposalForm)>,
 }
 
-/// The thing that an item is about.
+/// What the item is about.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StatusSubject {
     /// A proposal.
     Proposal(ProposalId),
     /// A grant.
     Grant(GrantId),
-    /// The evidence that an entry keeps.
+    /// The evidence in an entry.
     Evidence(u64),
     /// The uses of a model or agent, by its kind and name.
     Uses(GrantKind, String),
 }
 
 impl StatusSubject {
-    /// Leads to it.
+    /// A link to it.
     #[must_use]
     pub fn link(&self, links: LinkStyle) -> String {
         match self {
@@ -200,19 +200,19 @@ impl fmt::Display for StatusSubject {
 }
 
 impl StatusItem {
-    /// Returns whether nobody has to do anything about it any more.
+    /// Returns whether it needs no further action.
     #[must_use]
     pub fn is_over(&self, now: Timestamp) -> bool {
         self.time.is_some_and(|(_, at)| at <= now)
     }
 
-    /// The time and the remark, in words for who reads them now.
+    /// The time and the remark, worded relative to now.
     #[must_use]
     pub fn note(&self, now: Timestamp) -> String {
         self.said(|at| format!(", {}", distance(now, at)))
     }
 
-    /// The same for who reads it at any time.
+    /// The time and the remark, worded to stay correct when read later.
     #[must_use]
     pub fn lasting_note(&self) -> String {
         self.said(|_| String::new())
@@ -228,11 +228,11 @@ impl StatusItem {
     }
 }
 
-/// The whole status where it has no section.
+/// The text to show if the status has no sections.
 pub const NOTHING_WAITS: &str = "Nothing needs attention.";
 
 impl StatusView {
-    /// Everything in it, the most urgent first.
+    /// The sections, the most urgent first.
     #[must_use]
     pub fn sections(&self) -> Vec<StatusSection> {
         let is_mine = |vote: &&OpenVote| vote.own.as_ref().is_some_and(|own| own.is_awaited);

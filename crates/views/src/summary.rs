@@ -1,4 +1,4 @@
-//! Events in a few words, with links to what they speak of.
+//! Short summaries of events, with links to the members and proposals that they mention.
 
 use std::fmt;
 
@@ -8,7 +8,7 @@ use althing::{Decision, Event, NodeId, ProposalId, State};
 /// A piece of a summary.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SummaryPart {
-    /// Words.
+    /// Plain text.
     Text(String),
     /// A member, by its name.
     Node(NodeId, String),
@@ -139,7 +139,7 @@ impl Draft<'_> {
 }
 
 impl EventSummary {
-    /// The summary of an event of a group's history; `state` may know more than had happened by then.
+    /// Summarizes an event. `state` may be from a later point in the history.
     #[must_use]
     pub fn of(event: &Event, state: &State) -> Self {
         let says = Draft(state, Vec::new());

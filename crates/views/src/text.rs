@@ -1,4 +1,4 @@
-//! Words that the terminal and the pages share, and escapes for text from outside.
+//! Wording shared by the terminal and the pages, and escaping of untrusted text.
 
 use althing::rules::evidence::EvidencePlace;
 use althing::rules::grants::CheckReason;
@@ -6,8 +6,8 @@ use althing::rules::preview::duration;
 use althing::values::display_text;
 use althing::{GrantKind, Subject, Timestamp, Verdict};
 
-/// Text from outside with every control and format character escaped: it can't move a cursor, end a
-/// line or turn the direction of writing. Markup is none of its business.
+/// Escapes every control and format character, so that untrusted text can't move the cursor, end a line or change the
+/// writing direction. It does not escape HTML.
 #[must_use]
 pub fn escaped(text: &str) -> String {
     text.chars()
@@ -19,13 +19,13 @@ pub fn escaped(text: &str) -> String {
         .collect()
 }
 
-/// Longer text from outside: its lines stay lines, everything else is escaped.
+/// Escapes untrusted text of several lines, keeping its line breaks.
 #[must_use]
 pub fn escaped_lines(text: &str) -> Vec<String> {
     text.lines().map(escaped).collect()
 }
 
-/// `count` and `noun`, in the plural where it is called for.
+/// `count` and `noun`, pluralized if needed.
 #[must_use]
 pub fn plural(count: usize, noun: &str) -> String {
     if count == 1 {
@@ -82,7 +82,7 @@ pub fn time(at: Timestamp) -> String {
     whole.get(..19).unwrap_or(&whole).replace('T', " ")
 }
 
-/// The way from `now` to another instant in its largest unit, rounded down: "in 4 days", "3 hours ago".
+/// The time from `now` to another instant in its largest unit, rounded down: "in 4 days", "3 hours ago".
 #[must_use]
 pub fn distance(now: Timestamp, then: Timestamp) -> String {
     let seconds = now.as_micros().abs_diff(then.as_micros()) / 1_000_000;
@@ -101,7 +101,7 @@ pub fn distance(now: Timestamp, then: Timestamp) -> String {
     }
 }
 
-/// The answer to a check, in a sentence, with all that it binds the subject to.
+/// The answer to a check in a sentence, with the subject's obligations.
 #[must_use]
 pub fn verdict(kind: GrantKind, subject: &Subject, verdict: &Verdict) -> String {
     let act = match kind {
@@ -134,7 +134,7 @@ pub fn verdict(kind: GrantKind, subject: &Subject, verdict: &Verdict) -> String 
     format!("{subject} may not {act}: {reason}.")
 }
 
-/// A contradiction that time can't explain, said of the member that signed it.
+/// Describes a member's equivocation.
 #[must_use]
 pub fn contradiction(place: &EvidencePlace) -> String {
     match place {
@@ -150,8 +150,8 @@ pub fn contradiction(place: &EvidencePlace) -> String {
     }
 }
 
-/// The reason for which a decision could not be carried out, from its stable code. Only what can change between the
-/// opening of a vote and its end has words.
+/// Explains from its stable code why a decision could not be carried out. Only causes that can arise during a vote have
+/// their own wording.
 #[must_use]
 pub fn failure(code: &str) -> &str {
     match code {

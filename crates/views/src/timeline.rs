@@ -23,20 +23,20 @@ pub struct HistoryEntry {
     pub prev_hash: Digest,
     /// The event in a few words.
     pub summary: EventSummary,
-    /// The evidence that it keeps, if it keeps any.
+    /// The evidence that it records, if any.
     pub evidence: Option<Box<Evidence>>,
-    /// The line itself, where lines are kept.
+    /// The raw line, if lines are kept.
     pub line: Option<String>,
 }
 
-/// A line that is not what was recorded.
+/// A corrupt line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DamagedLine {
     /// The number of the entry that belongs there.
     pub seq: u64,
     /// The problem with it.
     pub problem: String,
-    /// The hash that the line states, and the one that its bytes have; none where it states none.
+    /// The hash that the line states and the actual hash of its bytes; `None` if it states none.
     pub hashes: Option<(Digest, Digest)>,
 }
 
@@ -45,23 +45,23 @@ pub struct DamagedLine {
 pub enum TimelineRow {
     /// An entry.
     Entry(Box<HistoryEntry>),
-    /// A line that does not hold. A history that was verified has none.
+    /// A line that fails verification. A verified history has none.
     Damaged(DamagedLine),
 }
 
-/// A reader of lines for a timeline.
+/// Converts ledger lines into timeline rows.
 #[derive(Debug, Clone, Copy)]
 pub struct TimelineReader<'a> {
-    /// The state, which knows names and proposals.
+    /// The state, for looking up names and proposals.
     pub state: &'a State,
-    /// The entries that are wanted.
+    /// Selects the entries to show.
     pub filter: &'a EntryFilter,
     /// The longest line that is kept, in bytes.
     pub longest_line: usize,
 }
 
 impl TimelineReader<'_> {
-    /// The row of line number `seq`, where it is wanted. A line that does not hold always is.
+    /// The row for line number `seq`, if it matches the filter. A corrupt line always gets a row.
     #[must_use]
     pub fn row(&self, seq: u64, raw: &[u8]) -> Option<TimelineRow> {
         let damaged = |problem: String, hashes| {

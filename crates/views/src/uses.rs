@@ -12,13 +12,13 @@ use althing::rules::grants::CheckReason;
 use althing::values::time::Seconds;
 use althing::{Grant, GrantKind, Subject, Timestamp};
 
-/// A number of uses for each answer of the ledger.
+/// The number of uses per verdict.
 pub type UsesByReason = BTreeMap<CheckReason, u64>;
 
 /// Uses of one model or agent that the group had not allowed.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct UnauthorizedUse {
-    /// The subject, or where the group has none its name in the log that it was recorded from.
+    /// The subject, or its name in the imported log if the group does not know it.
     pub name: String,
     /// The kind of grant that it would need: `model` or `agent`.
     pub kind: GrantKind,
@@ -26,11 +26,11 @@ pub struct UnauthorizedUse {
     pub sentence: String,
     /// The number of uses that happened or were recorded in the last 30 days.
     pub uses: u64,
-    /// The time of the last one.
+    /// The time of the last use.
     pub last: Timestamp,
-    /// The days on which there were some.
+    /// The days with such uses.
     pub days: Vec<DeniedDay>,
-    /// True if a grant would help: it is not only frozen.
+    /// Whether a grant would help, as opposed to the subject only being frozen.
     #[serde(skip)]
     pub needs_grant: bool,
 }
@@ -45,8 +45,8 @@ pub struct DeniedDay {
 }
 
 impl UnauthorizedUse {
-    /// The models and agents that were used in the last 30 days without being allowed, the most used first; without those
-    /// that the group has allowed since. Older uses count if they were recorded in the last 30 days.
+    /// The models and agents that were used without authorization in the last 30 days, the most used first, except
+    /// those authorized since. Older uses count if they were recorded in the last 30 days.
     #[must_use]
     pub fn all(state: &SettledState<'_>, uses: &UseCounts) -> Vec<Self> {
         let since = day_before(state.at, 29);
@@ -113,7 +113,7 @@ impl UnauthorizedUse {
         })
     }
 
-    /// The line that stands where nobody can say whether anything was used, so that no silence looks like a good sign.
+    /// The notice to show if usage is unknown, so that missing data is not mistaken for compliance.
     #[must_use]
     pub fn unknown(at: Timestamp, error: &io::Error) -> Self {
         Self {
@@ -129,7 +129,7 @@ impl UnauthorizedUse {
         }
     }
 
-    /// The subject, where the group has one.
+    /// The subject, if the group knows it.
     #[must_use]
     pub fn subject(&self) -> Option<Subject> {
         self.name.parse().ok()
@@ -155,7 +155,7 @@ pub fn denied_of(uses: &UsesByReason) -> UsesByReason {
     denied.map(|(why, uses)| (*why, *uses)).collect()
 }
 
-/// All of several days together.
+/// Adds up the counts of several days.
 pub fn sum<'a>(days: impl Iterator<Item = &'a UsesByReason>) -> UsesByReason {
     let mut all = UsesByReason::new();
     for (why, uses) in days.flatten() {
@@ -202,14 +202,14 @@ pub struct ChartDay {
     pub allowed: u64,
     /// All others.
     pub denied: u64,
-    /// The standing of the one who was used, at the end of the day; none where it is about several.
+    /// The subject's status at the end of the day; `None` if the chart covers several subjects.
     pub standing: Option<DayStanding>,
 }
 
-/// The standing of a subject on one day.
+/// A subject's status on one day.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DayStanding {
-    /// A grant held.
+    /// It had a valid grant.
     Authorized,
     /// It was frozen.
     Frozen,

@@ -1,4 +1,4 @@
-//! Reasons for which a subject may act, or may not: its grants, their decisions, everybody's votes.
+//! Why a subject may or may not act: its grants, their decisions and the votes.
 
 use serde::Serialize;
 
@@ -7,17 +7,17 @@ use super::authorizations::{CheckView, FreezeView, GrantView, open_vote};
 use super::proposals::ProposalView;
 use althing::{Context, GrantId, GrantKind, ProposalId, Subject};
 
-/// The answer to a check, and everything that it comes from.
+/// The answer to a check, with everything that it is based on.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct WhyView {
     /// The answer.
     #[serde(flatten)]
     pub check: CheckView,
-    /// The freezes that are on and cover the subject.
+    /// The active freezes that cover the subject.
     pub freezes: Vec<FreezeView>,
     /// The open vote that would give it a grant.
     pub open_vote: Option<ProposalId>,
-    /// All grants of the subject and kind, in the order in which they were given.
+    /// All grants of the subject and kind, in order of issue.
     pub grants: Vec<GrantOrigin>,
 }
 
@@ -26,11 +26,11 @@ pub struct WhyView {
 pub struct GrantOrigin {
     /// The grant.
     pub grant: GrantView,
-    /// The decision that gave it, with its votes.
+    /// The decision that issued it, with its votes.
     pub granted_by: Option<ProposalView>,
     /// The decision that ended it, with its votes.
     pub ended_by: Option<ProposalView>,
-    /// The grants that it was passed on from, up to the first.
+    /// The grants that it was delegated from, up to the root.
     pub parents: Vec<GrantView>,
 }
 

@@ -1,4 +1,4 @@
-//! Accusing whoever contradicts itself in consensus: every node that notices does.
+//! Reports equivocation in consensus. Every node that detects it submits the evidence.
 
 use arc_malachitebft_app_channel::Channels;
 use tracing::warn;

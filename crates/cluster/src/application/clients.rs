@@ -1,4 +1,4 @@
-//! Answers of a node to its clients.
+//! A node's responses to its clients.
 
 use std::time::{Duration, Instant};
 

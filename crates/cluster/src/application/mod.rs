@@ -1,4 +1,4 @@
-//! The engine's application: it says which values exist and which are good, and carries out what is decided.
+//! The engine's application: it proposes and validates values, and applies decisions.
 
 mod accusing;
 mod clients;

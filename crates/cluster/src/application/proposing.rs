@@ -1,4 +1,4 @@
-//! Proposing values, and sending them to the others.
+//! Proposes values and broadcasts them.
 
 use arc_malachitebft_app_channel::app::streaming::{StreamContent, StreamId, StreamMessage};
 use arc_malachitebft_app_channel::app::types::LocallyProposedValue;

@@ -1,4 +1,4 @@
-//! Values that others propose: taken, kept until they can be judged, and judged.
+//! Receives proposed values, buffers them until their height, and validates them.
 
 use std::time::Instant;
 

@@ -1,8 +1,8 @@
-//! The bytes of the engine's messages, on the wire and in its write-ahead log: borsh, one form for each message,
-//! nothing behind it.
+//! The encoding of the engine's messages, on the wire and in its write-ahead log: canonical borsh with no trailing
+//! bytes.
 //!
-//! Everything that comes in is somebody else's. A round or height that no cluster reaches and a signature that is too
-//! long are refused here: the engine computes with them.
+//! All input is untrusted. Implausible rounds and heights, and oversized signatures, are refused here because the
+//! engine computes with them.
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;
@@ -34,7 +34,7 @@ use althing::values::key::Signature;
 /// No round of consensus comes near this: each takes seconds.
 const MAX_ROUND: u32 = 1 << 30;
 
-/// The codec of everything.
+/// The codec for all messages.
 #[derive(Debug, Clone)]
 pub struct WireCodec {
     /// The highest height that any peer claims to have decided.
@@ -52,7 +52,7 @@ impl Default for WireCodec {
 }
 
 impl WireCodec {
-    /// The highest height that any peer has claimed to have decided. A claim and no more.
+    /// The highest height that any peer claims to have decided. The claim is not verified.
     pub fn highest(&self) -> watch::Receiver<u64> {
         self.highest.subscribe()
     }
@@ -234,7 +234,7 @@ impl HasEncodedLen<Response<AlthingContext>> for WireCodec {
     }
 }
 
-/// The certificate as the engine keeps it, of votes that are not extended.
+/// The engine's form of the certificate, without vote extensions.
 pub fn without_extensions(
     certificate: CommitCertificate<AlthingContext>,
 ) -> ExtendedCommitCertificate<AlthingContext> {

@@ -1,11 +1,10 @@
-//! Peers that are connected to this node and do not hear it.
+//! Detects connected peers that don't receive this node's messages.
 //!
-//! A peer says which messages it wants when the first connection between the two opens, and on further ones no
-//! more. (So does `libp2p-scatter` 0.3, and the engine repeats it for its synchronisation only.) Where this node has lost a connection and the peer has not noticed, because the
-//! machine lost its power or a fault of the network was short, this node's next connection is a further
-//! one to the peer: it says nothing on it, and what this node says never reaches it, while what the peer says
-//! arrives. So this node looks at what its peers have told it, and hangs up on those that have told it too
-//! little. They connect again, for both the first time.
+//! A peer sends its subscriptions only on the first connection between two nodes. (That is how `libp2p-scatter` 0.3
+//! works, and the engine repeats them only for sync.) If this node loses a connection without the peer noticing, as
+//! after a power loss or a short network fault, the peer treats the next connection as an additional one and sends no
+//! subscriptions. This node then receives the peer's messages, but never sends it any. So it disconnects peers whose
+//! subscriptions are incomplete, and both sides treat the next connection as the first.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashSet};

@@ -1,8 +1,8 @@
-//! The engine's messages as the rules know them: [`consensus`](althing::rules::consensus) defines the bytes that a node
-//! signs, and two that contradict each other are evidence.
+//! The engine's messages in the form that the rules use: [`consensus`](althing::rules::consensus) defines the signed
+//! bytes, and two conflicting messages are evidence of equivocation.
 //!
-//! The engine's own messages name no ledger: without it, a vote in one cluster would be good in another that has the
-//! same node.
+//! The ledger id is added because the engine's own messages lack it. Otherwise a vote could be replayed in another
+//! cluster that has the same node.
 
 use arc_malachitebft_app_channel::app::types::core::{NilOrVal, Round, VoteType};
 
@@ -10,10 +10,10 @@ use super::types::{ConsensusMessage, ConsensusProposal, ConsensusVote, EngineSig
 use althing::rules::consensus::{ConsensusChoice, ConsensusPlace, ConsensusStep, SignedChoice};
 use althing::values::id::LedgerId;
 
-/// A choice, and the place in which the node made it.
+/// A node's choice, with the height, round and step at which it made it.
 pub type PlacedChoice = (ConsensusPlace, ConsensusChoice);
 
-/// The step that a kind of vote is.
+/// The consensus step of a kind of vote.
 pub const fn step_of(kind: VoteType) -> ConsensusStep {
     match kind {
         VoteType::Prevote => ConsensusStep::Prevote,
@@ -27,7 +27,7 @@ fn number(round: Round) -> u32 {
 }
 
 impl ConsensusVote {
-    /// The vote as a choice of the node's in a ledger.
+    /// The vote as the node's choice in a ledger.
     pub fn choice(&self, ledger: LedgerId) -> PlacedChoice {
         let place = ConsensusPlace {
             height: self.height.0,
@@ -52,7 +52,7 @@ impl ConsensusVote {
 }
 
 impl ConsensusProposal {
-    /// The proposal as a choice of the node's in a ledger.
+    /// The proposal as the node's choice in a ledger.
     pub fn choice(&self, ledger: LedgerId) -> PlacedChoice {
         let place = ConsensusPlace {
             height: self.height.0,
@@ -74,7 +74,7 @@ pub fn bytes((place, choice): &PlacedChoice) -> Vec<u8> {
     place.message(choice)
 }
 
-/// A received message, as it is compared with others.
+/// A received message, in the form used to detect equivocation.
 pub fn signed_choice(
     ledger: LedgerId,
     message: &ConsensusMessage,

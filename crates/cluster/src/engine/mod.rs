@@ -1,7 +1,7 @@
-//! The one place that knows the consensus engine: its types, its wire form, its signatures.
+//! The integration with the consensus engine: its types, wire format and signatures.
 //!
-//! The engine is Malachite (`arc-malachitebft-*`), Tendermint BFT. It is at an alpha stage by its own account and
-//! changes between minor releases, so that its version is pinned.
+//! The engine is Malachite (`arc-malachitebft-*`), an implementation of Tendermint BFT. It calls itself alpha and
+//! changes between minor releases, so its version is pinned.
 
 mod codec;
 mod hearing;

@@ -23,7 +23,7 @@ use althing::values::key::{PublicKey, Signature, SignatureVerifier as _};
 #[derive(Debug, Clone, Copy)]
 pub struct ConsensusVerifier(pub LedgerId);
 
-/// Returns whether a signature under a vote or proposal is `key`'s.
+/// Returns whether `key` made this signature on a vote or proposal.
 pub fn is_signed(choice: &PlacedChoice, signature: &Signature, key: &PublicKey) -> bool {
     MlDsaVerifier.verify(key, &message::bytes(choice), signature)
 }
@@ -71,7 +71,7 @@ impl Verifier<AlthingContext> for ConsensusVerifier {
 /// A message with the signature of its node.
 pub type Signed<T> = SignedMessage<AlthingContext, T>;
 
-/// Finds the private key of a public one.
+/// Looks up the private key for a public key.
 pub type FindKey = Box<dyn Fn(&PublicKey) -> Result<SigningKey, ClusterError> + Send>;
 
 /// A node's key and the journal of what it has signed.
@@ -99,7 +99,7 @@ fn not_signed() -> Error {
 }
 
 impl ConsensusSigner {
-    /// Signs for `ledger` with `key`; `keys` finds the private key of another one, should the member change it.
+    /// Signs for `ledger` with `key`. `keys` looks up the new private key after a rotation.
     pub fn new(
         ledger: LedgerId,
         key: SigningKey,
@@ -114,8 +114,8 @@ impl ConsensusSigner {
         }
     }
 
-    /// Goes on with the key that this member votes with by now. Where its private key is missing, the node goes on with
-    /// the old one, whose votes count for nothing.
+    /// Switches to the member's current voting key. If its private key is missing, the node keeps the old one, whose
+    /// votes no longer count.
     pub fn follow(&mut self, registered: &PublicKey) {
         if self.key.public_key() == registered {
             return;
@@ -126,15 +126,16 @@ impl ConsensusSigner {
         }
     }
 
-    /// The value that this node has proposed in a place.
+    /// The value that this node proposed at a height and round.
     pub fn proposed(&self, height: u64, round: Round) -> Option<ValueId> {
         let record = (self.journal).recorded(&slot(height, round, ConsensusStep::Propose))?;
         let (id, _) = record.intent.split_once(' ')?;
         id.parse().ok().map(ValueId)
     }
 
-    /// The height until which a node must only watch, whose next height is `next`: where it has signed at a later one,
-    /// or has decided for a value at this one and lost the engine's log, it has forgotten what it is bound to.
+    /// The height until which this node must not vote, given its next height `next`. If it has signed at a later
+    /// height, or precommitted a value at this one and lost the engine's log, it no longer knows which value it is
+    /// locked on.
     pub fn watches_until(&self, next: Height, has_log: bool) -> Option<u64> {
         let signed = self.journal.height()?;
         let is_bound = (self.journal.records())
@@ -144,8 +145,8 @@ impl ConsensusSigner {
         (until > next.0 && !remembers).then_some(until)
     }
 
-    /// Signs a vote once. Where the node has voted in this place before, that vote is given again, even if it is
-    /// another one: whoever forgot it must not say the opposite now. Of earlier heights nothing more is signed.
+    /// Signs a vote at most once. If the node has already voted at this height, round and step, that vote is returned
+    /// even if it differs, to prevent equivocation. Nothing more is signed for earlier heights.
     pub fn vote(&mut self, vote: ConsensusVote) -> Result<Signed<ConsensusVote>, JournalError> {
         let slot = slot(vote.height.0, vote.round, message::step_of(vote.kind));
         let vote = match self.journal.recorded(&slot) {
@@ -164,7 +165,7 @@ impl ConsensusSigner {
         Ok(Signed::new(vote, EngineSignature(signature)))
     }
 
-    /// Signs a proposal once; `already-signed` where the node has proposed another value there.
+    /// Signs a proposal at most once; `already-signed` if the node has proposed another value in that round.
     pub fn proposal(
         &mut self,
         proposal: ConsensusProposal,

@@ -31,8 +31,8 @@ pub const WAL: &str = "wal/consensus.wal";
 /// The most requests of ours that wait for the engine.
 const REQUESTS: usize = 100;
 
-/// Starts the engine of the node in `dir`, which only watches where it has no signer. Also gives the highest height that
-/// any peer claims to have decided.
+/// Starts the engine of the node in `dir`; without a signer, it only observes. Also returns the highest height that any
+/// peer claims to have decided.
 pub async fn start(
     dir: &Path,
     config: &ClusterConfig,

@@ -1,5 +1,5 @@
-//! Our terms for what the engine agrees on: values are named by their hash, validators are the members of the group,
-//! and their voting power is their weight.
+//! Althing's types for the engine: values are identified by their hash, validators are the group's members, and voting
+//! power is weight.
 
 use std::fmt;
 
@@ -42,7 +42,7 @@ impl core::Height for Height {
     }
 }
 
-/// A value's name in votes: the hash of its text. The engine never handles more of it.
+/// A value's id in votes: the hash of its text. The engine sees nothing else of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ValueId(pub Digest);
 
@@ -135,7 +135,7 @@ pub struct ConsensusProposal {
     pub round: Round,
     /// The value.
     pub value: ValueId,
-    /// The round in which more than two thirds were for it already, or none.
+    /// The proof-of-lock round, in which more than two thirds prevoted for the value; nil if there is none.
     pub pol_round: Round,
     /// The member that claims to have signed it.
     pub proposer: ValidatorAddress,
@@ -170,24 +170,24 @@ impl core::Proposal<AlthingContext> for ConsensusProposal {
 /// A signed vote or proposal.
 pub type ConsensusMessage = SignedConsensusMsg<AlthingContext>;
 
-/// The text of a proposed value, with the proposal that names it. The signature is the proposer's, so that nobody else
-/// can fill a node's memory with values.
+/// The text of a proposed value, with its proposal. The proposer signs it, so that nobody else can fill a node's memory
+/// with values.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct SignedValue {
     /// The proposal.
     pub proposal: SignedMessage<AlthingContext, ConsensusProposal>,
-    /// The text, which nobody has read yet.
+    /// The text, not yet parsed.
     pub text: String,
 }
 
-/// Data that travels beside the votes.
+/// Data that is gossiped alongside the votes.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub enum ValuePart {
     /// A proposed value.
     Value(SignedValue),
-    /// A command on its way to whoever proposes next.
+    /// A command, forwarded for the next proposer.
     Command(String),
-    /// Another node's message against a decision, passed on.
+    /// Another node's message that conflicts with a decision, relayed to detect equivocation.
     Heard(ConsensusMessage),
 }
 
@@ -206,7 +206,7 @@ impl core::ProposalPart<AlthingContext> for ValuePart {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EngineSignature(pub Signature);
 
-/// The way in which the engine's messages are signed.
+/// The signature scheme of the engine's messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SignatureScheme;
 

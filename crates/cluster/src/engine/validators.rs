@@ -30,8 +30,8 @@ impl core::Validator<AlthingContext> for Validator {
 
 /// The members of a group, in the order of their ids.
 ///
-/// Also those that contradicted themselves: less than a third of the weight does no harm, and leaving members out would
-/// move power to the others without a vote.
+/// Members that equivocated are included: less than a third of the weight does no harm, and excluding them would shift
+/// power to the others without a vote.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ValidatorSet {
     validators: Vec<Validator>,
@@ -56,25 +56,25 @@ impl ValidatorSet {
         }
     }
 
-    /// The key of a node, if it takes part.
+    /// A node's key, if it is a validator.
     pub fn key_of(&self, address: &ValidatorAddress) -> Option<&PublicKey> {
         self.find(address).map(|validator| &validator.key)
     }
 
-    /// The weight of a node; 0 where it does not take part.
+    /// A node's weight; 0 if it is not a validator.
     pub fn weight_of(&self, address: &ValidatorAddress) -> u64 {
         self.find(address).map_or(0, |validator| validator.weight)
     }
 
-    /// The weight of all.
+    /// The total weight.
     pub const fn total(&self) -> u64 {
         self.total
     }
 
-    /// The one whose turn it is to propose: one after the other, in the order of the ids.
+    /// The proposer, chosen round-robin in the order of the ids.
     ///
     /// # Panics
-    /// If there is nobody, which the rules don't allow.
+    /// If the set is empty, which the rules don't allow.
     pub fn proposer(&self, height: Height, round: Round) -> &Validator {
         let round = u64::from(round.as_u32().unwrap_or(0));
         let turn = height.0.saturating_add(round) % (self.validators.len().max(1) as u64);

@@ -7,19 +7,19 @@ use althing::ProposalKind;
 pub struct FormField {
     /// Its name.
     pub name: &'static str,
-    /// The words before it.
+    /// Its label.
     pub label: &'static str,
-    /// An example, or what an empty one means.
+    /// An example, or what leaving it empty means.
     pub hint: &'static str,
-    /// The way it is filled in.
+    /// Its input type.
     pub input: FieldInput,
-    /// True if there is no proposal without it.
+    /// Whether it is required.
     pub is_needed: bool,
-    /// True if few proposals have it.
+    /// Whether it is rarely used.
     pub is_rare: bool,
 }
 
-/// The way a field is filled in.
+/// A field's input type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FieldInput {
     /// A line of text.
@@ -28,7 +28,7 @@ pub enum FieldInput {
     Lines,
     /// One of the members.
     Member,
-    /// One of the freezes that are on.
+    /// One of the active freezes.
     Freeze,
 }
 
@@ -178,7 +178,7 @@ pub fn fields(kind: ProposalKind) -> Vec<FormField> {
     fields
 }
 
-/// The words in which people choose a kind.
+/// The label under which people choose this kind of proposal.
 #[must_use]
 pub const fn invitation(kind: ProposalKind) -> &'static str {
     match kind {
