@@ -15,7 +15,7 @@ def hash_arrays(value: Any) -> Any:
     if isinstance(value, (list, tuple)):
         return [hash_arrays(item) for item in value]
     array = None if hasattr(type(value), "columns") or hasattr(type(value), "iloc") else _numeric(value)
-    return value if array is None or array.ndim == 0 else _signature(array)
+    return value if array is None or array.ndim == 0 else _signature(array) | _mask(value)
 
 
 def summarize_array(values: Any, threshold: float = 0.5) -> Any:
@@ -26,9 +26,13 @@ def summarize_array(values: Any, threshold: float = 0.5) -> Any:
     array = _numeric(values)
     if array is None:
         return values
-    return _signature(array) | {
-        "mean_confidence": float(array.mean()) if array.size else None,
-        "positive_fraction": int((array > threshold).sum()) / array.size if array.size else None,
+    mask = _mask(values)
+    shown = values.compressed() if mask else array
+    return {
+        **_signature(array),
+        **mask,
+        "mean_confidence": float(shown.mean()) if shown.size else None,
+        "positive_fraction": int((shown > threshold).sum()) / shown.size if shown.size else None,
         "threshold": threshold,
     }
 
@@ -37,6 +41,13 @@ def _numeric(value: Any) -> Any:
     array = value.detach().cpu() if hasattr(value, "detach") else value
     array = array.__array__() if hasattr(array, "__array__") else None
     return array if array is not None and array.dtype.kind in "biuf" else None
+
+
+def _mask(value: Any) -> dict[str, str]:
+    """Describes the mask of a NumPy masked array, if it hides anything."""
+    if not hasattr(value, "compressed") or not value.mask.any():
+        return {}
+    return {"mask_sha256": sha256(value.mask.tobytes()).hexdigest()}
 
 
 def _signature(array: Any) -> dict[str, Any]:

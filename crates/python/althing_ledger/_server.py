@@ -4,6 +4,7 @@ import json
 import os
 import socket
 import ssl
+import time
 from contextlib import closing, suppress
 from hashlib import sha256
 from http.client import HTTPConnection, HTTPException, HTTPSConnection, InvalidURL
@@ -15,6 +16,8 @@ from ._private import NotStarted, PrivateServer
 
 TIMEOUT = 2.0
 """The longest wait for the server, in seconds."""
+
+RESTART_ATTEMPTS = 10
 
 _answered: set[str] = set()
 """The addresses at which this process has reached an Althing server."""
@@ -83,7 +86,7 @@ def _endpoint() -> tuple[str, str]:
 def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
     """Returns the server's answer, also where it says that the request itself is wrong."""
     try:
-        status, answer = _exchange(method, target, line)
+        status, answer = _exchange_again(method, target, line)
     except Rejected:
         raise
     except InvalidURL as error:  # A typo would otherwise be an outage that never ends.
@@ -151,3 +154,12 @@ def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str
         with suppress(OSError, HTTPException, ValueError):  # A 401 counts even if its body is broken.
             answer = json.loads(response.read())
         return response.status, answer if isinstance(answer, dict) else {"detail": response.reason}
+
+
+def _exchange_again(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
+    """Repeats a question that a private server died on. The next attempt restarts it, so that is no outage."""
+    for _ in range(RESTART_ATTEMPTS if _private and method == "GET" else 0):
+        with suppress(ConnectionError):
+            return _exchange(method, target, line)
+        time.sleep(0.1)
+    return _exchange(method, target, line)

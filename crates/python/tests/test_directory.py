@@ -195,3 +195,27 @@ def test_a_spooled_record_does_not_bring_back_a_forgotten_person(own, monkeypatc
 
 def test_an_array_has_one_hash_in_any_memory_layout():
     assert althing.hash_arrays([TILE.T]) == althing.hash_arrays((TILE.T.copy(),)) != althing.hash_arrays([TILE])
+
+
+def test_a_mask_is_part_of_an_array():
+    plain = numpy.arange(5.0)
+    masked = [numpy.ma.array(plain, mask=plain > limit) for limit in (2, 3, 9)]
+    hashes = [althing.hash_arrays(array) for array in masked]
+    assert hashes[0] != hashes[1] != hashes[2] == althing.hash_arrays(plain)
+    assert althing.summarize_array(masked[0])["mean_confidence"] == 1
+
+
+def test_a_server_that_dies_during_a_check_is_no_outage(own, monkeypatch):
+    segmenter()(TILE)
+    own.grant("revoke-model", "forest")
+    endpoint = _server._endpoint
+
+    def die_once():
+        monkeypatch.setattr(_server, "_endpoint", endpoint)
+        found = endpoint()
+        os.kill(processes(own, " serve ")[0], signal.SIGKILL)
+        return found
+
+    monkeypatch.setattr(_server, "_endpoint", die_once)
+    with pytest.raises(althing.NotAllowed, match="ended its grant"):
+        althing.audited("forest")(pytest.fail)()
