@@ -245,6 +245,10 @@ impl Authorizer {
             .chain(stale.flatten())
             .chain(local.blocks.iter().filter_map(|block| block.since))
             .chain(
+                (local.lifted_blocks.values().flatten())
+                    .flat_map(|period| [period.start, period.end]),
+            )
+            .chain(
                 local
                     .dropped
                     .iter()
@@ -331,7 +335,8 @@ impl Authorizer {
         time: Interval,
     ) -> Option<(CheckReason, LocalDenial)> {
         let objections = lineage(&self.state.grants, id).filter_map(|(id, grant)| {
-            if self.is_blocked(&grant.terms.subject, time) {
+            let subject = &grant.terms.subject;
+            if self.is_blocked(subject, time) || self.was_blocked(subject, time.latest) {
                 return Some((CheckReason::Frozen, LocalDenial::Blocked));
             }
             let mut unrecorded = self.dropped_in(time);
@@ -357,6 +362,15 @@ impl Authorizer {
         !blocks.is_empty()
             && (blocks.binary_search_by_key(&digest_of(subject), |block| block.digest))
                 .is_ok_and(|index| time.has_reached(blocks[index].since))
+    }
+
+    /// A lifted block never denies the present, even if the clock has been set back into it.
+    fn was_blocked(&self, subject: &Subject, at: Timestamp) -> bool {
+        let lifted = &self.local.lifted_blocks;
+        at < self.clock
+            && !lifted.is_empty()
+            && (lifted.get(&digest_of(subject)))
+                .is_some_and(|periods| periods.iter().any(|period| period.contains(&at)))
     }
 
     fn dropped_in(&self, time: Interval) -> impl Iterator<Item = &DroppedDecision> {

@@ -9,6 +9,7 @@ use super::fault::ReportedFault;
 use super::markers::{self, Marker, Note};
 use super::{DroppedDecision, Fault, PendingDenial, dropped};
 use crate::keys::{KeyStore, KeyStoreError, StoredKey, StoredSecret};
+use crate::recorded::clock::system_time;
 use crate::rules::State;
 use crate::rules::action::FreezeTarget;
 use crate::rules::tree_head::TreeHead;
@@ -279,9 +280,28 @@ impl Installation {
         });
     }
 
-    /// Removes a block. Returns `false` if there was none.
+    /// As [`unblock_at`](Self::unblock_at), by the machine's clock.
     pub fn unblock(&self, subject: &Subject) -> io::Result<bool> {
-        self.remove(|marker| marker == Marker::Block(digest_of(subject)))
+        self.unblock_at(subject, system_time())
+    }
+
+    /// Lifts a block. Answers about the time in which it was in force stay denials, so a call from then is not
+    /// recorded as granted. Returns `false` if there was none.
+    pub fn unblock_at(&self, subject: &Subject, now: Timestamp) -> io::Result<bool> {
+        let subject = digest_of(subject);
+        let block = Marker::Block(subject);
+        if !self.markers()?.contains(&block) {
+            return Ok(false);
+        }
+        let lifted = Marker::LiftedBlock {
+            subject,
+            from: block.time(&self.dir).unwrap_or(now),
+            until: now,
+        };
+        match block.rename(&self.dir, lifted) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+            renamed => renamed.map(|()| true),
+        }
     }
 
     /// Keeps existing grants usable despite faults and the staleness limit, and returns when that ends. It never lifts

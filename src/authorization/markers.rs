@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -32,6 +33,12 @@ static UNSAVED_CHANGES: AtomicU64 = AtomicU64::new(0);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Marker {
     Block(Digest),
+    /// A block that has ended. Logs may arrive later, and their calls are judged by it.
+    LiftedBlock {
+        subject: Digest,
+        from: Timestamp,
+        until: Timestamp,
+    },
     Fault {
         fault: Fault,
         term: u64,
@@ -76,6 +83,11 @@ impl Marker {
         let micros = Timestamp::as_micros;
         let rest = match self {
             Self::Block(subject) => format!("block.{subject}"),
+            Self::LiftedBlock {
+                subject,
+                from,
+                until,
+            } => format!("lifted.{subject}.{}.{}", micros(from), micros(until)),
             Self::Fault { fault, term, size } => format!("fault.{fault}.{term}.{size}"),
             Self::Override { from, until } => {
                 format!("override.{}.{}", micros(from), micros(until))
@@ -102,6 +114,11 @@ impl Marker {
         let parts: Vec<&str> = name.strip_prefix(PREFIX)?.split('.').collect();
         let marker = match parts[..] {
             ["block", subject] => Self::Block(subject.parse().ok()?),
+            ["lifted", subject, from, until] => Self::LiftedBlock {
+                subject: subject.parse().ok()?,
+                from: time(from)?,
+                until: time(until)?,
+            },
             ["fault", fault, term, size] => Self::Fault {
                 fault: fault.parse().ok()?,
                 term: term.parse().ok()?,
@@ -139,6 +156,10 @@ impl Marker {
 
     /// The marker's content; empty if it is missing or damaged.
     pub(super) fn note(self, dir: &Path) -> Note {
+        // These pile up, and nothing shows their notes.
+        if matches!(self, Self::LiftedBlock { .. }) {
+            return Note::default();
+        }
         let name = self.name();
         let kept = unsaved()
             .get(dir)
@@ -165,6 +186,21 @@ impl Marker {
             let _ = files::replace(&path, MODE, &serde_json::to_vec(note)?);
         }
         Ok(())
+    }
+
+    /// When the marker was set, by its note or else by its file.
+    pub(super) fn time(self, dir: &Path) -> Option<Timestamp> {
+        self.note(dir).at.or_else(|| {
+            let file = files::open(&dir.join(self.name())).ok()?;
+            let seconds = u64::try_from(file.metadata().ok()?.mtime()).ok()?;
+            Timestamp::from_micros(seconds.checked_mul(1_000_000)?)
+        })
+    }
+
+    /// Turns the marker into another one in a single step, which needs no new inode.
+    pub(super) fn rename(self, dir: &Path, to: Self) -> io::Result<()> {
+        files::rename(&dir.join(self.name()), &dir.join(to.name()))?;
+        files::sync_dir(dir)
     }
 
     pub(super) fn remove(self, dir: &Path) -> io::Result<()> {

@@ -1,5 +1,6 @@
 //! Combines a ledger's view with its local facts. The work is done once per change, not once per question.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -22,6 +23,7 @@ use crate::rules::State;
 use crate::side_files;
 use crate::storage::backend::Storage;
 use crate::storage::{LedgerFiles, files};
+use crate::values::digest::Digest;
 use crate::values::key::SignatureVerifier;
 use crate::values::time::{Seconds, Timestamp};
 
@@ -39,6 +41,8 @@ pub(crate) struct Snapshot {
     pub(super) rollback: Option<(HeadError, Option<Head>)>,
     /// Ordered by digest.
     pub(super) blocks: Vec<Block>,
+    /// The periods of the blocks that have ended, by the digest of their subject.
+    pub(super) lifted_blocks: BTreeMap<Digest, Vec<std::ops::Range<Timestamp>>>,
     pub(super) dropped: Vec<DroppedDecision>,
     pub(super) override_period: Option<std::ops::Range<Timestamp>>,
     pub(super) max_staleness: Option<Seconds>,
@@ -54,6 +58,14 @@ impl Snapshot {
             Marker::Block(digest) => {
                 let target = target_with(digest, note, state);
                 self.blocks.push(Block::of(digest, target, note));
+            }
+            Marker::LiftedBlock {
+                subject,
+                from,
+                until,
+            } => {
+                let periods = self.lifted_blocks.entry(subject).or_default();
+                periods.push(from..until);
             }
             Marker::Pending(stop) => self.dropped.extend(stop.in_force(note, state)),
             Marker::Fault { fault, term, size } => {
@@ -226,6 +238,7 @@ impl Monitor {
             faults: Vec::new(),
             rollback: known.verify_heads(view, files).err(),
             blocks: Vec::new(),
+            lifted_blocks: BTreeMap::new(),
             dropped: Vec::new(),
             override_period: None,
             max_staleness: known.max_staleness,

@@ -284,7 +284,7 @@ pub fn unblock(
     }
     if let Some(name) = &args.subject {
         let subject = operator.resolve(name)?;
-        let changed = operator.saved(operator.local.unblock(&subject))?;
+        let changed = operator.saved(operator.local.unblock_at(&subject, operator.now))?;
         let recorded = changed && operator.record(EventKind::Unblocked, Some(&subject), "");
         output.report(&BlockReport {
             subject,
