@@ -84,6 +84,15 @@ impl MerkleAccumulator {
 
     /// Appends a leaf.
     pub fn push_leaf(&mut self, leaf: LeafHash) {
+        self.push_leaf_with(leaf, node_hash);
+    }
+
+    /// As [`push_leaf`](Self::push_leaf), with a faster implementation of [`node_hash`].
+    pub(crate) fn push_leaf_with(
+        &mut self,
+        leaf: LeafHash,
+        node_hash: impl Fn(&Digest, &Digest) -> Digest,
+    ) {
         let mut node = leaf.0;
         // Each trailing one of the size is a perfect subtree as large as what is being added.
         for _ in 0..self.size.trailing_ones() {
