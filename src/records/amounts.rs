@@ -9,6 +9,9 @@ use super::row::Row;
 /// The elements of a list that are searched for an amount.
 const MAX_ELEMENTS: usize = 256;
 
+/// The fields that hold what a call returned.
+const RESULTS: [&str; 3] = ["output", "result", "response"];
+
 /// Returns a JSON value as a plain decimal number, unless it is none or locales read it differently.
 pub(super) fn read(value: &str) -> Option<Cow<'_, str>> {
     let is_number = |text: &str| {
@@ -56,35 +59,72 @@ pub(super) struct Overlooked {
     pub(super) is_likely: bool,
 }
 
+/// Returns the part of a row that may hold a call's amounts.
+fn searched<'a>(row: &Row<'a>) -> Option<Cow<'a, str>> {
+    // A trace's other fields describe the call's result and its surroundings.
+    Some(match &row.arguments {
+        Some(path) if row.is_preset => {
+            let (name, arguments) = (serde_json::json!(path), first(&row.fields, path)?);
+            format!("{{{name}:{arguments}}}").into()
+        }
+        _ => row.text.into(),
+    })
+}
+
+fn folded(key: &str) -> String {
+    key.bytes().filter_map(fold).map(char::from).collect()
+}
+
+fn has_digit(value: &str) -> bool {
+    value.bytes().any(|byte| byte.is_ascii_digit())
+}
+
+/// Returns whether a folded name is the key with a unit, as in `amount_eur` or `Amount (EUR)`.
+fn has_unit(name: &str, key: &str) -> bool {
+    (name.strip_prefix(key))
+        .is_some_and(|unit| unit.len() == 3 || !unit.starts_with(char::is_alphabetic))
+}
+
+/// Looks for a second value of a key that may exceed `harmless`, because the first would hide it.
+pub(super) fn larger(row: &Row<'_>, key: &str, harmless: f64) -> Option<Overlooked> {
+    let text = searched(row).filter(|_| !row.is_preset || row.arguments.is_some())?;
+    mentions(&text, key.split('_').next().unwrap_or(key)).nth(1)?;
+    let key = folded(key);
+    let is_larger = |name: &str, value: &str| {
+        let size = || read(value)?.parse::<f64>().ok();
+        has_unit(name, &key) && has_digit(value) && size().is_none_or(|size| size > harmless)
+    };
+    let mut fields = children(&text)?;
+    fields.retain(|field| {
+        !RESULTS
+            .iter()
+            .any(|name| paths::step(name, &field.name).is_some())
+    });
+    let mut call = String::new();
+    paths::write_object(
+        fields.iter().map(|field| (field.quoted, field.value)),
+        &mut call,
+    );
+    Some(Overlooked {
+        path: paths::for_all_elements(&paths::search(&call, 6, MAX_ELEMENTS, &is_larger)?),
+        is_in_text: false,
+        is_likely: true,
+    })
+}
+
 /// Looks for the value of a key, because a row without one satisfies the limit.
 pub(super) fn overlooked(row: &Row<'_>, key: &str) -> Option<Overlooked> {
-    // A trace's other fields describe the call's result and its surroundings.
-    let text: Cow<'_, str> = match &row.arguments {
-        Some(path) if row.is_preset => format!(
-            "{{{}:{}}}",
-            serde_json::json!(path),
-            first(&row.fields, path)?
-        )
-        .into(),
-        _ => row.text.into(),
-    };
+    let text = searched(row)?;
     // Searching is slow, and most rows don't mention the key at all.
     let word = key.split('_').next().unwrap_or(key);
-    if !mentions(&text, word) {
-        return None;
-    }
-    let key: String = key.bytes().filter_map(fold).map(char::from).collect();
-    let is_fuzzy = !row.is_preset || row.arguments.is_some();
-    let has_digit = |value: &str| value.bytes().any(|byte| byte.is_ascii_digit());
-    let is_named = |name: &str, value: &str| match name.strip_prefix(&key) {
-        Some("") => !matches!(value, "null" | "\"\""),
-        // `amount_eur` or `Amount (EUR)`
-        Some(unit) => {
-            is_fuzzy
-                && has_digit(value)
-                && (unit.len() == 3 || !unit.starts_with(char::is_alphabetic))
+    mentions(&text, word).next()?;
+    let (key, is_fuzzy) = (folded(key), !row.is_preset || row.arguments.is_some());
+    let is_named = |name: &str, value: &str| {
+        if name == key {
+            !matches!(value, "null" | "\"\"")
+        } else {
+            is_fuzzy && has_digit(value) && has_unit(name, &key)
         }
-        None => false,
     };
     let is_in_text = |name: &str, value: &str| {
         let text = unquoted(value);
@@ -92,7 +132,7 @@ pub(super) fn overlooked(row: &Row<'_>, key: &str) -> Option<Overlooked> {
             || ["arguments", "args", "params", "parameters"].contains(&name);
         is_fuzzy
             && is_arguments
-            && mentions(&text, word)
+            && mentions(&text, word).next().is_some()
             && has_digit(&text)
             && children(text.trim()).is_none()
     };
@@ -103,7 +143,7 @@ pub(super) fn overlooked(row: &Row<'_>, key: &str) -> Option<Overlooked> {
     let tests: [FieldTest<'_>; 3] = [&is_named, &is_in_text, &is_similar];
     tests.into_iter().enumerate().find_map(|(rank, test)| {
         let path = paths::for_all_elements(&paths::search(&text, 6, MAX_ELEMENTS, test)?);
-        let is_result = ["output", "result", "response"]
+        let is_result = RESULTS
             .iter()
             .any(|name| paths::step(&path, name).is_some());
         Some(Overlooked {
@@ -114,7 +154,7 @@ pub(super) fn overlooked(row: &Row<'_>, key: &str) -> Option<Overlooked> {
     })
 }
 
-fn mentions(text: &str, word: &str) -> bool {
-    let mut windows = text.as_bytes().windows(word.len().max(1));
-    windows.any(|window| window.eq_ignore_ascii_case(word.as_bytes()))
+fn mentions<'a>(text: &'a str, word: &'a str) -> impl Iterator<Item = &'a [u8]> {
+    let windows = text.as_bytes().windows(word.len().max(1));
+    windows.filter(|window| window.eq_ignore_ascii_case(word.as_bytes()))
 }

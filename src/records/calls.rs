@@ -67,8 +67,14 @@ impl CallReader<'_> {
             });
             return see(row, report);
         };
-        let (listed, mut is_skipped) = (Some((role, &*path)), true);
-        for copy in &copies {
+        let listed = copies
+            .iter()
+            .map(|copy| (copy.as_str(), Some((role, &*path))));
+        let own = self
+            .has_unlisted_tool(fields, &path)
+            .then_some((line, None));
+        let mut is_skipped = true;
+        for (copy, listed) in own.into_iter().chain(listed) {
             let fields = fields_of(copy);
             if self.passes_filters(fields.as_deref().unwrap_or_default()) {
                 is_skipped = false;
@@ -128,6 +134,13 @@ impl CallReader<'_> {
         None
     }
 
+    /// Returns whether a row names a tool of its own beside a chat API's list of other calls.
+    fn has_unlisted_tool(&self, fields: &[LoggedMember<'_>], list: &str) -> bool {
+        TOOL_LISTS.contains(&list)
+            && !self.options.form.members.contains_key(&Tool)
+            && own_tool(fields).is_some_and(|own| !select(fields, list).contains(&own))
+    }
+
     /// A field must have one of the values that its filters name.
     fn passes_filters(&self, fields: &[LoggedMember<'_>]) -> bool {
         self.options.filters.iter().all(|(path, wanted)| {
@@ -166,11 +179,11 @@ impl CallReader<'_> {
             return None;
         }
         if call.kind == RecordKind::Action && !members.contains_key(&Tool) {
-            if first(fields, "tool").is_some() {
-                return as_list(Tool, "tool");
+            if let Some(list) = as_list(Tool, "tool") {
+                return Some(list);
             }
             // A chat log has rows without any tool call.
-            let is_chat = line.contains("\"tool_calls\"") && first(fields, "tool_name").is_none()
+            let is_chat = line.contains("\"tool_calls\"")
                 || call.layout.is_some_and(|layout| {
                     matches!(
                         layout.preset,
@@ -190,6 +203,17 @@ impl CallReader<'_> {
                 .or(is_empty.then_some(TOOL_LISTS[0]))
                 .map(|path| (Tool, path.to_owned()));
         }
+        let lists_models = |field: &LoggedMember<'_>| {
+            field.value.starts_with('[')
+                && field.name.eq_ignore_ascii_case("model")
+                && field.value.contains('"')
+        };
+        if call.kind == RecordKind::Prediction
+            && !members.contains_key(&Model)
+            && fields.iter().any(lists_models)
+        {
+            return as_list(Model, "model");
+        }
         // A whole trace gets here only without `althing-logs`, which also knows the spans' types.
         let models = "data.spans.*.attributes.mlflow.spanInputs.model";
         let is_trace = call
@@ -197,4 +221,9 @@ impl CallReader<'_> {
             .is_some_and(|layout| layout.preset == Preset::Mlflow);
         (is_trace && select(fields, models).len() > 1).then(|| (Model, models.to_owned()))
     }
+}
+
+fn own_tool<'a>(fields: &[LoggedMember<'a>]) -> Option<Cow<'a, str>> {
+    let mut names = ["tool", "tool_name"].into_iter();
+    names.find_map(|name| first(fields, name).filter(|tool| tool != "\"\""))
 }

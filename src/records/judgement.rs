@@ -42,6 +42,19 @@ pub(super) const fn grant_kinds(kind: RecordKind) -> &'static [GrantKind] {
     }
 }
 
+/// Returns the question that a record of this kind is judged by.
+pub(super) const fn question<'a>(
+    kind: RecordKind,
+    subject: &'a Subject,
+    context: &'a Context,
+) -> Question<'a> {
+    let kind = match kind {
+        RecordKind::Action => GrantKind::Agent,
+        _ => GrantKind::Model,
+    };
+    Question::new(kind, subject, context).with_delegations()
+}
+
 impl Judgement {
     /// Asks whether something was allowed when it happened, and adds to the row's marks.
     pub(super) fn authorize(
@@ -52,12 +65,7 @@ impl Judgement {
         at: Timestamp,
         marks: Marks,
     ) -> Ruling {
-        let kind = match kind {
-            RecordKind::Action => GrantKind::Agent,
-            _ => GrantKind::Model,
-        };
-        let question =
-            subject.map(|subject| Question::new(kind, subject, context).with_delegations());
+        let question = subject.map(|subject| question(kind, subject, context));
         let mut ruling = Ruling {
             judgement: Self {
                 entry: authorizer.view().head.seq,

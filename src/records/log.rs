@@ -204,6 +204,11 @@ impl RecordLog {
         let was_known = PersonKeys::open(&self.ledger, true)?.destroy(person, now)?;
         if was_known {
             RecordEvent::new(EventKind::Erased, now).write(&mut book, now)?;
+            let settings = Settings {
+                has_erasures: true,
+                ..Settings::load(&self.ledger)?
+            };
+            settings.save(&self.ledger)?;
         }
         Ok(was_known)
     }

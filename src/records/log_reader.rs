@@ -25,6 +25,7 @@ use super::{LogOptions, LogReport, RecordKind, RecordMark, RecordsError, is_late
 use crate::authorization::{Authorizer, Unavailable};
 use crate::rules::grants::CheckReason;
 use crate::values::digest::Digest;
+use crate::values::id::Subject;
 use crate::values::time::Timestamp;
 
 /// The most bytes of the records of one submission. With a batch that is nearly full they still fit into one write.
@@ -39,7 +40,7 @@ pub(super) struct Judged {
 }
 
 /// Everything that a call's verdict depends on, besides its time.
-type CallKey = ([Option<String>; 3], RowValues, Marks, RecordKind);
+type CallKey = ([Option<String>; 4], RowValues, Marks, RecordKind);
 
 /// Judges the calls of one submission.
 pub(super) struct Judge<'a> {
@@ -63,7 +64,8 @@ impl<'a> Judge<'a> {
         keys: &SubjectKeys,
         values: &RowValues,
     ) -> &Judged {
-        let actor = [row.get(Model), row.get(Version), row.get(Tool)];
+        let subject = keys.subject.as_ref().map(Subject::as_str);
+        let actor = [row.get(Model), row.get(Version), row.get(Tool), subject];
         self.answers.answer(
             |known| {
                 (known.2, known.3) == (row.marks, row.kind)
@@ -130,7 +132,7 @@ impl<'a> LogReader<'a> {
         let mut submission = Submission {
             options,
             now,
-            contexts: ContextReader::new(options, state),
+            contexts: ContextReader::judging(options, authorizer),
             judge: Judge::new(options, authorizer),
         };
         let calls = CallReader {
@@ -162,14 +164,17 @@ impl<'a> LogReader<'a> {
         let (keys, values) = submission.contexts.read(row, report);
         let owner = self.request_owner(row)?;
         if let Some(repeats) = &options.repeats
-            && (repeats.lock().unwrap_or_else(PoisonError::into_inner))
-                .take(row, keys.subject.as_ref())?
+            && (repeats.lock().unwrap_or_else(PoisonError::into_inner)).take(
+                row,
+                keys.subject.as_ref(),
+                &values,
+            )?
         {
             report.repeated += 1;
             return Ok(());
         }
         row.count(report);
-        let (person, key) = self.protect(row, owner, options, report)?;
+        let (person, key) = self.protect(row, owner, options, now, report)?;
         row.marks = row.marks.with(RecordMark::Erasable, key.is_some());
         let (at, judged) = (
             row.time.unwrap_or(now),
@@ -237,6 +242,7 @@ impl<'a> LogReader<'a> {
         row: &Row<'_>,
         owner: Option<u64>,
         options: &LogOptions,
+        now: Timestamp,
         report: &mut LogReport,
     ) -> Result<(Option<Digest>, Option<PersonKey>), RecordsError> {
         let is_wanted = options.is_erasable || self.settings.erasable;
@@ -244,7 +250,9 @@ impl<'a> LogReader<'a> {
         let inherited = owner.map(|slot| self.persons.key_in(slot)).transpose()?;
         let is_about_erased = matches!(inherited, Some(None));
         // A row without a reliable time may be an old one, unless a running program reports it.
-        let is_doubtful = row.marks.has(RecordMark::DoubtfulTime);
+        // A time in the future is usually a local one that was taken for UTC.
+        let is_doubtful = row.marks.has(RecordMark::DoubtfulTime)
+            || row.time.is_some_and(|time| is_late(now, time));
         let time = match row.time {
             _ if is_about_erased || is_doubtful => Some(Timestamp::EARLIEST),
             None => options.is_imported.then_some(Timestamp::EARLIEST),

@@ -178,7 +178,7 @@ impl LogOptions {
     pub fn dry_run(&self, lines: &[u8], authorizer: &Authorizer) -> LogReport {
         let state = authorizer.state();
         let (mut contexts, mut judge) = (
-            ContextReader::new(self, state),
+            ContextReader::judging(self, authorizer),
             Judge::new(self, authorizer),
         );
         self.each_call(lines, Some(state), authorizer.now(), |mut row, report| {
@@ -285,16 +285,18 @@ impl LogOptions {
         let Some(mut repeats) = Repeats::new(ledger, is_rewritten)? else {
             return Ok(self.clone());
         };
-        let (state, now) = (ledger.state().map_err(RecordsError::Ledger)?, ledger.now());
-        let (mut contexts, mut result) = (ContextReader::new(self, &state), Ok(()));
-        self.each_call(recorded, Some(&state), now, |mut row, report| {
-            let subject = contexts.read(&mut row, report).0.subject.as_ref();
+        let authorizer = ledger.authorizer_or_last();
+        let authorizer = authorizer.map_err(|error| RecordsError::Ledger(error.into()))?;
+        let (state, now) = (authorizer.state(), authorizer.now());
+        let (mut contexts, mut result) = (ContextReader::judging(self, &authorizer), Ok(()));
+        self.each_call(recorded, Some(state), now, |mut row, report| {
+            let (keys, values) = contexts.read(&mut row, report);
             if result.is_ok() {
-                result = repeats.take(&row, subject).map(drop);
+                result = repeats.take(&row, keys.subject.as_ref(), &values).map(drop);
             }
         });
         // Reading the chain now keeps the write lock free meanwhile.
-        self.each_call(next, Some(&state), now, |row, _| {
+        self.each_call(next, Some(state), now, |row, _| {
             if result.is_ok() {
                 result = repeats.prepare(&row);
             }

@@ -183,6 +183,23 @@ impl PersonKeys {
         self.applied > self.tombstones.last_number()
     }
 
+    /// Returns whether keys have come back that the recorded erasures at these times destroyed.
+    pub(super) fn has_undone(&self, erasures: &[Timestamp]) -> Result<bool, SecretError> {
+        let latest = self.tombstones.iter().map(|stone| stone.at).max();
+        if erasures.iter().all(|time| Some(*time) <= latest) {
+            return Ok(false);
+        }
+        // Earlier releases left no tombstones, only overwritten slots.
+        let (mut bucket, mut destroyed) = (Zeroizing::new([0; BUCKET]), 0);
+        for offset in (BUCKET as u64..self.bytes).step_by(BUCKET) {
+            let read = self.file.read_exact_at(bucket.as_mut_slice(), offset);
+            read.map_err(failed(&self.path))?;
+            let slots = bucket.as_chunks::<SLOT>().0.iter();
+            destroyed += slots.filter(|slot| **slot == FORGOTTEN).count();
+        }
+        Ok(destroyed < erasures.len())
+    }
+
     /// Returns whether the key in a slot was destroyed on purpose.
     pub(super) fn was_destroyed(&self, slot: u64) -> Result<bool, SecretError> {
         Ok(slot == PersonKey::NO_SLOT

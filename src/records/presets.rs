@@ -48,9 +48,12 @@ pub(super) struct Layout {
 /// null if only the caller knows. The other `althing.` fields say what it found in the trace.
 pub(super) const CALL: &str = "althing.call";
 pub(super) const ACTOR: &str = "althing.actor";
-pub(super) const SPAN_FIELDS: [&str; 7] = [
+/// Present if a tool call has no agent and one of its ancestors is not in the log.
+pub(super) const ORPHAN: &str = "althing.orphan";
+pub(super) const SPAN_FIELDS: [&str; 8] = [
     CALL,
     ACTOR,
+    ORPHAN,
     "althing.start",
     "althing.tool",
     "althing.request",
@@ -66,6 +69,13 @@ pub(super) const MODEL_PATHS: [&str; 6] = [
     "response.model",
     "metadata.model",
     "params.model",
+];
+/// Where platforms name the model that answered, which a fallback makes another than the requested one.
+pub(super) const ANSWERING_MODEL_PATHS: [&str; 4] = [
+    "response.model",
+    "attributes.gen_ai.response.model",
+    "attributes.llm.model_name",
+    "data.spans.0.attributes.mlflow.spanOutputs.model",
 ];
 pub(super) const AGENT_PATHS: [&str; 2] = ["agent_name", "agent_id"];
 

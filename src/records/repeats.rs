@@ -10,12 +10,15 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::path::PathBuf;
 
+use indexmap::IndexSet;
+
 use super::LogMember::{About, Model, Request, Tool};
 use super::book::{RecordBook, records_dir};
 use super::log_form::short;
 use super::log_line::unquoted;
 use super::persons::PersonKeys;
 use super::row::Row;
+use super::row_context::RowValues;
 use super::{OpenedRecord, RecordKind, RecordMark, RecordsError, StoredRecord};
 use crate::chain::lines::ReadLineError;
 use crate::ledger::Ledger;
@@ -26,8 +29,11 @@ use crate::values::time::Timestamp;
 /// How far rows may be out of order, or ahead of their recording, before the whole chain is read.
 const SLACK_MICROS: u64 = 24 * 3_600 * 1_000_000;
 
-/// Marks a record that has excused a call. It does not change the order of the hashes.
-const USED: u64 = 1;
+/// Set in the hash of a record until it has excused a call. Clearing it in the first of equal hashes keeps their order.
+const UNUSED: u64 = 1;
+
+/// The most records with one identity that are compared with a call's amounts.
+const MAX_COMPARED: usize = 1_024;
 
 #[derive(Hash)]
 struct Identity<'a> {
@@ -62,7 +68,9 @@ pub(super) struct Repeats {
     last: u64,
     is_rewritten: bool,
     hasher: RandomState,
-    sorted: Vec<u64>,
+    /// The hash of each record's identity, and the index of its context.
+    sorted: Vec<(u64, usize)>,
+    contexts: IndexSet<String>,
     /// `sorted` has the records that happened from `floor` on. None happened after `latest`.
     floor: Option<u64>,
     latest: u64,
@@ -81,6 +89,7 @@ impl Repeats {
             is_rewritten,
             hasher: RandomState::new(),
             sorted: Vec::new(),
+            contexts: IndexSet::new(),
             floor: None,
             latest: 0,
         }))
@@ -142,8 +151,11 @@ impl Repeats {
             .transpose()?;
         let output = opened.as_ref().map(OpenedRecord::output);
         let output = output.as_deref();
-        self.sorted
-            .push(self.hasher.hash_one(Identity { output, ..identity }) & !USED);
+        let hash = self.hasher.hash_one(Identity { output, ..identity }) | UNUSED;
+        let context = record.context.unwrap_or_default();
+        let known = self.contexts.get_index_of(context);
+        let index = known.unwrap_or_else(|| self.contexts.insert_full(context.to_owned()).0);
+        self.sorted.push((hash, index));
         self.latest = self.latest.max(micros);
         Ok(())
     }
@@ -153,6 +165,7 @@ impl Repeats {
         &mut self,
         row: &Row<'_>,
         subject: Option<&Subject>,
+        values: &RowValues,
     ) -> Result<bool, RecordsError> {
         let micros = row.time.map(Timestamp::as_micros);
         if self.floor.is_some() && micros > Some(self.latest) && self.floor <= micros {
@@ -172,13 +185,32 @@ impl Repeats {
         self.cover(row.time)?;
         let mut buffer = String::new();
         let output = identity.needs_output().then(|| row.output(&mut buffer));
-        let hash = self.hasher.hash_one(Identity { output, ..identity }) & !USED;
-        let end = self.sorted.partition_point(|known| *known <= hash);
-        let found = self.sorted[..end]
-            .last_mut()
-            .filter(|known| **known == hash);
-        Ok(found.map(|known| *known |= USED).is_some())
+        let hash = self.hasher.hash_one(Identity { output, ..identity }) | UNUSED;
+        let start = self.sorted.partition_point(|(known, _)| *known < hash);
+        let equal = self.sorted[start..].iter().take(MAX_COMPARED);
+        let found = (equal.take_while(|(known, _)| *known == hash))
+            .position(|(_, context)| !has_other_amount(&self.contexts[*context], values));
+        if let Some(offset) = found {
+            self.sorted.swap(start, start + offset);
+            self.sorted[start].0 &= !UNUSED;
+        }
+        Ok(found.is_some())
     }
+}
+
+/// Returns whether a record's context has another number than a row. One request may call a tool twice in a second.
+fn has_other_amount(context: &str, values: &RowValues) -> bool {
+    values.iter().any(|(key, value)| {
+        let recorded = || {
+            let context: serde_json::Value = serde_json::from_str(context).ok()?;
+            context[key.as_str()].as_str()?.parse::<f64>().ok()
+        };
+        let logged = value
+            .parse::<f64>()
+            .ok()
+            .filter(|number| number.is_finite());
+        logged.is_some_and(|logged| recorded().is_some_and(|recorded| recorded != logged))
+    })
 }
 
 /// Returns the first record of the last file that began before a time.

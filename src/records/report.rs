@@ -27,6 +27,8 @@ pub(super) enum Problem {
     OtherSubject,
     /// Calls were skipped that another command would record.
     OtherKind,
+    /// A tool call's agent may be named in a part of its trace that is missing.
+    Orphan,
     /// A row without any known field. It matters only among rows that have times.
     Stray,
     NoPerson,
@@ -48,6 +50,7 @@ impl Problem {
             Self::NoSubject => "record.subject",
             Self::OtherSubject => "record.other-subject",
             Self::OtherKind => "record.other-kind",
+            Self::Orphan => "record.missing-parent",
             Self::NoPerson => "record.not-erasable",
             Self::Readable => "record.readable",
             Self::Forgotten => "record.forgotten",
@@ -174,6 +177,7 @@ impl LogReport {
                 | Problem::Forgotten
                 | Problem::Unavailable
                 | Problem::OtherSubject
+                | Problem::Orphan
                 | Problem::OtherKind => false,
             });
         found.map(|(_, warning)| warning)

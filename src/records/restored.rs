@@ -8,14 +8,15 @@ use super::persons::PersonKeys;
 use super::sealing::slot_of;
 use super::search::{has_any, reader};
 use super::settings::Settings;
-use super::{RecordMark, RecordsError, StoredRecord};
+use super::{EventKind, RecordMark, RecordsError, StoredRecord};
 use crate::chain::lines::LineReader;
 use crate::storage::LockTimeout;
 use crate::values::digest::Digest;
+use crate::values::time::Timestamp;
 
 pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, RecordsError> {
     // A key is written before its records, so the keys are opened after the records' end is fixed.
-    let slots = used_slots(ledger)?;
+    let KeyUses { slots, erasures } = KeyUses::read(ledger)?;
     let (keys, mut findings) = (PersonKeys::open(ledger, false)?, Vec::new());
     if keys.has_restored_keys() {
         let applied =
@@ -29,6 +30,13 @@ pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
         findings.push(
             "`records/forgotten` is missing or older than the person keys, so forgotten persons can come back; \
              restore its latest backup, or forget them again"
+                .to_owned(),
+        );
+    }
+    if keys.has_undone(&erasures)? {
+        findings.push(
+            "the person keys predate an erasure that has no tombstone, so forgotten persons are readable again; \
+             restore the latest `records/forgotten`, or forget them again"
                 .to_owned(),
         );
     }
@@ -51,24 +59,39 @@ pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
     Ok(findings)
 }
 
-/// Returns the key slots of erasable records, each with the pseudonym that its key must have.
-fn used_slots(ledger: &Path) -> Result<BTreeSet<(u64, Option<Digest>)>, RecordsError> {
-    let mut slots = BTreeSet::new();
-    if !Settings::load(ledger)?.has_erasable {
-        return Ok(slots);
-    }
-    let (files, may_be_erasable) = (reader(ledger)?, has_any(&[RecordMark::Erasable.name()]));
-    let mut lines = LineReader::new(files.reader());
-    while let Some(raw) = lines.next_line()? {
-        if may_be_erasable(raw.bytes)
-            && let Some(record) = StoredRecord::unhashed(raw.bytes)
-            && let Some(slot) = slot_of(&record)
-        {
-            let person = record
-                .person
-                .and_then(|person| person.trim_matches('"').parse().ok());
-            slots.insert((slot, person));
+/// What the records say about the keys.
+#[derive(Default)]
+struct KeyUses {
+    /// The key slots of erasable records, each with the pseudonym that its key must have.
+    slots: BTreeSet<(u64, Option<Digest>)>,
+    erasures: Vec<Timestamp>,
+}
+
+impl KeyUses {
+    fn read(ledger: &Path) -> Result<Self, RecordsError> {
+        let (mut uses, settings) = (Self::default(), Settings::load(ledger)?);
+        if !settings.has_erasable && !settings.has_erasures {
+            return Ok(uses);
         }
+        let may_matter = has_any(&[RecordMark::Erasable.name(), EventKind::Erased.name()]);
+        let files = reader(ledger)?;
+        let mut lines = LineReader::new(files.reader());
+        while let Some(raw) = lines.next_line()? {
+            let record = may_matter(raw.bytes).then(|| StoredRecord::unhashed(raw.bytes));
+            let Some(record) = record.flatten() else {
+                continue;
+            };
+            if let Some(slot) = slot_of(&record) {
+                let person = record
+                    .person
+                    .and_then(|person| person.trim_matches('"').parse().ok());
+                uses.slots.insert((slot, person));
+            }
+            let erasure = record
+                .event()
+                .filter(|event| event.kind() == EventKind::Erased);
+            uses.erasures.extend(erasure.map(|event| event.at()));
+        }
+        Ok(uses)
     }
-    Ok(slots)
 }

@@ -9,7 +9,7 @@ use super::calls::Call;
 use super::log_line::{LoggedMember, fields_of, is_nested_deeper, unquoted};
 use super::marks::Marks;
 use super::paths::{self, Filter, first, fold, select, step, write_object};
-use super::presets::{AGENT_PATHS, Layout, MODEL_PATHS, SPAN_FIELDS};
+use super::presets::{AGENT_PATHS, Layout, MODEL_PATHS, ORPHAN, SPAN_FIELDS};
 use super::report::{Problem, excerpt};
 use super::times::Doubt;
 use super::{LogOptions, LogReport, RecordKind, RecordMark};
@@ -97,6 +97,8 @@ pub(super) struct Row<'a> {
     pub(super) is_preset: bool,
     /// The path of a tool call's arguments, if the row is a span or was split.
     pub(super) arguments: Option<String>,
+    /// The row was split by model, so its other models are other calls.
+    pub(super) is_split_by_model: bool,
     pub(super) fields: Vec<LoggedMember<'a>>,
     /// The JSON text for each role.
     values: [Option<Cow<'a, str>>; 8],
@@ -140,6 +142,7 @@ impl<'a> Row<'a> {
             kind: call.kind,
             is_preset: call.layout.is_some(),
             arguments: None,
+            is_split_by_model: matches!(call.listed, Some((Model, _))),
             fields: fields.unwrap_or_default(),
             values: Default::default(),
             taken: [usize::MAX; 8],
@@ -156,7 +159,7 @@ impl<'a> Row<'a> {
             Some(layout) => row.apply_preset(layout, report),
             None => row.apply_defaults(),
         }
-        row.apply_call(call);
+        row.apply_call(call, report);
         row.settle_time(report);
         if row.time.is_none() && row.values.iter().all(Option::is_none) {
             report.note(Problem::Stray, "", || "unlike the other rows, this one has no time or other known field; remove it if it is a comment or a row of units".into());
@@ -185,8 +188,13 @@ impl<'a> Row<'a> {
         (self.values[Person as usize], self.taken[Person as usize]) = (None, usize::MAX);
     }
 
-    fn apply_call(&mut self, call: Call<'_>) {
+    fn apply_call(&mut self, call: Call<'_>, report: &mut LogReport) {
+        let is_actor_named = self.options.form.members.contains_key(&Model);
         if call.is_span {
+            if !is_actor_named && self.fields.iter().any(|field| field.name == ORPHAN) {
+                self.marks = self.marks.with(RecordMark::MissingField, true);
+                report.note(Problem::Orphan, "", || "the parent span of this tool call is missing, and with it the agent and person that it may name".into());
+            }
             // Without a preset, nothing else would remove these.
             self.filter.remove.extend(SPAN_FIELDS);
             self.arguments = (call.kind == RecordKind::Action).then(|| "althing.input".to_owned());
@@ -201,6 +209,14 @@ impl<'a> Row<'a> {
                 .map(|name| format!("{element}.{name}"));
             let found = paths.find(|path| first(&self.fields, path).is_some());
             self.arguments = Some(found.unwrap_or_else(|| element.to_owned()));
+        }
+        // A call in a list may name another agent than its row.
+        if let (Tool, false, Some(end)) = (role, is_actor_named, path.rfind('*')) {
+            let mut paths = (["agent"].iter().chain(&AGENT_PATHS))
+                .map(|name| format!("{}.{name}", &path[..=end]));
+            let own =
+                paths.find_map(|path| first(&self.fields, &path).filter(|name| name != "\"\""));
+            self.values[Model as usize] = own.or(self.values[Model as usize].take());
         }
     }
 
@@ -372,6 +388,7 @@ impl<'a> Row<'a> {
     fn accept(&mut self, role: LogMember, mut value: Cow<'a, str>, allows_serial: bool) -> bool {
         match role {
             Time | Person if matches!(&*value, "\"\"" | "NaN") => return false,
+            Model if value == "\"\"" => return false,
             Time if !self.accept_time(&value, allows_serial) => return false,
             Person if value.starts_with('{') => {
                 let fields = fields_of(&value).unwrap_or_default();

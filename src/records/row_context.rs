@@ -6,16 +6,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use indexmap::IndexMap;
 
 use super::amounts::{self, Overlooked};
-use super::judgement::grant_kinds;
+use super::judgement::{grant_kinds, question};
 use super::log_line::unquoted;
 use super::paths::select;
 use super::report::{Problem, excerpt};
 use super::row::Row;
-use super::subjects::{known_subject, similar_subject};
+use super::subjects::{known_subject, other_names, similar_subject};
 use super::{LogMember, LogOptions, LogReport, RecordKind, RecordMark};
+use crate::authorization::Authorizer;
+use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
 use crate::values::id::Subject;
-use crate::values::scope::{Context, ScopeKey};
+use crate::values::scope::{Context, ScopeDimension, ScopeKey};
 
 /// Objects that are searched for a key that the row does not have at its top level.
 const CONTAINERS: [&str; 7] = [
@@ -37,6 +39,8 @@ pub(super) type RowValues = Vec<(ScopeKey, String)>;
 /// A subject and the context keys that matter for it.
 pub(super) struct SubjectKeys {
     pub(super) subject: Option<Subject>,
+    /// The name in the log, not the log's own subject, stands for it.
+    is_known: bool,
     /// Another subject that the name in the log may mean.
     similar: Option<Subject>,
     /// The keys in the scopes of its grants.
@@ -53,11 +57,15 @@ struct Source {
     argument: Option<String>,
     is_named: bool,
     is_limit: bool,
+    /// The lowest limit among the subject's grants.
+    lowest_limit: Option<u64>,
 }
 
 pub(super) struct ContextReader<'a> {
     options: &'a LogOptions,
     state: &'a State,
+    /// `None` if the rows are only checked.
+    authorizer: Option<&'a Authorizer>,
     /// By the name in the log: of models, and of agents.
     subjects: [IndexMap<String, SubjectKeys>; 2],
 }
@@ -67,8 +75,73 @@ impl<'a> ContextReader<'a> {
         Self {
             options,
             state,
+            authorizer: None,
             subjects: Default::default(),
         }
+    }
+
+    pub(super) fn judging(options: &'a LogOptions, authorizer: &'a Authorizer) -> Self {
+        Self {
+            authorizer: Some(authorizer),
+            ..Self::new(options, authorizer.state())
+        }
+    }
+
+    /// Returns the index of the keys for a name, which is given as JSON.
+    fn index_of(&mut self, kind: RecordKind, name: &str) -> usize {
+        let subjects = &mut self.subjects[usize::from(kind == RecordKind::Action)];
+        // Comparing with the last name is faster than hashing, and most logs have only one.
+        let last = subjects.last().filter(|(last, _)| *last == name);
+        let last = last.map(|_| subjects.len() - 1);
+        last.or_else(|| subjects.get_index_of(name))
+            .unwrap_or_else(|| {
+                let keys = SubjectKeys::new(self.options, self.state, kind, &unquoted(name));
+                subjects.insert_full(name.to_owned(), keys).0
+            })
+    }
+
+    /// Returns the index of the keys that a row is judged by. Of several subjects, such as the
+    /// requested model and a fallback that answered, the one with the worst verdict counts.
+    fn choose(&mut self, row: &Row<'_>, report: &mut LogReport) -> usize {
+        let (form, name) = (&self.options.form, row.get(LogMember::Model));
+        let own = self.index_of(row.kind, name.unwrap_or_default());
+        let others = other_names(form, row);
+        if others.is_empty() {
+            return own;
+        }
+        let mut indexes: Vec<_> = (others.iter())
+            .map(|name| self.index_of(row.kind, name))
+            .collect();
+        let subjects = &self.subjects[usize::from(row.kind == RecordKind::Action)];
+        indexes.retain(|index| subjects[*index].is_known);
+        // An unknown name is a model without a grant, unless the log's subject stands for it.
+        let is_named = name.is_some_and(|name| !name.starts_with('{'));
+        let keys = &subjects[own];
+        if keys.is_known || keys.similar.is_some() || is_named && form.subject.is_none() {
+            indexes.insert(0, own);
+        }
+        let rank = |index: &usize| {
+            let (authorizer, keys) = (self.authorizer?, &subjects[*index]);
+            let subject = keys.subject.as_ref().filter(|_| keys.similar.is_none())?;
+            let at = row.time.unwrap_or(authorizer.now());
+            let answer = authorizer.authorize_at(question(row.kind, subject, &form.context), at);
+            let reason = answer.ok()?.verdict().reason;
+            // The row's own context may still bring a call within a grant's scope.
+            [CheckReason::OutOfScope, CheckReason::Granted]
+                .iter()
+                .position(|allowing| *allowing == reason)
+        };
+        let chosen = indexes.into_iter().min_by_key(rank).unwrap_or(own);
+        if let Some(subject) = &subjects[chosen].subject
+            && is_named
+            && subjects[chosen].subject != keys.subject
+        {
+            report.note(Problem::OtherSubject, subject.as_str(), || {
+                let name = excerpt(&unquoted(name.unwrap_or_default()));
+                format!("rows that name both {name} and {subject} are judged as {subject}")
+            });
+        }
+        chosen
     }
 
     /// Reads a row's context and marks the row if it contradicts that of the whole log.
@@ -77,29 +150,17 @@ impl<'a> ContextReader<'a> {
         row: &mut Row<'_>,
         report: &mut LogReport,
     ) -> (&SubjectKeys, RowValues) {
-        let form = &self.options.form;
-        let model = row.get(LogMember::Model).unwrap_or_default();
-        let subjects = &mut self.subjects[usize::from(row.kind == RecordKind::Action)];
-        // Comparing with the last name is faster than hashing, and most logs have only one.
-        let last = subjects
-            .last()
-            .filter(|(name, _)| *name == model)
-            .map(|_| subjects.len() - 1);
-        let index = last
-            .or_else(|| subjects.get_index_of(model))
-            .unwrap_or_else(|| {
-                let keys = SubjectKeys::new(self.options, self.state, row.kind, &unquoted(model));
-                subjects.insert_full(model.to_owned(), keys).0
-            });
+        let (index, form) = (self.choose(row, report), &self.options.form);
+        let subjects = &self.subjects[usize::from(row.kind == RecordKind::Action)];
         let (keys, mut values) = (&subjects[index], Vec::new());
         keys.check_subject(self.options, row, report);
         for (key, source) in &keys.sources {
             let may_be_elsewhere =
                 source.is_limit && !source.is_named && form.context.get(key).is_none();
             let value = source.read(row, report);
-            let Some(value) = value
-                .or_else(|| may_be_elsewhere.then(|| source.read_elsewhere(key, row, report))?)
-            else {
+            let elsewhere =
+                may_be_elsewhere.then(|| source.read_elsewhere(key, value.as_deref(), row, report));
+            let Some(value) = elsewhere.flatten().or(value) else {
                 continue;
             };
             match form.context.get(key) {
@@ -150,17 +211,26 @@ impl Source {
     }
 
     /// Reports a limited value in an unknown place. Live output is recorded anyway, so a likely value then counts.
+    /// Beside a `found` value, only one that could change the verdict is reported.
     fn read_elsewhere(
         &self,
         key: &ScopeKey,
+        found: Option<&str>,
         row: &mut Row<'_>,
         report: &mut LogReport,
     ) -> Option<String> {
+        let overlooked = match found {
+            None => amounts::overlooked(row, key.as_str()),
+            Some(found) => {
+                let harmless = found.parse::<f64>().ok()?.max(self.lowest_limit? as f64);
+                amounts::larger(row, key.as_str(), harmless)
+            }
+        };
         let Overlooked {
             path,
             is_in_text,
             is_likely,
-        } = amounts::overlooked(row, key.as_str())?;
+        } = overlooked?;
         let (problem, mark) = if is_likely {
             (Problem::Amount, RecordMark::DoubtfulAmount)
         } else {
@@ -219,6 +289,7 @@ impl SubjectKeys {
             .filter(|_| is_asked)
             .and_then(|given| similar_subject(state, kind, name, given))
             .cloned();
+        let is_known = known.is_some();
         let subject = given.cloned().or(known).or_else(|| name.parse().ok());
         let ids = kinds
             .iter()
@@ -227,9 +298,16 @@ impl SubjectKeys {
         let dimensions = ids
             .filter_map(|id| grants.get(*id))
             .flat_map(|grant| grant.terms.scope.dimensions());
-        let granted: BTreeSet<&ScopeKey> = dimensions.map(|(key, _)| key).collect();
+        // Each key with its lowest limit, if it has one.
+        let mut granted: BTreeMap<&ScopeKey, Option<u64>> = BTreeMap::new();
+        for (key, dimension) in dimensions {
+            let lowest = granted.entry(key).or_default();
+            if let ScopeDimension::Limit(limit) = *dimension {
+                *lowest = Some(lowest.unwrap_or(limit).min(limit));
+            }
+        }
         let mut sources: BTreeMap<ScopeKey, Source> = BTreeMap::new();
-        for &key in granted.iter().filter(|_| kind.is_judged()) {
+        for (&key, &lowest_limit) in granted.iter().filter(|_| kind.is_judged()) {
             let name = key.as_str().strip_prefix("max_").unwrap_or(key.as_str());
             // A value under `max_amount` hides one under `amount`, so it is the one to replace.
             let target = name
@@ -251,7 +329,7 @@ impl SubjectKeys {
                     .extend(CONTAINERS.map(|container| format!("{container}.{name}")));
             }
             if key.is_limit() {
-                source.is_limit = true;
+                (source.is_limit, source.lowest_limit) = (true, lowest_limit);
                 source
                     .paths
                     .extend([format!("input.{name}"), key.to_string()]);
@@ -267,8 +345,9 @@ impl SubjectKeys {
             (source.paths, source.is_named) = (vec![path.clone()], true);
         }
         Self {
-            granted: granted.into_iter().cloned().collect(),
+            granted: granted.into_keys().cloned().collect(),
             subject,
+            is_known,
             similar,
             sources,
         }

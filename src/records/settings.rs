@@ -18,6 +18,9 @@ pub(super) struct Settings {
     pub(super) erasable: bool,
     /// Some record is encrypted, so follow-ups must look up their request.
     pub(super) has_erasable: bool,
+    /// Somebody was forgotten, so a restored backup of the keys is worth looking for.
+    #[serde(default)]
+    pub(super) has_erasures: bool,
 }
 
 impl Settings {

@@ -1,11 +1,75 @@
 //! Finds the subject under which a call is judged.
 
+use std::borrow::Cow;
+use std::cmp::Reverse;
+
 use super::judgement::grant_kinds;
-use super::{LogForm, RecordKind};
+use super::log_line::{fields_of, unquoted};
+use super::paths::{select, step};
+use super::presets::ANSWERING_MODEL_PATHS;
+use super::row::Row;
+use super::{LogForm, LogMember, RecordKind};
 use crate::names::{SubjectName, logged_model};
 use crate::rules::kind::GrantKind;
 use crate::rules::state::State;
 use crate::values::id::Subject;
+
+/// Objects that may name the model behind a flat row.
+const CONTAINERS: [&str; 5] = ["request", "body", "response", "metadata", "params"];
+
+/// The most parts that are cut from one name to find a similar one.
+const MAX_CUTS: usize = 4;
+
+/// Returns the other names that a row has for its model or agent, as JSON. This runs for every row, so
+/// fields are ruled out by the start or length of their name first.
+pub(super) fn other_names<'a>(form: &LogForm, row: &Row<'a>) -> Vec<Cow<'a, str>> {
+    let mut names = Vec::new();
+    let word = match row.kind {
+        _ if row.is_split_by_model || form.members.contains_key(&LogMember::Model) => return names,
+        RecordKind::Prediction if row.is_preset => {
+            let paths = ANSWERING_MODEL_PATHS.iter();
+            return paths.flat_map(|path| select(&row.fields, path)).collect();
+        }
+        RecordKind::Prediction => "model",
+        RecordKind::Action if !row.is_preset => "agent",
+        _ => return names,
+    };
+    let own = row.get(LogMember::Model);
+    for field in &row.fields {
+        let (name, value) = (&*field.name, field.value);
+        if let Some((start, rest)) = name.split_at_checked(word.len())
+            && start.eq_ignore_ascii_case(word)
+        {
+            if value.starts_with('{') && rest.is_empty() {
+                let inner = fields_of(value).unwrap_or_default();
+                names.extend(["name", "id"].iter().flat_map(|path| select(&inner, path)));
+            } else if own != Some(value)
+                && ["", "name", "id"]
+                    .iter()
+                    .any(|end| step(end, rest) == Some(""))
+            {
+                names.push(value.into());
+            }
+        } else if name == "subject"
+            && ["\"did:", "\"urn:"]
+                .iter()
+                .any(|start| value.starts_with(start))
+        {
+            // Exported records have this field. A bare name in it may be a mail's subject.
+            names.push(value.into());
+        } else if CONTAINERS
+            .iter()
+            .any(|container| name.eq_ignore_ascii_case(container))
+            && value.contains(&word[1..])
+        {
+            let text = unquoted(value);
+            let inner = fields_of(text.trim()).unwrap_or_default();
+            let found = select(&inner, word).into_iter();
+            names.extend(found.map(|name| Cow::Owned(name.into_owned())));
+        }
+    }
+    names
+}
 
 /// Returns the subject that a name in a log is mapped to, or by which the group knows it.
 pub(super) fn known_subject(
@@ -15,7 +79,8 @@ pub(super) fn known_subject(
     name: &str,
 ) -> Option<Subject> {
     let is_action = kind == RecordKind::Action;
-    if let Some(mapped) = form.subjects.get(name) {
+    let (mapped, name) = (form.subjects.get(name), name.trim());
+    if let Some(mapped) = mapped.or_else(|| form.subjects.get(name)) {
         // One table serves both kinds of call in a trace, but its bare names were expanded for the log's kind.
         let (from, to) = if is_action {
             ("urn:model:", "urn:agent:")
@@ -39,21 +104,41 @@ pub(super) fn known_subject(
     grant_kinds(kind).iter().any(has_grants).then_some(agent)
 }
 
-/// Returns a subject other than `given` that a name may mean, as `Legacy` may mean `did:example:legacy`.
+/// Returns a subject other than `given` that a name may mean, as `Legacy` or `legacy:v2` may mean `did:example:legacy`.
 pub(super) fn similar_subject<'a>(
     state: &'a State,
     kind: RecordKind,
     name: &str,
     given: &Subject,
 ) -> Option<&'a Subject> {
-    let is_similar = |subject: &Subject| {
-        (subject.as_str().splitn(3, ':').nth(2)).is_some_and(|last| last.eq_ignore_ascii_case(name))
-    };
-    if name.is_empty() || is_similar(given) {
-        return None;
+    for stem in stems(name.trim()) {
+        let is_similar = |subject: &Subject| {
+            let last = subject.as_str().splitn(3, ':').nth(2);
+            last.is_some_and(|last| last.eq_ignore_ascii_case(stem))
+        };
+        if is_similar(given) {
+            return None;
+        }
+        let grants = state.grants.iter().map(|(_, grant)| grant);
+        let found = (grants.filter(|grant| grant_kinds(kind).contains(&grant.kind)))
+            .map(|grant| &grant.terms.subject)
+            .find(|subject| is_similar(subject));
+        if found.is_some() {
+            return found;
+        }
     }
-    let grants = state.grants.iter().map(|(_, grant)| grant);
-    (grants.filter(|grant| grant_kinds(kind).contains(&grant.kind)))
-        .map(|grant| &grant.terms.subject)
-        .find(|subject| is_similar(subject))
+    None
+}
+
+/// Returns a name with and without a publisher, tag, version or date, the longest first.
+fn stems(name: &str) -> Vec<&str> {
+    let mut stems = Vec::new();
+    for name in [name, name.split_once('/').map_or("", |(_, rest)| rest)] {
+        let marks = name.match_indices([':', '@', '/']);
+        let cuts = marks.chain(name.match_indices("-20")).take(MAX_CUTS);
+        stems.extend(cuts.map(|(at, _)| &name[..at]).chain([name]));
+    }
+    stems.retain(|stem| !stem.is_empty());
+    stems.sort_by_key(|stem| Reverse(stem.len()));
+    stems
 }

@@ -309,9 +309,13 @@ proptest! {
     #[test]
     fn any_text_comes_back_as_it_was(texts in prop::collection::vec("(?s).{0,40}", 1..40)) {
         let machine = Machine::new();
-        let lines = texts.iter().map(|it| json!({"model": it, "tool": it, "request_id": it, "output": {it: it}}));
+        // An empty model is no name, like null.
+        let model = |text: &String| if text.is_empty() { "m".to_owned() } else { text.clone() };
+        let lines = texts.iter().map(|it| json!({"model": model(it), "tool": it, "request_id": it, "output": {it: it}}));
         machine.record(lines.map(|it| format!("{it}\n")).collect::<String>()).unwrap();
-        for name in ["model", "tool", "request"] {
+        let models: Vec<String> = texts.iter().map(model).collect();
+        prop_assert_eq!(machine.column("model"), models);
+        for name in ["tool", "request"] {
             prop_assert_eq!(&machine.column(name), &texts);
         }
         let outputs: Vec<_> = texts.iter().map(|it| json!({it: it}).to_string()).collect();

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use csv_core::{ReadRecordResult, Reader, ReaderBuilder};
 
+use crate::decoder::Tolerance;
 use crate::text::repair;
 use crate::{LogError, Result};
 
@@ -20,6 +21,11 @@ struct Splitter {
     ends: Vec<usize>,
     /// How much of `bytes` and `ends` the current row uses.
     used: (usize, usize),
+    tolerance: Tolerance,
+    /// The current row is oversized, and is only read to find its end.
+    is_skipping: bool,
+    /// The lines of the rows that were skipped.
+    skipped: Vec<u64>,
 }
 
 impl Splitter {
@@ -29,7 +35,19 @@ impl Splitter {
             bytes: vec![0; 1_024],
             ends: vec![0; 32],
             used: (0, 0),
+            tolerance: Tolerance::Strict,
+            is_skipping: false,
+            skipped: Vec::new(),
         }
+    }
+
+    /// Goes on after a row that cannot be read, if the reader tolerates that.
+    fn skip(&mut self, line: u64, error: LogError) -> Result {
+        if !self.tolerance.skips(&error) {
+            return Err(error);
+        }
+        self.skipped.push(line);
+        Ok(())
     }
 
     fn push(&mut self, mut input: &[u8], row: Cells<'_>) -> Result {
@@ -42,12 +60,21 @@ impl Splitter {
             let line = self.reader.line() - u64::from(input[..read].ends_with(b"\n"));
             (input, self.used) = (&input[read..], (self.used.0 + bytes, self.used.1 + ends));
             match result {
+                _ if self.is_skipping => {
+                    (self.used, self.is_skipping) = ((0, 0), result != ReadRecordResult::Record);
+                }
                 ReadRecordResult::OutputFull => {
-                    LogError::check_row_length(self.bytes.len() + 1)?;
-                    self.bytes.resize(self.bytes.len() * 2, 0);
+                    match LogError::check_row_length(self.bytes.len() + 1) {
+                        Ok(()) => self.bytes.resize(self.bytes.len() * 2, 0),
+                        Err(error) => {
+                            self.skip(line, error)?;
+                            (self.used, self.is_skipping) = ((0, 0), true);
+                        }
+                    }
                 }
                 ReadRecordResult::OutputEndsFull if self.ends.len() > MAX_COLUMNS => {
-                    return Err(malformed(line, "there are too many columns"));
+                    self.skip(line, malformed(line, "there are too many columns"))?;
+                    (self.used, self.is_skipping) = ((0, 0), true);
                 }
                 ReadRecordResult::OutputEndsFull => self.ends.resize(self.ends.len() * 2, 0),
                 ReadRecordResult::Record => {
@@ -59,7 +86,10 @@ impl Splitter {
                         })
                         .collect();
                     if cells.iter().any(|cell| !cell.is_empty()) {
-                        row(line, &cells)?;
+                        match row(line, &cells) {
+                            Err(error) if error.code() == "record.csv" => self.skip(line, error)?,
+                            written => written?,
+                        }
                     }
                 }
                 ReadRecordResult::InputEmpty | ReadRecordResult::End => {}
@@ -176,6 +206,16 @@ impl CsvReader {
         }
     }
 
+    pub(crate) const fn tolerating(mut self, tolerance: Tolerance) -> Self {
+        self.splitter.tolerance = tolerance;
+        self
+    }
+
+    /// Returns the lines of the rows that were skipped since the last call.
+    pub(crate) fn take_skipped(&mut self) -> Vec<u64> {
+        std::mem::take(&mut self.splitter.skipped)
+    }
+
     pub(crate) fn push(&mut self, input: &[u8], is_last: bool, row: Cells<'_>) -> Result {
         let mut check = |line, cells: &[&[u8]]| {
             if self.to_skip > 0 {
@@ -205,10 +245,9 @@ impl CsvReader {
         if is_last {
             self.splitter.push(b"\n", &mut check)?;
             if self.splitter.used != (0, 0) {
-                return Err(malformed(
-                    self.splitter.reader.line() - 1,
-                    "a quoted cell is never closed",
-                ));
+                let line = self.splitter.reader.line() - 1;
+                let error = malformed(line, "a quoted cell is never closed");
+                self.splitter.skip(line, error)?;
             }
         }
         Ok(())

@@ -27,17 +27,40 @@ pub(crate) struct Notes {
     pub(crate) titles: u64,
     /// Spans that are no calls.
     pub(crate) spans: u64,
-    /// Lines that were too long, or exports that were cut off. Only a lenient reader goes on after one.
+    /// Rows that were skipped under the reader's [`Tolerance`].
     pub(crate) unreadable: u64,
+    /// The line of the last of them, in a table.
+    pub(crate) unreadable_line: Option<u64>,
     /// Rows do not correspond to lines.
     pub(crate) is_reshaped: bool,
+}
+
+/// Which unreadable rows are skipped with a warning instead of ending the input.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Tolerance {
+    Strict,
+    /// Oversized rows and broken exports of spans.
+    Lenient,
+    /// Also rows that do not fit their table: a follower would stop there after every restart.
+    Following,
+}
+
+impl Tolerance {
+    /// A failed write is never skipped.
+    pub(crate) fn skips(self, error: &LogError) -> bool {
+        match error.code() {
+            "record.log" | "record.json" => self != Self::Strict,
+            "record.csv" => self == Self::Following,
+            _ => false,
+        }
+    }
 }
 
 pub(crate) struct Output<'a> {
     pub(crate) options: &'a LogOptions,
     pub(crate) format: Format,
     pub(crate) notes: &'a mut Notes,
-    pub(crate) is_lenient: bool,
+    pub(crate) tolerance: Tolerance,
     traces: &'a mut Traces,
     sink: Sink<'a>,
 }
@@ -47,6 +70,15 @@ impl Output<'_> {
         let text = repair(bytes);
         self.notes.windows_1252 += u64::from(matches!(text, Cow::Owned(_)));
         text
+    }
+
+    /// Goes on after a row that cannot be read, if the reader tolerates that.
+    pub(crate) fn skip(&mut self, error: LogError) -> Result {
+        if !self.tolerance.skips(&error) {
+            return Err(error);
+        }
+        self.notes.unreadable += 1;
+        Ok(())
     }
 
     pub(crate) fn raw(&mut self, row: &[u8]) -> Result {
@@ -112,7 +144,7 @@ struct RowSplitter {
     stage: Stage,
     notes: Notes,
     traces: Traces,
-    is_lenient: bool,
+    tolerance: Tolerance,
 }
 
 impl Decoder {
@@ -124,7 +156,7 @@ impl Decoder {
             stage: Stage::Detecting(Vec::new()),
             notes: Notes::default(),
             traces: Traces::default(),
-            is_lenient: false,
+            tolerance: Tolerance::Strict,
         };
         Self {
             text: Text::default(),
@@ -132,9 +164,8 @@ impl Decoder {
         }
     }
 
-    /// Skips a line that cannot be read instead of failing.
-    pub(crate) const fn set_lenient(&mut self, is_lenient: bool) {
-        self.rows.is_lenient = is_lenient;
+    pub(crate) const fn set_tolerance(&mut self, tolerance: Tolerance) {
+        self.rows.tolerance = tolerance;
     }
 
     /// Emits calls without waiting for their ancestors.
@@ -183,17 +214,24 @@ impl RowSplitter {
             options: &self.options,
             format: self.format,
             notes: &mut self.notes,
-            is_lenient: self.is_lenient,
+            tolerance: self.tolerance,
             traces: &mut self.traces,
             sink: &mut *sink,
         };
         let split = match &mut self.stage {
             Stage::Lines(lines) => lines.push(text, is_last, &mut output),
             Stage::Documents(documents) => documents.push(text, is_last, &mut output),
-            Stage::Table(reader, json) => reader.push(text, is_last, &mut |line, cells| {
-                let row = output.repair(json.write(line, cells)?);
-                output.row(&row)
-            }),
+            Stage::Table(reader, json) => {
+                let read = reader.push(text, is_last, &mut |line, cells| {
+                    let row = output.repair(json.write(line, cells)?);
+                    output.row(&row)
+                });
+                for line in reader.take_skipped() {
+                    output.notes.unreadable += 1;
+                    output.notes.unreadable_line = Some(line);
+                }
+                read
+            }
             Stage::Detecting(held) => {
                 let mut held = std::mem::take(held);
                 // Examining a long first line again for every chunk would take quadratic time.
@@ -201,7 +239,7 @@ impl RowSplitter {
                     held.len() < SAMPLE_BYTES && held.len() + text.len() >= SAMPLE_BYTES;
                 let is_worthwhile = flow != Flow::More || is_filled || text.contains(&b'\n');
                 held.extend_from_slice(text);
-                if self.is_lenient && held.len() > MAX_ROW_BYTES {
+                if self.tolerance != Tolerance::Strict && held.len() > MAX_ROW_BYTES {
                     (self.format, self.stage) = (Format::JsonLines, Stage::Lines(Lines::default()));
                     return self.push(&held, flow, sink);
                 }
@@ -236,7 +274,7 @@ impl RowSplitter {
                 (
                     Format::Csv,
                     Stage::Table(
-                        Box::new(CsvReader::new(&dialect)),
+                        Box::new(CsvReader::new(&dialect).tolerating(self.tolerance)),
                         JsonRows::new(&dialect, is_known)?,
                     ),
                 )

@@ -26,6 +26,8 @@ pub(crate) struct Documents {
     value: Vec<u8>,
     /// Takes the current value in pieces, if it is a large export of spans.
     export: Option<Export>,
+    /// The current value is oversized, and is only read to find its end.
+    is_skipping: bool,
     depth: usize,
     is_in_array: bool,
     is_in_string: bool,
@@ -50,13 +52,19 @@ impl Documents {
         if is_last && (self.is_in_array || self.depth > 0) {
             return Err(self.malformed("the input is cut off"));
         }
+        if self.is_skipping {
+            self.value.clear();
+        }
         if self.value.len() > STREAMED_BYTES && (self.export.is_some() || is_export(&self.value)) {
             self.export
                 .get_or_insert_default()
                 .push(&self.value, output)?;
             self.value.clear();
         }
-        LogError::check_row_length(self.value.len())
+        LogError::check_row_length(self.value.len()).or_else(|error| {
+            self.is_skipping = true;
+            output.skip(error)
+        })
     }
 
     fn structure(&mut self, byte: u8, output: &mut Output<'_>) -> Result {
@@ -102,6 +110,10 @@ impl Documents {
     }
 
     fn emit(&mut self, output: &mut Output<'_>) -> Result {
+        if std::mem::take(&mut self.is_skipping) {
+            self.value = Vec::new();
+            return Ok(());
+        }
         if let Some(export) = self.export.take() {
             return export.finish(&std::mem::take(&mut self.value), output);
         }

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
-use crate::decoder::{Decoder, Sink};
+use crate::decoder::{Decoder, Sink, Tolerance};
 use crate::detect::{Flow, Origin};
 use crate::{CHUNK_BYTES, Importer, LogError, Result};
 
@@ -34,8 +34,10 @@ pub(crate) struct FileReader<'a> {
 impl<'a> FileReader<'a> {
     pub(crate) fn new(log: LogFile<'a>, importer: &'a Importer) -> Self {
         let mut decoder = Decoder::new(&importer.options, importer.format, Origin::of(log.path));
-        // A followed file would otherwise stop at the same line after every restart.
-        decoder.set_lenient(importer.is_lenient || log.length == u64::MAX);
+        decoder.set_tolerance(match log.length {
+            u64::MAX => Tolerance::Following,
+            _ => importer.tolerance(),
+        });
         Self {
             log,
             importer,

@@ -328,7 +328,7 @@ impl Follower<'_> {
             queue.flush()?;
             if unreadable < reader.decoder.notes().unreadable {
                 unreadable = reader.decoder.notes().unreadable;
-                self.importer.warn_of_unreadable(unreadable);
+                self.importer.warn_of_unreadable(reader.decoder.notes());
             }
             (self.importer.progress)(&format!(
                 "following: {} rows recorded",

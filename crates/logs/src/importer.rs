@@ -11,7 +11,7 @@ use althing::{Digest, Ledger, Records};
 use serde::Serialize;
 
 use crate::check::Checker;
-use crate::decoder::Notes;
+use crate::decoder::{Notes, Tolerance};
 use crate::file::{FileReader, LogFile};
 use crate::queue::Queue;
 use crate::source::{Role, Sources, changed};
@@ -19,6 +19,7 @@ use crate::spans::traces::own_part;
 use crate::{Format, LogError, Result};
 
 const MAX_WARNINGS: usize = 64;
+const MISSING_PARENT: &str = "record.missing-parent";
 
 /// The result of recording one or more logs.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -87,6 +88,8 @@ struct Checked {
     length: u64,
     /// Every call has a time and a request id.
     is_identified: bool,
+    /// Some tool call's agent may be named in another file.
+    has_orphans: bool,
 }
 
 type Listener = Box<dyn Fn(&str) + Send + Sync>;
@@ -192,11 +195,16 @@ impl Importer {
     /// # Errors
     /// [`LogError`] if the file would be refused.
     pub fn dry_run(&self, path: &Path) -> Result<LogReport> {
-        let run = || {
+        let run = || -> Result<LogReport> {
             let (checked, notes, _) = self.read_through(path, Some(Checker::judging(self)?))?;
             let mut report = ImportReport::default();
             report.add(&checked, notes, 0);
-            report.require_calls().map(|()| checked)
+            report.require_calls()?;
+            if report.has_skipped {
+                let skipped = report.ignored;
+                (self.warn)(&format!("rows and spans that would be skipped: {skipped}"));
+            }
+            Ok(checked)
         };
         run().map_err(|error| error.in_file(path))
     }
@@ -212,6 +220,15 @@ impl Importer {
             .iter()
             .map(|path| self.check_file(path).map_err(|error| error.in_file(path)));
         let checked = checked.collect::<Result<Vec<_>>>()?;
+        let has_orphans =
+            |checked: &Option<Checked>| checked.as_ref().is_some_and(|checked| checked.has_orphans);
+        if let Some(index) = checked.iter().position(has_orphans)
+            && paths.len() > 1
+        {
+            let message = "a trace may continue in another file, and files are read one by one; \
+                join them first, as with `cat FILES > all.json`, or pass --lenient";
+            return Err(LogError::new(MISSING_PARENT, message).in_file(&paths[index]));
+        }
         let positions = checked
             .iter()
             .any(Option::is_some)
@@ -229,6 +246,7 @@ impl Importer {
                         Some(Checked {
                             length,
                             is_identified,
+                            ..
                         }),
                         Some(positions),
                     ) => self.record_file(
@@ -254,6 +272,14 @@ impl Importer {
         !self.is_lenient && self.format != Format::Lines
     }
 
+    pub(crate) const fn tolerance(&self) -> Tolerance {
+        if self.is_lenient {
+            Tolerance::Lenient
+        } else {
+            Tolerance::Strict
+        }
+    }
+
     /// Returns `None` for a stream.
     fn check_file(&self, path: &Path) -> Result<Option<Checked>> {
         if path.is_dir() {
@@ -271,6 +297,9 @@ impl Importer {
         Ok(Some(Checked {
             length,
             is_identified,
+            has_orphans: report
+                .warnings()
+                .any(|warning| warning.code() == MISSING_PARENT),
         }))
     }
 
@@ -349,7 +378,7 @@ impl Importer {
         let read = read_all();
         queue.finish().and(read)?;
         queue.save_position()?;
-        self.warn_of_unreadable(reader.decoder.notes().unreadable);
+        self.warn_of_unreadable(reader.decoder.notes());
         report.add(&queue.report, reader.decoder.notes(), skipped);
         Ok(lock.set(serde_json::json!([first, Digest::of(&last)]).to_string())?)
     }
@@ -367,11 +396,16 @@ impl Importer {
         self.stop.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn warn_of_unreadable(&self, lines: u64) {
-        if lines > 0 {
-            (self.warn)(&format!(
-                "lines that are longer than 64 MiB or hold a broken export of spans are skipped: {lines} so far"
-            ));
+    pub(crate) fn warn_of_unreadable(&self, notes: Notes) {
+        let count = notes.unreadable;
+        match notes.unreadable_line {
+            Some(line) => (self.warn)(&format!(
+                "rows that are longer than 64 MiB or do not fit the table's columns are skipped: {count} so far, the last at line {line}"
+            )),
+            None if count > 0 => (self.warn)(&format!(
+                "rows that are longer than 64 MiB or hold a broken export of spans are skipped: {count} so far"
+            )),
+            None => {}
         }
     }
 

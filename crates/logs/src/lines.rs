@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use crate::decoder::Output;
+use crate::decoder::{Output, Tolerance};
 use crate::spans::export::{Export, STREAMED_BYTES, is_export};
 use crate::text::without_bom;
 use crate::{Format, LogError, MAX_ROW_BYTES, Result};
@@ -114,7 +114,7 @@ impl Lines {
             None => LogError::check_row_length(self.unfinished.len()),
         };
         if let Err(error) = read {
-            skip(error, output)?;
+            output.skip(error)?;
             (self.long, self.unfinished) = (Some(LongLine::Skipped), Vec::new());
         }
         if self.long.is_some() {
@@ -127,7 +127,7 @@ impl Lines {
         match self.long.take() {
             Some(LongLine::Export(export)) => export
                 .finish(&[], output)
-                .or_else(|error| skip(error, output)),
+                .or_else(|error| output.skip(error)),
             Some(LongLine::Skipped) => Ok(()),
             None => {
                 let line = std::mem::take(&mut self.unfinished);
@@ -154,9 +154,9 @@ impl Lines {
             bytes.extend_from_slice(&piece.bytes);
         }
         if let Err(error) = LogError::check_row_length(bytes.len()) {
-            if piece.ends_line || !output.is_lenient {
+            if piece.ends_line || output.tolerance == Tolerance::Strict {
                 *bytes = Vec::new();
-                skip(error, output)?;
+                output.skip(error)?;
             }
             return Ok(());
         }
@@ -185,13 +185,4 @@ impl Lines {
         }
         Ok(())
     }
-}
-
-/// Goes on after a line that cannot be read, if the reader is lenient. A failed write always stops it.
-fn skip(error: LogError, output: &mut Output<'_>) -> Result {
-    if !output.is_lenient || !["record.log", "record.json"].contains(&error.code()) {
-        return Err(error);
-    }
-    output.notes.unreadable += 1;
-    Ok(())
 }

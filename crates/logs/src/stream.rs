@@ -31,7 +31,7 @@ impl Importer {
             Decoder::new(&self.options, self.format, Origin::Stream),
             Queue::new(self, None),
         );
-        decoder.set_lenient(self.is_lenient);
+        decoder.set_tolerance(self.tolerance());
         let read = self.read_stream(input.as_fd(), &mut decoder, &mut queue);
         if let Err(mut error) = queue.finish().and(read) {
             error.message += &match queue.durable {
@@ -47,7 +47,7 @@ impl Importer {
             };
             return Err(error);
         }
-        self.warn_of_unreadable(decoder.notes().unreadable);
+        self.warn_of_unreadable(decoder.notes());
         report.add(&queue.report, decoder.notes(), 0);
         Ok(())
     }

@@ -104,12 +104,14 @@ impl Traces {
     /// Returns the next row that need not wait any longer.
     pub(crate) fn pop(&mut self, is_live: bool, is_last: bool) -> Option<String> {
         let (mut row, mut call) = self.waiting.pop_front()?;
+        let mut is_orphan = false;
         if let Some(waiting) = &mut call {
             let is_due = is_last
                 || self.is_hurried
                 || self.waiting_bytes > MAX_WAITING_BYTES
                 || is_live && waiting.since.elapsed() > MAX_WAIT;
-            if !self.inherit(waiting) && !is_due {
+            is_orphan = !self.inherit(waiting);
+            if is_orphan && !is_due {
                 self.waiting.push_front((row, call));
                 return None;
             }
@@ -127,9 +129,15 @@ impl Traces {
                 Operation::Tool => (Some("action"), lineage.agent),
                 Operation::Agent | Operation::Other => (None, model.or(lineage.agent)),
             };
+            let lacks_agent = is_orphan && operation == Operation::Tool && actor.is_none();
+            let orphan = if lacks_agent {
+                "\"althing.orphan\":true,"
+            } else {
+                ""
+            };
             let [kind, actor, person] = [json!(kind), json!(actor), json!(lineage.person)];
             row = format!(
-                "{{\"althing.call\":{kind},\"althing.actor\":{actor},\"althing.person\":{person},{row}"
+                "{{\"althing.call\":{kind},\"althing.actor\":{actor},\"althing.person\":{person},{orphan}{row}"
             );
         }
         Some(row)

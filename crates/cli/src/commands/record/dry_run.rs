@@ -50,7 +50,10 @@ impl CommandReport for CallPreview {
             .map(|(name, value)| (*name, shown(value)));
         let mut text = fields(&lines.collect::<Vec<_>>()) + "\n";
         if !self.verdicts.is_empty() {
-            text += &format!("{}\n", bold("Verdicts"));
+            text += &format!(
+                "{} of this log, including any calls that are already recorded\n",
+                bold("Verdicts")
+            );
         }
         for Verdicts {
             kind,

@@ -1,5 +1,7 @@
 //! `althing records forget`: destroy a person's keys and say what remains.
 
+use std::path::Path;
+
 use clap::Args;
 use serde::Serialize;
 
@@ -63,7 +65,10 @@ impl CommandReport for ForgetReport {
 pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
     let (dirs, person) = (args.logs.dirs(session)?, args.person.as_str());
     let (mut report, mut is_known) = (ForgetReport::default(), false);
-    for log in dirs.iter().map(RecordLog::at) {
+    // The request may come before the first record. Any other directory without records is a mistake.
+    let is_unused =
+        |dir: &Path| dir == session.ledger_dir() && dir.join("records").symlink_metadata().is_err();
+    for log in dirs.iter().filter(|dir| !is_unused(dir)).map(RecordLog::at) {
         is_known |= !log.pseudonyms(person)?.is_empty();
         log.search::<RecordsError>(&RecordQuery::default(), Some(person), |record| {
             report.unlinked += 1;

@@ -319,3 +319,228 @@ fn status_stays_short_with_many_unauthorized_models() {
         1_000
     );
 }
+
+/// Imports one row, and returns its verdicts or `refused`.
+fn judge(place: &Place, options: &str, row: &Value) -> String {
+    let log = place.file("log", row.to_string());
+    match place.run(&format!("record {options} {log}")).code {
+        0 => take_verdicts(place).join(", "),
+        _ => "refused".to_owned(),
+    }
+}
+
+#[test]
+fn no_second_name_or_spelling_hides_a_stopped_model() {
+    let place = place();
+    place.pass("authorize-model spare");
+    place.pass("authorize-model halted");
+    place.ok("block halted");
+    take_verdicts(&place);
+    let fallback = |answering: &str| {
+        let mut span = otlp_span(1, "small");
+        let attribute =
+            json!({"key": "gen_ai.response.model", "value": {"stringValue": answering}});
+        span["attributes"].as_array_mut().unwrap().push(attribute);
+        json!({"resourceSpans": [{"scopeSpans": [{"spans": [span]}]}]})
+    };
+    for (row, expected) in [
+        (fallback("large"), RUN[2]),
+        (fallback("small-2026-01-01"), RUN[0]),
+        (fallback("spare"), RUN[0]),
+        (
+            json!({"model": "small", "response": {"model": "large"}}),
+            RUN[2],
+        ),
+        (
+            json!({"model": "large", "response": {"model": "small"}}),
+            RUN[2],
+        ),
+        (
+            json!({"model": "small", "model_id": "halted"}),
+            "model:halted frozen",
+        ),
+        (json!({"model": "", "model_name": "large"}), RUN[2]),
+        (json!({"model": "xgboost", "modelName": "large"}), RUN[2]),
+        (
+            json!({"model": "xgboost", "model_name": "spare"}),
+            "model:spare granted",
+        ),
+        (json!({"model": "small", "model_version": "large"}), RUN[0]),
+        (json!({"model": " large "}), RUN[2]),
+        (json!({"model": {"name": "large"}}), RUN[2]),
+        (
+            json!({"model": ["small", "large"]}),
+            "model:small granted, model:large revoked",
+        ),
+        (json!({"subject": "urn:model:large"}), RUN[2]),
+        (json!({"subject": "large"}), RUN[0]),
+        (json!({"model": "large:v2"}), "refused"),
+        (json!({"model": "large@2"}), "refused"),
+        (json!({"model": "large-2026-01-01"}), "refused"),
+        (json!({"model": "models:/large/3"}), "refused"),
+        (json!({"model": "small:v2"}), RUN[0]),
+    ] {
+        assert_eq!(
+            judge(&place, "prediction --subject small", &row),
+            expected,
+            "{row}"
+        );
+    }
+    let unknown = json!({"model": "other", "metadata": {"model": "small"}});
+    assert_eq!(judge(&place, "prediction", &unknown), "no-grant");
+    // The second row must not get the remembered answer to the first.
+    let rows = "{\"model\":\"small\"}\n{\"model\":\"small\",\"model_name\":\"large\"}\n";
+    place
+        .run_with("record prediction", rows.as_bytes())
+        .exits(0);
+    assert_eq!(take_verdicts(&place), [RUN[0], RUN[2]]);
+}
+
+#[test]
+fn no_tool_agent_or_amount_hides_another_in_its_row() {
+    let place = place();
+    place.pass("authorize-agent rogue");
+    place.pass("revoke-agent rogue");
+    for (row, expected) in [
+        (
+            json!({"tool": "refill", "tool_calls": [{"name": "wire"}]}),
+            "agent:booker refill granted, agent:booker wire out-of-scope",
+        ),
+        (
+            json!({"tool_name": "wire", "tool_calls": []}),
+            "agent:booker wire out-of-scope",
+        ),
+        (
+            json!({"tool": "refill", "tool_calls": [{"name": "refill"}]}),
+            RUN[1],
+        ),
+        (
+            json!({"agent": "booker", "tool_calls": [{"name": "refill"}, {"name": "refill", "agent": "rogue"}]}),
+            "agent:booker refill granted, agent:rogue refill revoked",
+        ),
+        (
+            json!({"agent": "rogue", "tool_calls": [{"name": "refill", "agent": "helper"}]}),
+            "agent:rogue refill revoked",
+        ),
+        (
+            json!({"tool": "refill", "agent": "helper", "agent_name": "rogue"}),
+            "agent:rogue refill revoked",
+        ),
+        (
+            json!({"tool": "refill", "amount": 5, "Amount": 9000}),
+            "refused",
+        ),
+        (
+            json!({"tool": "refill", "amount": 5, "Amount (EUR)": 9000}),
+            "refused",
+        ),
+        (
+            json!({"tool": "refill", "amount": 5, "arguments": {"items": [{"amount": 9000}]}}),
+            "refused",
+        ),
+        (
+            json!({"tool": "refill", "amount": 5, "order": {"amount": 4000}}),
+            RUN[1],
+        ),
+        (
+            json!({"tool": "refill", "amount": 5, "result": {"amount": 9000}}),
+            RUN[1],
+        ),
+    ] {
+        assert_eq!(
+            judge(&place, "action --subject booker", &row),
+            expected,
+            "{row}"
+        );
+    }
+    let hidden = json!({"tool": "refund", "amount": 5, "Amount": 9000});
+    assert_eq!(
+        judge(&place, "action --subject booker --lenient", &hidden),
+        RUN[3]
+    );
+}
+
+#[test]
+fn a_trace_that_is_split_over_files_is_not_judged_in_parts() {
+    let place = place();
+    let span = |id: &str, parent: Option<&str>, operation: &str, name: &str| {
+        let attributes = json!({"gen_ai.operation.name": operation});
+        json!({"spanId": id, "parentSpanId": parent, "name": name, "startTime": place.now(), "attributes": attributes}).to_string() + "\n"
+    };
+    let (tool, agent) = (
+        span("2", Some("1"), "execute_tool", "refill"),
+        span("1", None, "invoke_agent", "small"),
+    );
+    let record = "record action --subject booker";
+    let files = format!("{} {}", place.file("a", &tool), place.file("b", &agent));
+    let refused = place.run(&format!("{record} {files}")).exits(1);
+    assert!(refused.stderr.contains("join them"), "{refused:?}");
+    assert_eq!(found(&place, "").len(), 0);
+    let whole = place.ok(&format!("{record} {}", place.file("all", tool + &agent)));
+    assert!(!whole.stderr.contains("parent span"), "{whole:?}");
+    take_verdicts(&place);
+    assert!(
+        place
+            .ok(&format!("{record} a"))
+            .stderr
+            .contains("parent span")
+    );
+    assert_eq!(found(&place, "")[0]["marks"], json!(["missing-field"]));
+}
+
+#[test]
+fn a_call_during_a_block_is_not_granted_after_the_block_is_lifted() {
+    let place = place();
+    let mut log = String::new();
+    for command in ["block", "unblock", "block", "unblock"] {
+        place.ok(&format!("{command} small"));
+        place.wait_days(1);
+        log += &format!("{}\n", json!({"model": "small", "at": place.now()}));
+    }
+    // A block that was set on a full disk is dated by its file.
+    place.ok("block urn:model:small");
+    let names = fs::read_dir(place.path("althing-ledger")).unwrap();
+    let mut paths = names.map(|entry| entry.unwrap().path());
+    let marker = paths.find(|path| path.to_string_lossy().contains("local.v1.block."));
+    let micros = place
+        .now()
+        .parse::<althing::Timestamp>()
+        .unwrap()
+        .as_micros();
+    let emptied = fs::File::create(marker.unwrap()).unwrap();
+    emptied
+        .set_modified(std::time::UNIX_EPOCH + Duration::from_micros(micros))
+        .unwrap();
+    place.wait_days(1);
+    let during = place.now();
+    log += &format!("{}\n", json!({"model": "small", "at": during}));
+    place.ok("unblock small");
+    fs::remove_dir_all(place.path("althing-ledger/records")).unwrap();
+
+    place.ok(&format!("record prediction {}", place.file("log", log)));
+    assert_eq!(found(&place, "")[0]["marks"], json!(["blocked"]));
+    let (blocked, granted) = ("model:small frozen", RUN[0]);
+    assert_eq!(
+        take_verdicts(&place),
+        [blocked, granted, blocked, granted, blocked]
+    );
+    place.ok("check small");
+    place.ok(&format!("check small --now {during}"));
+}
+
+#[test]
+fn a_second_call_of_a_request_with_another_amount_is_no_repeat() {
+    let place = place();
+    let time = place.now();
+    let row = |amount: &str| format!("{time},r1,refund,{amount}\n");
+    for (name, amounts, expected) in [
+        ("a", &["5"][..], 1),
+        ("b", &["9000"], 1),
+        ("c", &["9000.0", "7", "5"], 1),
+    ] {
+        let rows: String = amounts.iter().map(|amount| row(amount)).collect();
+        let log = place.file(name, format!("time,request,tool,amount\n{rows}"));
+        let report = place.json(&format!("record action --subject booker {log}"));
+        assert_eq!(report["recorded"], expected, "{name}");
+    }
+}

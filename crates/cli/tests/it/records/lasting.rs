@@ -174,6 +174,24 @@ fn verifying_applies_an_erasure_again_and_names_keys_that_a_backup_lacks() {
     );
     fs::remove_file(place.path("althing-ledger/records/forgotten")).unwrap();
     assert!(place.ok("records verify").stderr.contains("can come back"));
+    place.file(KEYS, &backup);
+    assert!(place.ok("records verify").stderr.contains("readable again"));
+    place.ok("records forget ana");
+    assert!(!place.ok("records verify").stderr.contains("readable again"));
+}
+
+#[test]
+fn a_person_can_be_forgotten_before_the_first_record() {
+    let place = Place::founded();
+    let row = json!({"user": "ana", "at": place.now(), "output": "secret"}).to_string();
+    let told = place.run("records forget ana").exits(1);
+    assert!(told.stderr.contains("records.no-person"), "{told:?}");
+    // A time in the future does not show that a row is new.
+    let ahead = json!({"user": "ana", "at": "2027-01-01T00:00:00Z", "output": "secret"});
+    let rows = format!("{row}\n{ahead}");
+    place.run_with(RECORD, rows.as_bytes()).exits(0);
+    assert_eq!(found(&place, "").len(), 2);
+    assert_eq!(found(&place, "--text secret").len(), 0);
 }
 
 #[test]

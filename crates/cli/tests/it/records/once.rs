@@ -105,6 +105,24 @@ fn following_goes_on_after_an_edit_or_an_oversized_line_without_repeating_rows()
 }
 
 #[test]
+fn following_goes_on_after_an_oversized_or_broken_row_of_a_table_or_document() {
+    let long = "x".repeat(66 << 20);
+    let wide = ",".repeat(40_000);
+    for log in [
+        format!("request,output\n0,0\n8,\"{long}\n9,9\n\"\n1,1\n7,7,7\nx{wide}\ntotal,9\n2,2\n"),
+        format!(
+            "{{\n{}{{\"request\":\"{long}\"}}{}",
+            &rows(0..1)[1..],
+            rows(1..3)
+        ),
+    ] {
+        let place = Place::founded();
+        place.file("app.log", log);
+        Follower::start(&place).expect(&place, 3);
+    }
+}
+
+#[test]
 fn a_position_does_not_count_without_its_records() {
     let place = Place::founded();
     let import = |count| {
