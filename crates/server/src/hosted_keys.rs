@@ -11,10 +11,6 @@ const PREFIX: &str = "hosted-";
 pub(crate) fn create(keys: &KeyStore) -> io::Result<PublicKey> {
     let key = SigningKey::generate(KeyAlgorithm::MlDsa44).map_err(io::Error::other)?;
     let name = format!("{PREFIX}{}", key.public_key().fingerprint().short());
-    // The store creates its own directory, but not the one above it.
-    if !files::exists(keys.dir())? {
-        files::create_dir(keys.dir(), 0o700)?;
-    }
     Ok(keys
         .machine_keys()
         .import(&name, &key, None)
