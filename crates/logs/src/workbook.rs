@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, Cursor, Read as _};
 
-use calamine::{DataRef, Reader as _, SheetType, SheetVisible, Xlsx};
+use calamine::{DataRef, Dimensions, Reader as _, SheetType, SheetVisible, Xlsx};
 use csv_core::{ReadFieldResult, ReaderBuilder};
 
 use crate::body::append_limited;
@@ -83,10 +83,33 @@ impl Budget {
         if rows.last().is_none_or(|(last, _)| *last != row) {
             rows.push((row, Vec::new()));
         }
-        let Some((_, cells)) = rows.last_mut() else {
-            return Ok(());
-        };
-        self.cells += (column + 1).saturating_sub(cells.len());
+        match rows.last_mut() {
+            Some((_, cells)) => self.set(cells, column, text),
+            None => Ok(()),
+        }
+    }
+
+    /// A merged cell speaks for each row that it spans, but only the first has its value.
+    fn fill_down(&mut self, rows: &mut Rows, Dimensions { start, end }: Dimensions) -> Result {
+        let (first, last, column) = (
+            u64::from(start.0) + 1,
+            u64::from(end.0) + 1,
+            start.1 as usize,
+        );
+        let from = rows.partition_point(|(row, _)| *row < first);
+        let mut spanned = rows[from..].iter_mut().take_while(|(row, _)| *row <= last);
+        let top = spanned.next().filter(|(row, _)| *row == first);
+        match top
+            .and_then(|(_, cells)| cells.get(column))
+            .filter(|text| !text.is_empty())
+        {
+            Some(text) => spanned.try_for_each(|(_, cells)| self.set(cells, column, text)),
+            None => Ok(()),
+        }
+    }
+
+    fn set(&mut self, cells: &mut Vec<String>, column: usize, text: &str) -> Result {
+        self.cells += (column + 1).saturating_sub(cells.len()).max(1);
         self.bytes += text.len() as u64;
         if self.cells > MAX_CELLS || self.bytes > MAX_UNPACKED_BYTES {
             return Err(too_large("has more than a million cells or 64 MiB of text"));
@@ -166,6 +189,13 @@ fn read_xlsx(bytes: &[u8]) -> Result<Vec<(String, Rows)>> {
                 &text_of(cell.get_value()),
             )?;
         }
+        drop(reader);
+        for merged in workbook
+            .merge_cells_by_sheet_name(&sheet.name)
+            .map_err(unreadable)?
+        {
+            budget.fill_down(&mut rows, merged)?;
+        }
         sheets.push((sheet.name, rows));
     }
     Ok(sheets)
@@ -187,7 +217,8 @@ fn text_of(value: &DataRef<'_>) -> String {
             format!("{year}-{month:02}-{day:02}")
         }
         DataRef::DateTime(date) => date.as_f64().to_string(),
-        DataRef::Error(_) | DataRef::Empty => String::new(),
+        DataRef::Error(error) => error.to_string(),
+        DataRef::Empty => String::new(),
     }
 }
 

@@ -17,7 +17,7 @@ use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
 use althing::{Command, Decision, Entry, ProposalId, State, Timestamp};
 use althing_hosting::Node;
-use althing_views::board::hosting::HostNeeded;
+use althing_views::board::hazards::Hazard;
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::ProposalView;
 use althing_views::summary::EventSummary;
@@ -85,10 +85,9 @@ async fn record(asker: &Asker, commands: Vec<Command>) -> Answer {
     if let Some(view) = asker.service.ledger.last_view() {
         let checked = commands
             .iter()
-            .try_for_each(|command| HostNeeded::check(&view.state, command));
-        checked.map_err(|refusal| {
-            HttpError::conflict(HostNeeded::CODE, refusal).hint(HostNeeded::HINT)
-        })?;
+            .try_for_each(|command| Hazard::check(&view.state, command));
+        checked
+            .map_err(|refusal| HttpError::conflict(refusal.code, &refusal).hint(refusal.hint))?;
     }
     let answers = asker.service.submit(commands).await?;
     let taken = answers.iter().filter(|answer| answer.is_ok()).count();

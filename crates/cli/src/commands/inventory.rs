@@ -127,7 +127,12 @@ fn notes(plan: &ImportPlan) -> String {
         }
     }
     if !plan.unknown_statuses.is_empty() {
-        text += "If a status means that a system is in use, pass it with --in-use.\n\n";
+        let statuses = plan.unknown_statuses.iter().take(50);
+        let statuses = Vec::from_iter(statuses.map(|status| format!("“{}”", escaped(status))));
+        text += &format!(
+            "If a status means that a system is in use, pass it with --in-use: {}\n\n",
+            statuses.join(", ")
+        );
     }
     text
 }

@@ -22,7 +22,7 @@ use althing::values::time::Timestamp;
 use althing::{Decision, Digest, Signed};
 use althing_hosting::Node;
 use althing_views::SettledState;
-use althing_views::board::hosting::HostNeeded;
+use althing_views::board::hazards::Hazard;
 use althing_views::proposals::ProposalView;
 
 /// The key that signs, and where the statement goes.
@@ -43,7 +43,7 @@ impl SigningArgs {
         if self.out.is_none() {
             decide(state, command, now.max(state.now), &MlDsaVerifier)?;
         }
-        check_host_remains(state, command)
+        Ok(Hazard::check(state, command)?)
     }
 }
 
@@ -213,10 +213,8 @@ pub fn approval(
     )?)
 }
 
-/// Refuses a statement that would leave the group without a working host.
-pub fn check_host_remains(state: &State, command: &Command) -> Result<(), CliError> {
-    HostNeeded::check(state, command).map_err(|refusal| {
-        CliError::new(ExitReason::Refused, HostNeeded::CODE, refusal.to_string())
-            .hint(HostNeeded::HINT)
-    })
+impl From<Hazard> for CliError {
+    fn from(hazard: Hazard) -> Self {
+        Self::new(ExitReason::Refused, hazard.code, hazard.to_string()).hint(hazard.hint)
+    }
 }

@@ -5,13 +5,14 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::Serialize;
 
-use super::signing::{StatementReport, check_host_remains};
+use super::signing::StatementReport;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file;
 use crate::style::plural;
+use althing_views::board::hazards::Hazard;
 
 /// Arguments of `submit`.
 #[derive(Debug, Args)]
@@ -49,8 +50,8 @@ pub fn run(
     let node = session.writable_node()?;
     let mut results = Vec::new();
     for (index, command) in commands.iter().enumerate() {
-        check_host_remains(&session.view()?.state, command)
-            .map_err(|failure| stopped_behind(failure, &results))?;
+        Hazard::check(&session.view()?.state, command)
+            .map_err(|hazard| stopped_behind(hazard.into(), &results))?;
         let submitted = match node.submit(std::slice::from_ref(command)) {
             // What follows a kept statement is kept too.
             Err(kept) if kept.is_kept() => {

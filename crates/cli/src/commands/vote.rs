@@ -14,6 +14,7 @@ use althing::rules::state::{ProposalState, ProposalStatus};
 use althing::rules::{Command, Refusal};
 use althing::values::label::Prose;
 use althing::values::time::Timestamp;
+use althing_views::board::hazards::Hazard;
 
 /// Arguments of `vote`.
 #[derive(Debug, Args)]
@@ -65,6 +66,9 @@ pub fn run(
     sign(&vote.signing, session, output, |signer, state, now| {
         let proposal = resolve::proposal(state, &vote.proposal)?;
         check_time(proposal, now)?;
+        if vote.decision == Decision::Approve {
+            Hazard::check_approval(state, proposal)?;
+        }
         let action = &proposal.content.action;
         let question = format!("You {} this:", vote.decision);
         let mut shown = preview::text(&question, action, state);

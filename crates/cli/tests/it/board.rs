@@ -221,6 +221,105 @@ fn only_rows_that_are_known_to_be_in_use_are_proposed() {
 }
 
 #[test]
+fn a_doubtful_status_is_never_taken_for_in_use() {
+    let place = Place::founded();
+    for (sheet, expected) in [
+        (
+            "Name,Status\na,Pilot ended\nb,Deployed: no\nc,In use until 2024\nd,#N/A\ne,Live?\nf,c) Deployed",
+            "f",
+        ),
+        ("Name,Current status\na,Amber\nb,Live", "b"),
+        ("Name,Phase\na,Retired\nb,Planned\nc,Live", "c"),
+        (
+            "Name,Status,Phase\na,Approved,Retired\nb,Approved,Live",
+            "b",
+        ),
+        ("Name,Notes\n#REF!,\na,Planned to grow", "a"),
+    ] {
+        place.file("list.csv", sheet);
+        let found = imported(&place, "list.csv --dry-run --skip-invalid");
+        let proposed = found.split(", ").filter_map(|row| row.strip_prefix("new "));
+        assert_eq!(Vec::from_iter(proposed), [expected], "{sheet}");
+    }
+    place.file("merged.xlsx", include_bytes!("merged.xlsx"));
+    assert_eq!(
+        imported(&place, "merged.xlsx --dry-run"),
+        "new Current, skipped row 4, skipped row 2, skipped row 3"
+    );
+}
+
+#[test]
+fn founders_are_invited_on_an_account_without_a_data_directory() {
+    let place = Place::empty();
+    let invited = place.json("init --name Board --url https://board.example --invite Ada");
+    assert_eq!(invited["founders"][0]["name"], "ada");
+}
+
+#[test]
+fn a_change_of_facts_never_undoes_a_narrowing() {
+    let place = Place::founded();
+    let grant = place.pass("authorize-model scribe");
+    let narrowing = format!("authorize-model scribe --scope environment=test --replaces {grant}");
+    place.file("list.csv", "name,owner\nscribe,Radiology\n");
+    assert_eq!(imported(&place, "list.csv"), "changed scribe");
+    let refused = place
+        .run(&format!("propose {narrowing} --title Narrow --as bea"))
+        .exits(3);
+    assert!(
+        refused.stderr.contains("grant.contested"),
+        "{}",
+        refused.stderr
+    );
+
+    // A signed file is checked against the state of its signing, so it can still arrive in between.
+    let first = place.json("proposal list --status open")["proposals"][0]["proposal_id"].clone();
+    place.ok(&format!("withdraw {} --as ada", first.as_str().unwrap()));
+    place.ok(&format!(
+        "propose {narrowing} --title Narrow --as bea --out narrow.json"
+    ));
+    imported(&place, "list.csv");
+    place.ok("submit narrow.json");
+    let votes = place.json("proposal list --status open");
+    let [facts, open] =
+        [0, 1].map(|index| votes["proposals"][index]["proposal_id"].as_str().unwrap());
+    for member in ["ada", "bea", "dan"] {
+        place.ok(&format!("vote {open} approve --as {member}"));
+    }
+    place
+        .run(&format!("vote {facts} approve --as bea"))
+        .exits(3);
+    place
+        .run("check scribe --context environment=prod")
+        .exits(3);
+}
+
+#[test]
+fn an_import_keeps_a_newer_review_date_and_says_what_stays_in_force() {
+    let place = Place::founded();
+    for date in ["2027-03-31", "2028-03-31"] {
+        place.file("list.csv", format!("name,review date\nscribe,{date}\n"));
+        imported(&place, "list.csv --approve");
+        for member in ["bea", "dan"] {
+            place.ok(&format!("vote urn:model:scribe approve --as {member}"));
+        }
+    }
+    place.file("list.csv", "name,review date\nscribe,2027-03-31\n");
+    assert_eq!(imported(&place, "list.csv"), "");
+    place.propose("authorize-model porter");
+    place.file(
+        "list.csv",
+        "name,status\nscribe,Phased out\nporter,Retired\n",
+    );
+    assert_eq!(
+        place.json("inventory import list.csv --as ada")["skipped"],
+        json!([
+            "row 2: its status is “Phased out”, but it stays approved",
+            "row 3: its status is “Retired”, but the vote to approve it is still open"
+        ])
+    );
+}
+
+#[test]
 fn importing_again_proposes_what_changed_or_lapsed() {
     let place = Place::founded();
     for system in ["same", "moved", "gone"] {

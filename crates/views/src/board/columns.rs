@@ -169,7 +169,7 @@ pub struct Register {
     pub header: Vec<String>,
     pub positions: BTreeMap<Field, usize>,
     pub(super) rows: Rows,
-    pub(super) in_use: Vec<String>,
+    in_use: Vec<String>,
     /// The spreadsheet has a system in each column.
     is_turned: bool,
 }
@@ -216,10 +216,16 @@ impl Register {
         let (_, header) = rows.drain(..=index).next_back()?;
         // Concatenated files repeat their header.
         rows.retain(|(_, cells)| *cells != header);
+        let mut positions = mapping.positions(&header);
+        if !mapping.columns.contains_key(&Field::Status) && !positions.contains_key(&Field::Status)
+        {
+            let column = likely_status(&header, &rows, &positions);
+            positions.extend(column.map(|column| (Field::Status, column)));
+        }
         Some(Self {
             sheet,
             other_sheets: Vec::new(),
-            positions: mapping.positions(&header),
+            positions,
             header,
             rows,
             in_use: mapping.in_use.clone(),
@@ -259,6 +265,24 @@ impl Register {
         cell.map_or("", String::as_str)
     }
 
+    /// A row's stage, and what its status says. A cell that no field reads still counts if it says "retired".
+    pub(super) fn stage<'a>(&self, cells: &'a [String]) -> (Stage, &'a str) {
+        let status = self.cell(cells, Field::Status);
+        let stage = Stage::of(status, &self.in_use);
+        let mut unread = cells
+            .iter()
+            .enumerate()
+            .filter(|(column, _)| !self.positions.values().any(|read| read == column));
+        let says_retired = |cell: &str| {
+            Stage::named(cell) == Some(Stage::Retired)
+                && Stage::of(cell, &self.in_use) != Stage::InUse
+        };
+        match unread.find(|(_, cell)| stage == Stage::InUse && says_retired(cell)) {
+            Some((_, cell)) => (Stage::Unknown, cell),
+            None => (stage, status),
+        }
+    }
+
     /// Where the user finds a system in their spreadsheet: "row 12" or "column AB".
     pub(super) fn place(&self, mut number: u64) -> String {
         if !self.is_turned {
@@ -271,6 +295,26 @@ impl Register {
         }
         format!("column {letters}")
     }
+}
+
+/// Without a usual heading: the unread column that names the most stages, or else one with "status" in its heading.
+fn likely_status(header: &[String], rows: &Rows, read: &BTreeMap<Field, usize>) -> Option<usize> {
+    let unread = header
+        .iter()
+        .enumerate()
+        .filter(|(column, _)| !read.values().any(|read| read == column));
+    let fits = unread.map(|(column, heading)| {
+        let cells = rows.iter().filter_map(|(_, cells)| cells.get(column));
+        let stages = cells.filter_map(|cell| Stage::named(cell));
+        let out_of_use = stages.filter(|stage| *stage != Stage::InUse).count();
+        (
+            out_of_use,
+            plain(heading).contains("status"),
+            Reverse(column),
+        )
+    });
+    let (out_of_use, is_called_status, Reverse(column)) = fits.max()?;
+    (out_of_use > 0 || is_called_status).then_some(column)
 }
 
 /// Rows as columns. Only short sheets are candidates, since each of their rows would be a field.
@@ -303,34 +347,50 @@ pub(super) enum Stage {
 }
 
 impl Stage {
-    /// Only values that are known to mean "in use" lead to an approval.
+    const RETIRED: &str = "retired|decommissioned|discontinued|inactive|not in use|no longer|no longer in use|\
+        out of use|archived|cancelled|canceled|buiten gebruik|außer betrieb";
+    const PLANNED: &str = "planned|planning|pre deployment|in development|development|under development|initiated|\
+        acquisition|implementation and assessment|proposed|idea|in ontwikkeling|geplant|in entwicklung";
+    const IN_USE: &str = "in use|active|deployed|live|production|in production|operational|in operation|\
+        operation and maintenance|running|pilot|approved|pending|in gebruik|in betrieb";
+
+    /// Only values that are known to mean "in use" lead to an approval. "Pilot ended" starts well and is unknown.
     pub(super) fn of(status: &str, in_use: &[String]) -> Self {
-        const RETIRED: &str = "retired|decommissioned|discontinued|inactive|not in use|no longer|out of use|archived|\
-            cancelled|canceled|buiten gebruik|außer betrieb";
-        const PLANNED: &str = "planned|planning|pre deployment|in development|development|under development|initiated|\
-            acquisition|implementation and assessment|proposed|idea|in ontwikkeling|geplant|in entwicklung";
-        const IN_USE: &str = "in use|active|deployed|live|production|in production|operational|in operation|\
-            operation and maintenance|running|pilot|approved|pending|in gebruik|in betrieb";
         if status.is_empty() || in_use.iter().any(|value| plain(value) == plain(status)) {
             return Self::InUse;
         }
-        let status = status.to_lowercase();
-        let words = status.split(|letter: char| !letter.is_alphanumeric());
-        // Skips a list marker such as "a)".
-        let words = Vec::from_iter(words.filter(|word| word.len() > 1));
-        let text = words.join(" ") + " ";
-        let starts_with = |phrases: &str| {
-            phrases
-                .split('|')
-                .any(|phrase| text.starts_with(&format!("{phrase} ")))
-        };
-        // "Deployed, but retired in May" starts well and is not in use.
-        let is_qualified = RETIRED.split('|').any(|phrase| text.contains(phrase));
-        match () {
-            () if starts_with(RETIRED) => Self::Retired,
-            () if starts_with(PLANNED) => Self::Planned,
-            () if starts_with(IN_USE) && !is_qualified => Self::InUse,
+        let text = words(status);
+        let is_start = |phrase: &str| text.starts_with(&format!("{phrase} "));
+        Self::named(status).unwrap_or_else(|| match () {
+            () if Self::RETIRED.split('|').any(is_start) => Self::Retired,
+            () if Self::PLANNED.split('|').any(is_start) => Self::Planned,
             () => Self::Unknown,
-        }
+        })
     }
+
+    /// The stage whose name is all that a cell says.
+    fn named(cell: &str) -> Option<Self> {
+        // A form's lettered option explains itself after a dash: "c) Deployed – The use case is …".
+        let option = cell
+            .split_once(" – ")
+            .filter(|_| cell.get(1..2) == Some(")"));
+        let cell = option.map_or(cell, |(label, _)| label);
+        let text = (cell.len() < 50).then(|| words(cell))?;
+        let known = [
+            (Self::RETIRED, Self::Retired),
+            (Self::PLANNED, Self::Planned),
+            (Self::IN_USE, Self::InUse),
+        ];
+        let is_listed = |phrases: &str| phrases.split('|').any(|phrase| phrase == text);
+        let found = known.into_iter().find(|(phrases, _)| is_listed(phrases));
+        found.map(|(_, stage)| stage)
+    }
+}
+
+/// In lower case, without punctuation or a list marker such as "a)".
+fn words(cell: &str) -> String {
+    let cell = cell.to_lowercase();
+    let words = cell.split(|letter: char| !letter.is_alphanumeric() && letter != '?');
+    let words = words.filter(|word| !word.is_empty());
+    Vec::from_iter(words.skip_while(|word| word.len() == 1)).join(" ")
 }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::columns::{Field, Register, Stage};
 use super::facts::{FactChange, SystemFacts, parameters};
+use super::hazards::Hazard;
 use super::inventory::{short_name, system_kind};
 use super::register::{approved_facts, current_grant, same_again};
 use super::subjects::{slug, subject_for, subject_of};
@@ -23,6 +24,9 @@ use althing::{Action, GrantKind, GrantTerms, NodeId, ProposalStatus, State, Subj
 /// Daily statements that an import leaves unused, so that the member can still act in an incident.
 const RESERVE: u32 = 20;
 const MAX_CELL_CHARS: usize = 2_000;
+const FORMULA_ERRORS: [&str; 9] = [
+    "#SPILL!", "#CALC!", "#N/A", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "#NUM!", "#NULL!",
+];
 
 /// Why a row is proposed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -116,19 +120,18 @@ impl ImportPlan {
             reading: reading(register),
             ..Self::default()
         };
-        let mut rows = Vec::from_iter(register.rows.iter().map(|(number, cells)| {
-            (
-                Stage::of(register.cell(cells, Field::Status), &register.in_use),
-                register.place(*number),
-                cells,
-            )
-        }));
+        let mut rows = Vec::from_iter(
+            register
+                .rows
+                .iter()
+                .map(|(number, cells)| (register.stage(cells), register.place(*number), cells)),
+        );
         // A retired row must not revoke a system that another row lists as in use.
-        rows.sort_by_key(|(stage, ..)| *stage == Stage::Retired);
-        for (stage, place, cells) in rows {
-            let status = shortened(register.cell(cells, Field::Status), 40);
-            let row =
-                Row::read(register, cells, day_first).map(|row| history.identify(register, row));
+        rows.sort_by_key(|((stage, _), ..)| *stage == Stage::Retired);
+        for ((stage, said), place, cells) in rows {
+            let status = shortened(said, 40);
+            let row = Row::read(register, cells, day_first)
+                .map(|row| history.drop_outdated_review(history.identify(register, row)));
             let mut row = match (row, stage) {
                 (Ok(row), Stage::InUse | Stage::Retired) => row,
                 (Err(problem), Stage::InUse) => {
@@ -137,19 +140,21 @@ impl ImportPlan {
                 }
                 (row, _) => {
                     if stage == Stage::Unknown {
-                        plan.unknown_statuses
-                            .insert(register.cell(cells, Field::Status).to_owned());
+                        plan.unknown_statuses.insert(said.to_owned());
                     }
+                    let standing = row.as_ref().map_or("", |row| history.standing(row));
                     if let Ok(row) = row {
                         seen.entry(row.key()).or_insert((place.clone(), None));
                     }
                     plan.skipped
-                        .push(format!("{place}: its status is “{status}”"));
+                        .push(format!("{place}: its status is “{status}”{standing}"));
                     continue;
                 }
             };
             let outcome = match (seen.get(&row.key()), stage) {
-                (Some(_), Stage::Retired) => None,
+                (Some((first, _)), Stage::Retired) => Some(Outcome::Skip(format!(
+                    "its status is “{status}”, but {first} has the same name"
+                ))),
                 (None, Stage::Retired) => history.retire(&row),
                 (Some((first, Some(facts))), _) => {
                     if *facts != row.facts {
@@ -162,8 +167,12 @@ impl ImportPlan {
                 _ => Some(history.update(&row)),
             };
             seen.insert(row.key(), (place.clone(), Some(row.facts.clone())));
-            match outcome.unwrap_or_else(|| Outcome::Skip(format!("its status is “{status}”")))
-            {
+            match outcome.unwrap_or_else(|| {
+                Outcome::Skip(format!(
+                    "its status is “{status}”{}",
+                    history.standing(&row)
+                ))
+            }) {
                 Outcome::Known => plan.known += 1,
                 Outcome::Skip(reason) => plan.skipped.push(format!("{place}: {reason}")),
                 Outcome::Propose(..)
@@ -283,7 +292,10 @@ impl Row {
         cells: &[String],
         day_first: Option<bool>,
     ) -> Result<Self, String> {
-        let cell = |field| shortened(&one_line(register.cell(cells, field)), MAX_CELL_CHARS);
+        let cell = |field| match register.cell(cells, field) {
+            failed if FORMULA_ERRORS.contains(&failed) => String::new(),
+            text => shortened(&one_line(text), MAX_CELL_CHARS),
+        };
         let facts = SystemFacts {
             name: cell(Field::Name),
             owner: cell(Field::Owner),
@@ -399,6 +411,35 @@ impl<'a> History<'a> {
         row
     }
 
+    /// What a row that is left out does not change.
+    fn standing(&self, row: &Row) -> &'static str {
+        let mut open = self
+            .state
+            .proposals
+            .open()
+            .filter_map(|vote| vote.content.action.grants());
+        if current_grant(self.state, row.kind, &row.subject, self.now).is_some() {
+            ", but it stays approved"
+        } else if open.any(|(_, terms)| terms.subject == row.subject) {
+            ", but the vote to approve it is still open"
+        } else {
+            ""
+        }
+    }
+
+    /// A spreadsheet that has not followed a review still has the date that the review replaced.
+    fn drop_outdated_review(&self, mut row: Row) -> Row {
+        let grants = self.state.grants.of(row.kind, &row.subject).iter();
+        let dates = grants
+            .filter_map(|id| self.state.proposals.get(*id))
+            .map(|vote| SystemFacts::of(&vote.content.parameters).review_date);
+        let dates = Vec::from_iter(dates.filter(|date| !date.is_empty()));
+        if dates.contains(&row.facts.review_date) && dates.last() > Some(&row.facts.review_date) {
+            row.facts.review_date.clear();
+        }
+        row
+    }
+
     fn retire(&self, row: &Row) -> Option<Outcome> {
         current_grant(self.state, row.kind, &row.subject, self.now)?;
         let latest = self.latest.get(&row.subject)?;
@@ -430,7 +471,9 @@ impl<'a> History<'a> {
         };
         let proposed = SystemFacts::of(&latest.content.parameters);
         if latest.ended.is_none() {
-            return match proposed.replaced_by(&row.facts).first() {
+            let mut expected = approved_facts(self.state, row.kind, &row.subject, None);
+            expected.update(proposed);
+            return match expected.replaced_by(&row.facts).first() {
                 Some(change) => Outcome::Skip(format!(
                     "it changed while its vote is open ({change}); import it again afterwards"
                 )),
@@ -447,7 +490,15 @@ impl<'a> History<'a> {
                 _ if is_voted_down(latest) && proposed == row.facts => {
                     Outcome::Skip("the group rejected this change".to_owned())
                 }
-                changes => Outcome::Propose(Change::Facts, same_again(id, grant), changes),
+                changes => {
+                    let action = same_again(id, grant);
+                    match Hazard::check_draft(self.state, &action, &parameters(&row.facts, &[])) {
+                        Ok(()) => Outcome::Propose(Change::Facts, action, changes),
+                        Err(hazard) => {
+                            Outcome::Skip(format!("{hazard}; import it again afterwards"))
+                        }
+                    }
+                }
             };
         }
         let action = &latest.content.action;

@@ -3,7 +3,7 @@
 pub mod card;
 pub mod columns;
 pub mod facts;
-pub mod hosting;
+pub mod hazards;
 pub mod import;
 pub mod inventory;
 pub mod names;

@@ -7,7 +7,7 @@ use super::signing::{ServerSigner, Signing};
 use super::{decision, inputs, parts};
 use crate::SettledState;
 use crate::board::facts::SystemFacts;
-use crate::board::hosting::HostNeeded;
+use crate::board::hazards::Hazard;
 use crate::board::names::Names;
 use crate::board::register::approved_facts;
 use crate::board::{progress, words};
@@ -93,8 +93,8 @@ impl CheckedDraft {
             }
         }
         found?;
-        HostNeeded::check_action(state, &draft.action)
-            .map_err(|refusal| format!("{refusal}: {}.", HostNeeded::HINT))?;
+        Hazard::check_draft(state, &draft.action, &draft.parameters)
+            .map_err(|refusal| format!("{refusal}: {}.", refusal.hint))?;
         let mut signing = Signing::new(state, signer);
         signing.propose(&draft);
         let mut preview = state.preview(&draft.action);

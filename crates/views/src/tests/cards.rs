@@ -4,11 +4,11 @@ use althing::rules::statements::{Ballot, Proposal};
 use althing::testing::{TestGroup, actions};
 use althing::values::time::Seconds;
 use althing::{Action, Command, Decision, GrantTerms, Policy, ProposalId, ProposalStatus};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::{approve, settled};
 use crate::board::card::Card;
-use crate::board::hosting::HostNeeded;
+use crate::board::hazards::Hazard;
 use crate::board::names::{Names, PersonName};
 use crate::board::progress::can_be_proposed_again;
 use crate::board::today::Today;
@@ -244,15 +244,12 @@ fn an_admission_that_others_have_outgrown_says_so_and_passes_when_proposed_again
 #[test]
 fn the_host_can_not_be_voted_off_while_nobody_could_replace_it() {
     let mut group = TestGroup::of(&[1, 1, 1]);
-    assert!(HostNeeded::check_action(&group.state, &group.remove(1)).is_ok());
-    assert!(HostNeeded::check_action(&group.state, &group.remove(0)).is_err());
+    assert!(Hazard::check_draft(&group.state, &group.remove(1), &Map::new()).is_ok());
+    assert!(Hazard::check_draft(&group.state, &group.remove(0), &Map::new()).is_err());
     // An earlier release may have opened the vote.
     let open = group.propose(1, group.remove(0));
     for (decision, is_refused) in [(Decision::Approve, true), (Decision::Reject, false)] {
         let ballot = Command::Vote(group.ballot(2, open, decision));
-        assert_eq!(
-            HostNeeded::check(&group.state, &ballot).is_err(),
-            is_refused
-        );
+        assert_eq!(Hazard::check(&group.state, &ballot).is_err(), is_refused);
     }
 }

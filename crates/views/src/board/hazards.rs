@@ -1,0 +1,150 @@
+//! Proposals that the rules accept, but that would not do what their voters mean.
+//!
+//! These are no voting rules: replay accepts such decisions. Interfaces refuse to pass them on.
+
+use serde_json::{Map, Value};
+
+use super::facts::SystemFacts;
+use super::register::same_again;
+use althing::rules::state::ProposalState;
+use althing::rules::statements::hash_of;
+use althing::{Action, Command, Decision, GrantId, State};
+
+/// Why a proposal, or an approval of it, is not passed on.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct Hazard {
+    pub code: &'static str,
+    message: String,
+    pub hint: &'static str,
+}
+
+impl Hazard {
+    /// # Errors
+    /// If the command opens or approves a hazardous proposal.
+    pub fn check(state: &State, command: &Command) -> Result<(), Self> {
+        match command {
+            Command::Propose(signed)
+                if state.proposals.named(&hash_of(&signed.statement)).is_none() =>
+            {
+                Self::check_draft(
+                    state,
+                    &signed.content().action,
+                    &signed.content().parameters,
+                )
+            }
+            Command::Vote(signed) if signed.content().decision == Decision::Approve => {
+                let proposal = state.proposals.named(&signed.content().proposal);
+                proposal.map_or(Ok(()), |proposal| Self::check_approval(state, proposal))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// # Errors
+    /// If the proposal is open, and it has become hazardous to approve it.
+    pub fn check_approval(state: &State, proposal: &ProposalState) -> Result<(), Self> {
+        if proposal.ended.is_some() {
+            return Ok(());
+        }
+        Self::keep_host(state, &proposal.content.action)?;
+        Self::keep_replaced(
+            state,
+            &proposal.content.action,
+            &proposal.content.parameters,
+        )
+    }
+
+    /// # Errors
+    /// If it is hazardous to propose this now.
+    pub fn check_draft(
+        state: &State,
+        action: &Action,
+        parameters: &Map<String, Value>,
+    ) -> Result<(), Self> {
+        Self::keep_host(state, action)?;
+        Self::keep_replaced(state, action, parameters)?;
+        let Some((_, terms)) = action
+            .grants()
+            .filter(|(_, terms)| !terms.replaces.is_empty())
+        else {
+            return Ok(());
+        };
+        // Both would pass, and the change of facts would keep the old limits in force beside the new ones.
+        let restates = restated(state, action, parameters).is_some();
+        let rival = state.proposals.open().find(|open| {
+            let (action, parameters) = (&open.content.action, &open.content.parameters);
+            action
+                .grants()
+                .is_some_and(|(_, other)| !other.replaces.is_disjoint(&terms.replaces))
+                && (restates || restated(state, action, parameters).is_some())
+        });
+        rival.map_or(Ok(()), |rival| Err(Self {
+            code: "grant.contested",
+            message: format!("vote {} changes the same approval, and both would stay in force", rival.id.short()),
+            hint: "decide or withdraw that vote first, then start again from the current approval; a freeze or revocation need not wait",
+        }))
+    }
+
+    /// A change of facts must not bring back limits that the group has replaced.
+    fn keep_replaced(
+        state: &State,
+        action: &Action,
+        parameters: &Map<String, Value>,
+    ) -> Result<(), Self> {
+        let grant = restated(state, action, parameters).and_then(|id| state.grants.get(id));
+        // A revocation supersedes open votes by itself, and a later proposal undoes it on purpose.
+        let ended = grant.and_then(|grant| grant.ended);
+        ended
+            .filter(|(by, _)| state.grants.get(*by).is_some())
+            .map_or(Ok(()), |(by, _)| {
+                Err(Self {
+                    code: "grant.contested",
+                    message: format!(
+                        "this would bring back an approval that decision {} has replaced",
+                        by.short()
+                    ),
+                    hint: "reject it, and change the facts of the current approval",
+                })
+            })
+    }
+
+    /// The action must not remove the host or its machine key, unless members with servers could elect another.
+    fn keep_host(state: &State, action: &Action) -> Result<(), Self> {
+        let host = state.host.node;
+        let Some(member) = state.members.present(host) else {
+            return Ok(());
+        };
+        let ends_hosting = match action {
+            Action::RemoveNode { node } => *node == host,
+            Action::ReplaceKey { keys } => {
+                keys.node == host && keys.machine_key.is_none() && member.machine_key.is_some()
+            }
+            _ => false,
+        };
+        let (mut with_server, mut total) = (0, 0);
+        for (_, other) in state.members.iter().filter(|(node, _)| *node != host) {
+            total += other.weight.get();
+            with_server += other.machine_key.as_ref().map_or(0, |_| other.weight.get());
+        }
+        // The rules themselves refuse to remove the last member.
+        if !ends_hosting || total == 0 || with_server * 2 > total {
+            return Ok(());
+        }
+        Err(Self {
+            code: "host.needed",
+            message: format!(
+                "{} hosts the group's server, which would stop working, and the other members have too few servers to replace it",
+                member.name
+            ),
+            hint: "another member must take over hosting first: under Members in the browser, or with `althing host stand`",
+        })
+    }
+}
+
+/// The grant that a proposal repeats in order to change its facts.
+fn restated(state: &State, action: &Action, parameters: &Map<String, Value>) -> Option<GrantId> {
+    let id = *action.grants()?.1.replaces.first()?;
+    let is_same = same_again(id, state.grants.get(id)?) == *action;
+    (is_same && SystemFacts::of(parameters) != SystemFacts::default()).then_some(id)
+}
