@@ -44,7 +44,7 @@ pub fn calendar(status: &StatusView, state: &State) -> String {
         "PRODID:-//Althing//Althing//EN".to_owned(),
         format!("X-WR-CALNAME:{}", value(state.name.as_str())),
     ];
-    let sections = status.sections();
+    let (sections, names) = (status.sections(), Names::of(state));
     let ends = items(&sections).filter_map(|(section, item)| Some((section, item, item.time?.1)));
     for (section, item, end) in ends.filter(|(.., end)| *end > status.at) {
         lines.extend([
@@ -55,13 +55,16 @@ pub fn calendar(status: &StatusView, state: &State) -> String {
             // A sentence alone would read as if it held.
             format!(
                 "SUMMARY:{}",
-                value(&format!("{}: {}", section.title, item.sentence))
+                value(&format!(
+                    "{}: {}",
+                    section.title,
+                    names.plain(&item.sentence)
+                ))
             ),
             format!("DESCRIPTION:{}", value(&item.lasting_note())),
             "END:VEVENT".to_owned(),
         ]);
     }
-    let names = Names::of(state);
     for review in Review::all(state, status.at, Timestamp::MAX) {
         let name = names.system(review.subject.as_str());
         let state_of_it = if review.is_overdue(status.at) {

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use unicode_normalization::UnicodeNormalization as _;
+use unicode_normalization::char::is_combining_mark;
+
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
 use althing::{GrantKind, Member, NodeId, PublicKey};
@@ -43,7 +46,7 @@ pub fn search_with(
     text: &str,
     links: LinkStyle,
 ) -> Vec<FoundItem> {
-    let text = text.to_lowercase();
+    let text = folded(text);
     let has_all = |found: &str| has_all(found, &text);
     let number = text.trim().parse().ok();
     let number = number.filter(|it| (1..=state.recorded.entries).contains(it));
@@ -99,7 +102,7 @@ pub fn search_with(
 /// The models and agents with all of the words that were used here, whether the group has heard of them or not.
 #[must_use]
 pub fn used(uses: &UseCounts, text: &str, links: LinkStyle) -> Vec<FoundItem> {
-    let text = text.to_lowercase();
+    let text = folded(text);
     let names = uses.names.keys().filter(|it| has_all(&it.name, &text));
     let found = names.map(|it| {
         found(
@@ -111,10 +114,16 @@ pub fn used(uses: &UseCounts, text: &str, links: LinkStyle) -> Vec<FoundItem> {
     found.take(MOST).collect()
 }
 
-/// Returns whether a text has all words of another, which is in lower case.
+/// Returns whether a text has all words of another, which is [folded].
 fn has_all(text: &str, words: &str) -> bool {
-    let text = text.to_lowercase();
+    let text = folded(text);
     !words.trim().is_empty() && words.split_whitespace().all(|word| text.contains(word))
+}
+
+/// In lower case and without accents, which not every keyboard has.
+fn folded(text: &str) -> String {
+    let letters = text.nfd().filter(|letter| !is_combining_mark(*letter));
+    String::from_iter(letters).to_lowercase()
 }
 
 /// An entry that was found.

@@ -8,6 +8,7 @@ use crate::group::find_evidence;
 use crate::history::{HistoryCursor, HistoryQuery};
 use crate::parameters::{Parameters, bad};
 use althing::{Digest, ProposalStatus};
+use althing_views::board::names::Names;
 use althing_views::board::today::Today;
 use althing_views::board::words;
 use althing_views::evidence::EvidenceView;
@@ -18,6 +19,9 @@ use althing_views::pages::verify::{LineSource, VerifyPage};
 use althing_views::pages::{self, LinkStyle, NavItem, links};
 use althing_views::proposals::ProposalSummary;
 use althing_views::search;
+use althing_views::summary::{EventSummary, SummaryPart};
+use althing_views::text::escaped;
+use althing_views::timeline::TimelineRow;
 
 const LINKS: LinkStyle = LinkStyle::Paths;
 
@@ -48,6 +52,13 @@ pub(super) fn today(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let member = source.member.or(source.signer.map(|signer| signer.node));
     let status = source.asker.status(&source.state, member, None);
     let twin = links::query("/v1/status", member.map(|it| ("node", it.to_string())));
+    let today = Today {
+        state: &source.state,
+        names: &source.names,
+        status: &status,
+        notices: html! { (stop::pending_notices(source, None)) (stop::block_list(source)) },
+        unrecorded: &|proposal| source.unrecorded(proposal),
+    };
     let body = html! {
         @if source.asker.client.person.member.is_some() {
             p.notice.open #old-passkey hidden {
@@ -56,8 +67,7 @@ pub(super) fn today(source: &PageSource<'_>, _: &mut Parameters) -> Content {
             }
         }
         (hosting::notice(source))
-        (stop::block_list(source))
-        (Today { state: &source.state, names: &source.names, status: &status }.page())
+        (today.page())
     };
     Ok(PageContent::of(NavItem::Today, twin, body))
 }
@@ -69,6 +79,11 @@ pub(super) fn timeline(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     let mut part = query.find(source.files, source.view);
     if matches!(query.cursor, HistoryCursor::After(_)) {
         part.rows.reverse();
+    }
+    for row in &mut part.rows {
+        if let TimelineRow::Entry(entry) = row {
+            reword(&mut entry.summary, &source.names);
+        }
     }
     let link = |name: &'static str, seq: u64| {
         let place = (name, seq.to_string());
@@ -91,6 +106,16 @@ pub(super) fn timeline(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     let place = [("after", (first - 1).to_string())];
     let twin = links::query("/v1/log", place.into_iter().chain(query.filter.parts()));
     Ok(PageContent::of(NavItem::Timeline, twin, body))
+}
+
+fn reword(summary: &mut EventSummary, names: &Names<'_>) {
+    for part in &mut summary.0 {
+        match part {
+            SummaryPart::Text(text) => *text = names.plain(text),
+            SummaryPart::Proposal(_, sentence) => *sentence = escaped(&names.plain(sentence)),
+            SummaryPart::Node(node, name) => *name = names.person(*node),
+        }
+    }
 }
 
 pub(super) fn proposals(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {

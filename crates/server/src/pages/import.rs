@@ -11,7 +11,6 @@ use crate::submit::VoteRequest;
 use althing_logs::Workbook;
 use althing_views::board::columns::{Field, Mapping, Register};
 use althing_views::board::import::{ImportPlan, PlannedRow};
-use althing_views::board::inventory::short_name;
 use althing_views::board::words::shortened;
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{NavItem, links, parts};
@@ -162,7 +161,7 @@ fn preview(source: &PageSource<'_>, choice: &Choice, plan: &ImportPlan) -> Marku
         @for row in &plan.today {
             @let facts = &row.facts;
             tr {
-                th scope="row" { (parts::said(&facts.name)) br; small.hash { (shortened(short_name(row.subject.as_str()), 60)) } }
+                th scope="row" { (parts::said(&facts.name)) details.terms { summary { "Identifier" } code.hash { (row.subject) } } }
                 td { (row.change.name()) @for change in &row.changes { br; small { (escaped(&change.to_string())) } } }
                 @for cell in [&facts.owner, &facts.purpose, &facts.risk, &facts.review_date] { td { (escaped(&shortened(cell, 80))) } }
             }

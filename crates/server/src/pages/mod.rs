@@ -39,7 +39,8 @@ use crate::service::{Asker, Service};
 use althing::authorization::Authorizer;
 use althing::ledger::LedgerView;
 use althing::storage::LedgerFiles;
-use althing::{Digest, NodeId};
+use althing::{Digest, NodeId, ProposalId};
+use althing_hosting::internal::StopProgress;
 use althing_views::SettledState;
 use althing_views::board::names::Names;
 use althing_views::pages::signing::ServerSigner;
@@ -73,9 +74,18 @@ struct PageSource<'a> {
     signer: Option<ServerSigner>,
     /// The member that the reader votes as, if the login says so.
     member: Option<NodeId>,
+    /// Freezes and revocations with statements that the ledger does not show.
+    pending_stops: Vec<StopProgress>,
 }
 
 impl PageSource<'_> {
+    /// How far a stop has come, if the ledger's own count of it is out of date.
+    fn unrecorded(&self, proposal: ProposalId) -> Option<String> {
+        let mut stops = self.pending_stops.iter();
+        let stop = stops.find(|stop| stop.proposal == proposal)?;
+        Some(stop::sentence(self, stop))
+    }
+
     fn require_member(&self) -> Result<NodeId, HttpError> {
         self.member
             .map_or_else(|| key_login::member(self.asker), Ok)
@@ -147,6 +157,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             "/review",
             page(voting::review).merge(sign(post(voting::sign_several))),
         )
+        .route("/objections", read(post(voting::objections)))
         .route(
             "/propose",
             page(proposing::page).merge(sign(post(proposing::sign))),
@@ -156,6 +167,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             posted(proposing::page).merge(back("/propose")),
         )
         .route("/stop", page(stop::page).merge(sign(post(stop::sign))))
+        .route("/stop/vote", read(post(stop::current_vote)))
         .route("/stop/block", read(post(stop::block)).merge(back("/stop")))
         .route(
             "/stop/unblock",
@@ -266,6 +278,7 @@ async fn show(
             names: Invitations::new(&service.dir, authorizer.state(), authorizer.now()).names(),
             signer: signer.map(|node| ServerSigner { node, is_reader }),
             member: person.member.or(signer.filter(|_| is_reader)),
+            pending_stops: service.node.report()?.pending_stops,
         };
         let content = make(&source, &mut parameters)?;
         parameters.end()?;

@@ -10,23 +10,27 @@ use tokio::task::block_in_place;
 use super::{Content, PageContent, PageSource, login, wants_html};
 use crate::blocks;
 use crate::error::HttpError;
+use crate::group::Answer;
 use crate::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
 use crate::submit::{self, VoteRequest};
 use althing::ledger::signing::ProposalDraft;
-use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
-use althing::{Action, Decision, NodeId, State, Subject};
-use althing_hosting::internal::open_stop;
+use althing::{Action, Decision, NodeId, ProposalKind, State, Subject};
+use althing_hosting::Node;
+use althing_hosting::internal::{StopProgress, StopState, open_stop};
 use althing_views::SettledState;
 use althing_views::board::card::Card;
 use althing_views::board::inventory::systems;
 use althing_views::board::progress;
 use althing_views::forms::ProposalForm;
 use althing_views::pages::signing::Signing;
-use althing_views::pages::{NavItem, ballot, links, parts};
+use althing_views::pages::{LinkStyle, NavItem, ballot, links, parts};
 use althing_views::proposals::ProposalView;
 use althing_views::text::escaped;
+
+/// Beyond this many systems, searching is quicker than choosing from a list.
+const CHOICES: usize = 100;
 
 pub(super) fn link(path: &str, subject: &Subject) -> String {
     links::query(path, [("subject", subject.as_str())])
@@ -38,16 +42,102 @@ fn draft(state: &State, subject: &Subject) -> Result<ProposalDraft, HttpError> {
         .map_err(|error| bad("subject", error.problem))
 }
 
-/// A second Stop joins the open vote. Two proposals would split the approvals.
-pub(super) fn open_freeze<'a>(
-    state: &'a State,
-    subject: &Subject,
-    voter: Option<NodeId>,
-) -> Option<&'a ProposalState> {
-    state.proposals.open().find(|proposal| {
-        matches!(&proposal.content.action, Action::EmergencyFreeze { target: FreezeTarget::Subject(target), .. } if target == subject)
-            && voter.is_none_or(|voter| proposal.electorate.contains_key(&voter))
+/// "Stopped; not recorded yet", or who still has to approve, for a stop that the ledger does not fully show.
+pub(super) fn sentence(source: &PageSource<'_>, stop: &StopProgress) -> String {
+    let mut stop = stop.clone();
+    for (node, member) in source.state.members.iter() {
+        let name = stop
+            .awaited
+            .iter_mut()
+            .find(|name| *name == member.name.as_str());
+        if let Some(name) = name {
+            *name = source.names.person(node);
+        }
+    }
+    stop.to_string()
+}
+
+/// The pending stops of one subject, or all of them.
+pub(super) fn pending_notices(source: &PageSource<'_>, subject: Option<&Subject>) -> Markup {
+    let stops = source.pending_stops.iter().filter(|stop| {
+        subject.is_none_or(|subject| ["*", subject.as_str()].contains(&stop.subject.as_str()))
+    });
+    html! {
+        @for stop in stops {
+            @let is_freeze = stop.kind == ProposalKind::EmergencyFreeze;
+            @let subject = stop.subject.parse::<Subject>().ok().filter(|_| stop.subject != "*");
+            div.alert.pending {
+                p {
+                    strong {
+                        (if is_freeze { "Freeze of " } else { "Revocation of " })
+                        @if subject.is_some() { (parts::said(&source.names.system(&stop.subject))) } @else { "everything" }
+                    }
+                    ". " (escaped(&sentence(source, stop)))
+                    @if !is_freeze && stop.state == StopState::Collecting { " Members approve it with " code { "althing stop --revoke" } "." }
+                }
+                @if let Some(subject) = subject.filter(|_| is_freeze && stop.state == StopState::Collecting) {
+                    a.button href=(link("/stop", &subject)) { "Review and vote" }
+                }
+            }
+        }
+    }
+}
+
+/// How far the stops of a subject have come, recorded or not.
+pub(super) fn notices(source: &PageSource<'_>, subject: &Subject) -> Result<Markup, HttpError> {
+    let state = &source.state;
+    let open = open_stop(state, &draft(state, subject)?.action, None).filter(|open| {
+        source.unrecorded(open.id).is_none() && !state.grants.is_frozen(subject, state.at)
+    });
+    Ok(html! {
+        (pending_notices(source, Some(subject)))
+        @if let Some(open) = open {
+            p.notice.bad {
+                a href=(LinkStyle::Paths.proposal(open.id)) {
+                    (progress::named_freeze_status(state, open, &|node| source.names.person(node)).unwrap_or_default())
+                }
+            }
+        }
     })
+}
+
+/// The open freeze that a member's Stop approves, and whether an earlier approval of an identical one covers it.
+fn to_join<'a>(
+    node: &Node,
+    state: &'a State,
+    action: &Action,
+    member: Option<NodeId>,
+) -> Option<(&'a ProposalState, bool)> {
+    let twins = member
+        .into_iter()
+        .flat_map(|member| node.unsigned_stops(member));
+    let twins = twins
+        .filter_map(|id| state.proposals.get(id))
+        .filter(|twin| twin.content.action == *action);
+    match twins.max_by_key(|twin| state.tally(twin).approve) {
+        Some(twin) => Some((twin, true)),
+        None => Some((open_stop(state, action, member)?, false)),
+    }
+}
+
+/// [`to_join`] as of now. In an incident, members open the page together, and none of them sees the others' freezes.
+pub(super) async fn current_vote(asker: Asker, mut parameters: Parameters) -> Answer {
+    let (subject, member): (Subject, NodeId) = (
+        parameters.require("subject")?,
+        parameters.require("member")?,
+    );
+    let (authorizer, reader) = (asker.service.authorizer().await?, asker.clone());
+    let found = asker.read(move || {
+        let (node, now) = (&reader.service.node, authorizer.now());
+        let with_pending = node.signing_state(now)?;
+        let state = SettledState::at_hand(&authorizer.view().state, &with_pending, now);
+        let open = to_join(node, &state, &draft(&state, &subject)?.action, Some(member));
+        Ok(json!({
+            "ballot": open.map(|(open, _)| ballot::data(&ProposalView::of(&state, open))),
+            "is_covered": open.is_some_and(|(_, is_covered)| is_covered),
+        }))
+    });
+    Ok(Json(found.await?))
 }
 
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
@@ -63,9 +153,19 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let with_pending = node.signing_state(source.state.at)?;
     let state = &SettledState::at_hand(source.state.recorded, &with_pending, source.state.at);
     let draft = draft(state, &subject)?;
-    let open = open_stop(state, &draft.action, source.member);
-    let mut pending = node.report()?.pending_stops;
-    pending.retain(|stop| stop.subject == subject.as_str());
+    let open = to_join(node, state, &draft.action, source.member).map(|(open, _)| open);
+    let card = open.map(|open| {
+        let card = Card::of(state, &source.names, open).with_status(source.unrecorded(open.id));
+        match source.state.proposals.get(open.id) {
+            Some(_) => card,
+            None => card.linking_to(link("/authorizations", &subject)),
+        }
+    });
+    // The card already says what its own vote is waiting for.
+    let mut news = source.pending_stops.iter().filter(|stop| {
+        stop.state != StopState::Collecting || open.is_none_or(|open| open.id != stop.proposal)
+    });
+    let has_news = news.any(|stop| ["*", subject.as_str()].contains(&stop.subject.as_str()));
     let action = open.map_or(&draft.action, |open| &open.content.action);
     let can_block = source.asker.operator().is_ok() && !is_blocked(source, &subject);
     let mut signing = Signing::new(state, source.signer);
@@ -74,19 +174,19 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         signing.propose(&draft);
     }
     let fields = html! {
-        div data-ballot=[open.map(|open| ballot::data(&ProposalView::of(state, open)))] {
+        div data-stop=(subject) data-ballot=[open.map(|open| ballot::data(&ProposalView::of(state, open)))] {
             input type="hidden" name=(if open.is_some() { "decision" } else { "approve" }) value="approve";
             label.field { "What happened? (optional, stays on the record)" textarea name="rationale" rows="2" maxlength="4000" {} }
         }
     };
     let body = html! {
+        @if has_news { (pending_notices(source, Some(&subject))) }
         div.card.slim.stopping {
-            @match open {
-                Some(open) => { h3.label { "Already proposed" } (Card::of(state, &source.names, open).brief(&html! {})) },
+            @match &card {
+                Some(card) => { h3.label { "Already proposed" } (card.brief(&html! {})) },
                 None => p.lead { strong { (escaped(&source.names.plain(&state.preview(action).sentence))) } },
             }
             @if state.grants.is_frozen(&subject, state.at) { p.notice { "It is frozen already. Another freeze would only extend that." } }
-            @for stop in &pending { p.notice { (escaped(&stop.to_string())) } }
             (block_notice(source, &subject))
             p {
                 @if open.is_some() { "You approve the freeze that is already proposed." } @else { "You propose this freeze and approve it." }
@@ -107,15 +207,20 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
 }
 
 fn chooser(source: &PageSource<'_>) -> Markup {
-    let systems = systems(source.authorizer, None, source.state.at, None);
+    let mut systems = systems(source.authorizer, None, source.state.at, None);
+    systems.retain(|system| system.status.can_be_stopped());
+    let is_searched = systems.len() > CHOICES;
     html! {
-        form.card.slim method="get" action="/stop" {
+        form.card.slim method="get" action=(if is_searched { "/authorizations" } else { "/stop" }) {
             label.field {
                 "Which one?"
-                select name="subject" required {
-                    option value="" { "Choose…" }
-                    @for system in systems.iter().filter(|system| system.status.can_be_stopped()) {
-                        option value=(system.id) { (escaped(&source.names.system(system.id))) }
+                @if is_searched {
+                    input type="search" name="words" required maxlength="200";
+                    small { "Part of its name or owner. Then choose Stop next to it." }
+                } @else {
+                    select name="subject" required {
+                        option value="" { "Choose…" }
+                        @for system in &systems { option value=(system.id) { (escaped(&source.names.system(system.id))) } }
                     }
                 }
             }
@@ -196,7 +301,17 @@ pub(super) async fn sign(
             .ok()
             .map(|operator| blocks::change(&asker.service, &subject, true, &operator, REASON))
     });
-    let path = match submit::stop(&asker, draft, vote.rationale).await {
+    let (node, action) = (&asker.service.node, draft.action.clone());
+    let mut stopped = submit::stop(&asker, draft, vote.rationale.clone()).await;
+    let twin = block_in_place(|| {
+        let state = node.signing_state(authorizer.now()).ok()?;
+        let (open, is_covered) = to_join(node, &state, &action, asker.service.signs_for(&state))?;
+        is_covered.then_some(open.id)
+    });
+    if let Some(twin) = twin {
+        stopped = submit::cast(&asker, &twin.to_string(), vote).await;
+    }
+    let path = match stopped {
         Ok(Json(done)) => Ok(match done["proposals"][0]["proposal_id"].as_str() {
             Some(id) if !done["recorded"].as_array().is_some_and(Vec::is_empty) => {
                 format!("/proposals/{id}")

@@ -12,7 +12,7 @@ use althing::{Grant, GrantId, GrantKind, State, Subject, SubjectName};
 use althing_views::answer::AnswerView;
 use althing_views::board::inventory::{Status, System, short_name, system_kind, systems};
 use althing_views::board::register::current_grant;
-use althing_views::board::{progress, table};
+use althing_views::board::table;
 use althing_views::pages::{self, LinkStyle, NavItem, authorizations, decision, links, parts};
 use althing_views::stops::StopReport;
 use althing_views::text::escaped;
@@ -81,9 +81,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         details.terms { summary { "The name that programs use" } p { code.hash { (subject) } } }
         @if !is_unaddressed { (answer(source, Question::new(kind, &subject, &context))) }
         @if let Some(report) = uses.as_ref().and_then(|uses| StopReport::of(state, uses, &subject)) { p.notice #stopped { "On this server: " (report) "." } }
-        @if let Some(open) = stop::open_freeze(state, &subject, None).filter(|_| status != Status::Frozen) {
-            p.notice.bad { a href=(LINKS.proposal(open.id)) { (progress::named_freeze_status(state, open, &|node| source.names.person(node)).unwrap_or_default()) } }
-        }
+        (stop::notices(source, &subject)?)
         (stop::block_notice(source, &subject))
         (stop::unblock_button(source, &subject))
         p.propose {

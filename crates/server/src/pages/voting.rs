@@ -1,13 +1,17 @@
 //! Voting on one proposal, or on several in one step.
 
-use axum::Form;
+use std::collections::BTreeMap;
+
 use axum::extract::Path;
 use axum::response::Response;
+use axum::{Form, Json};
 use maud::{Markup, html};
+use serde_json::json;
 
 use super::{Content, PageContent, PageSource, login, proposing, stop};
 use crate::error::HttpError;
-use crate::group::find_proposal;
+use crate::group::{Answer, find_proposal};
+use crate::invitations::Invitations;
 use crate::parameters::{Parameters, Posted};
 use crate::service::Asker;
 use crate::signing_log;
@@ -17,7 +21,7 @@ use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, Ballot, Entry, Event, ProposalId, ProposalStatus};
 use althing_views::authorizations::FreezeView;
-use althing_views::board::card::Card;
+use althing_views::board::card::{self, Card};
 use althing_views::board::progress;
 use althing_views::pages::ballot::{self, BallotForm};
 use althing_views::pages::decision::{self, Extras};
@@ -105,11 +109,13 @@ fn notices(source: &PageSource<'_>, proposal: &ProposalState, with_status: bool)
     let (state, action, names) = (&source.state, &proposal.content.action, &source.names);
     let warning =
         progress::warning(state, action, proposal.opened_at).filter(|_| proposal.ended.is_none());
+    let unrecorded = source.unrecorded(proposal.id);
     html! {
+        @if let Some(status) = unrecorded.as_ref().filter(|_| with_status) { p.notice.bad.lead { strong { (escaped(status)) } } }
         @if let Action::EmergencyFreeze { target, .. } = action {
             @if let Some(freeze) = FreezeView::all(state, None).iter().find(|freeze| freeze.target == *target) {
                 p.notice.lead { strong { (escaped(&names.plain(&freeze.sentence))) } }
-            } @else if let Some(status) = progress::named_freeze_status(state, proposal, &|node| names.person(node)).filter(|_| with_status) {
+            } @else if let Some(status) = progress::named_freeze_status(state, proposal, &|node| names.person(node)).filter(|_| with_status && unrecorded.is_none()) {
                 p.notice.bad.lead { strong { (status) } }
             }
             @if let FreezeTarget::Subject(subject) = target { (stop::block_notice(source, subject)) }
@@ -161,10 +167,12 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
     waiting.sort_by_key(|proposal| proposal.deadline);
     let (mut cards, mut bytes, mut has_bulk) = (Vec::new(), 0, false);
     for proposal in waiting.iter().skip(from).take(REVIEWED) {
-        let card = Card::of(state, &source.names, proposal).read_by(Some(member));
+        let card = Card::of(state, &source.names, proposal)
+            .with_status(source.unrecorded(proposal.id))
+            .read_by(Some(member));
         let view = &card.view;
         let markup = html! {
-            article.card data-bulk[card.allows_bulk_approval()] {
+            article.card data-heading=(escaped(&card.heading)) data-bulk[card.allows_bulk_approval()] {
                 (card.brief(&html! {}))
                 (notices(source, proposal, false))
                 (parts::changes(&view.summary.preview))
@@ -203,6 +211,23 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
         NavItem::Proposals,
         body,
     ))
+}
+
+/// The rejections of open proposals that were recorded after an entry, by the proposals' hashes.
+pub(super) async fn objections(asker: Asker, mut parameters: Parameters) -> Answer {
+    let after: u64 = parameters.require("after")?;
+    let (authorizer, dir) = (asker.service.authorizer().await?, asker.service.dir.clone());
+    let found = asker.read(move || {
+        let state = authorizer.state();
+        let names = Invitations::new(&dir, state, authorizer.now()).names();
+        let objections = state.proposals.open().filter_map(|proposal| {
+            let found = card::objections_after(&names, proposal, after);
+            (!found.is_empty()).then_some((proposal.hash, found))
+        });
+        let objections = BTreeMap::from_iter(objections);
+        Ok(json!({"entries": authorizer.view().head.seq, "objections": objections}))
+    });
+    Ok(Json(found.await?))
 }
 
 /// Has the server sign one vote.

@@ -8,6 +8,7 @@ use super::progress::{self, OUTGROWN};
 use super::register::approved_facts;
 use super::words::{self, shortened};
 use crate::SettledState;
+use crate::pages::markdown::markdown;
 use crate::pages::{LinkStyle, decision, parts};
 use crate::proposals::ProposalView;
 use crate::text::{distance, escaped, escaped_lines, plural};
@@ -29,9 +30,22 @@ struct Reason {
     decision: Decision,
     text: String,
     is_late: bool,
+    entry: u64,
 }
 
 impl Reason {
+    fn line(&self) -> String {
+        match self.text.as_str() {
+            "" => format!("{} {}", self.who, self.verb()),
+            text => format!(
+                "{} {}: {}",
+                self.who,
+                self.verb(),
+                shortened(text, 4 * BRIEF_CHARS)
+            ),
+        }
+    }
+
     fn verb(&self) -> &'static str {
         match (self.decision, self.is_late) {
             (Decision::Approve, false) => "approves",
@@ -60,6 +74,7 @@ pub struct Card {
     status: Option<String>,
     reasons: Vec<Reason>,
     now: Timestamp,
+    link: String,
 }
 
 impl Card {
@@ -101,8 +116,20 @@ impl Card {
                 .or_else(|| progress::is_outgrown(state, proposal).then(|| OUTGROWN.to_owned())),
             reasons: reasons(names, proposal),
             now: state.at,
+            link: LinkStyle::Paths.proposal(proposal.id),
             view,
         }
+    }
+
+    /// The card with a status that knows more than the ledger, if there is one.
+    pub fn with_status(mut self, status: Option<String>) -> Self {
+        self.status = status.or(self.status);
+        self
+    }
+
+    /// For a proposal that has no page, because it is not recorded yet.
+    pub fn linking_to(self, link: String) -> Self {
+        Self { link, ..self }
     }
 
     /// The card for one member, who is told if the decision is up to them.
@@ -183,7 +210,7 @@ impl Card {
 
     /// The card in a list of a server. `action` stands beside the tally.
     pub fn brief(&self, action: &Markup) -> Markup {
-        let link = LinkStyle::Paths.proposal(self.view.summary.proposal_id);
+        let link = &self.link;
         let more = self.reasons.len().saturating_sub(BRIEF_REASONS);
         html! {
             (self.head(&html! { a href=(link) { (parts::said(&self.heading)) } }))
@@ -211,6 +238,7 @@ impl Card {
         };
         html! {
             (self.head(&parts::said(&self.heading)))
+            @if !self.view.description.is_empty() { div.case { (markdown(&self.view.description)) } }
             div.standing { (self.tally()) }
             @for (decision, label) in [(Decision::Approve, "For"), (Decision::Reject, "Against"), (Decision::Abstain, "Abstained")] {
                 @let names = voters(decision);
@@ -316,15 +344,7 @@ impl Card {
         lines.extend(
             self.reasons
                 .iter()
-                .map(|reason| match reason.text.as_str() {
-                    "" => format!("- {} {}", reason.who, reason.verb()),
-                    text => format!(
-                        "- {} {}: {}",
-                        reason.who,
-                        reason.verb(),
-                        shortened(text, 4 * BRIEF_CHARS)
-                    ),
-                }),
+                .map(|reason| format!("- {}", reason.line())),
         );
         lines.push(format!("Signed terms: {}", summary.preview.sentence));
         // Indenting keeps a member's line breaks from passing for lines of the card.
@@ -333,6 +353,14 @@ impl Card {
             .map(|line| escaped_lines(line).join("\n    ") + "\n")
             .collect()
     }
+}
+
+/// The rejections that were recorded after an entry, in words.
+pub fn objections_after(names: &Names<'_>, proposal: &ProposalState, entry: u64) -> Vec<String> {
+    let all = reasons(names, proposal).into_iter();
+    let new = all.filter(|reason| reason.decision == Decision::Reject && reason.entry > entry);
+    new.map(|reason| escaped_lines(&reason.line()).join(" "))
+        .collect()
 }
 
 /// Objections first.
@@ -356,6 +384,7 @@ fn reasons(names: &Names<'_>, proposal: &ProposalState) -> Vec<Reason> {
                     decision,
                     text,
                     is_late,
+                    entry: vote.entry,
                 });
             }
         }

@@ -25,6 +25,10 @@ pub struct Today<'a> {
     pub state: &'a SettledState<'a>,
     pub names: &'a Names<'a>,
     pub status: &'a StatusView,
+    /// What only this server knows, such as pending stops.
+    pub notices: Markup,
+    /// How far a stop has come, counting the approvals that the ledger does not show.
+    pub unrecorded: &'a dyn Fn(ProposalId) -> Option<String>,
 }
 
 impl Today<'_> {
@@ -51,11 +55,12 @@ impl Today<'_> {
                 .rev()
                 .map(|vote| vote.proposal.proposal_id),
         );
+        let alerts = self.alerts();
         html! {
-            (self.alerts())
+            (alerts)
             div.columns.today {
                 div {
-                    @if mine.is_empty() && others.is_empty() && tasks.is_empty() { p.card.calm { (NOTHING_WAITS) } }
+                    @if alerts.0.is_empty() && mine.is_empty() && others.is_empty() && tasks.is_empty() { p.card.calm { (NOTHING_WAITS) } }
                     (self.cards(StatusSection::YOURS, &mine, "/review"))
                     (list("Somebody has to act", &tasks, waiting, "/authorizations?sort=review"))
                     (self.cards(if mine.is_empty() { "Open votes" } else { "Other open votes" }, &others, "/proposals?status=open"))
@@ -76,7 +81,11 @@ impl Today<'_> {
 
     fn card(&self, id: ProposalId) -> Option<Card> {
         let proposal = self.state.proposals.get(id)?;
-        Some(Card::of(self.state, self.names, proposal).read_by(self.reader()))
+        let card = Card::of(self.state, self.names, proposal);
+        Some(
+            card.with_status((self.unrecorded)(id))
+                .read_by(self.reader()),
+        )
     }
 
     fn reader(&self) -> Option<NodeId> {
@@ -85,6 +94,7 @@ impl Today<'_> {
 
     fn alerts(&self) -> Markup {
         html! {
+            (self.notices)
             @for freeze in &self.status.freezes {
                 div.alert {
                     p {
@@ -210,7 +220,7 @@ impl Today<'_> {
                 }
                 p.spread { span.soft { "Follow them" } span { a href="/calendar.ics" { "Calendar" } " · " a href="/feed.atom" { "Feed" } } }
             }
-            p { small { a href="/verify" { "Verify all " (self.state.recorded.entries) " entries in this browser" } } }
+            p { small { a href="/verify" { "Verify the ledger in this browser" } } }
         }
     }
 }

@@ -9,7 +9,7 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use crate::text::{escaped, escaped_lines};
 
 /// Text as markup.
-pub(super) fn markdown(text: &str) -> Markup {
+pub(crate) fn markdown(text: &str) -> Markup {
     let (mut out, mut targets) = (String::new(), Vec::new());
     let mut cell = "td";
     for event in Parser::new_ext(text, Options::ENABLE_TABLES) {

@@ -21,7 +21,7 @@ mod frame;
 mod inputs;
 pub mod links;
 pub mod lists;
-mod markdown;
+pub(crate) mod markdown;
 pub mod nodes;
 #[doc(hidden)]
 pub mod parts;

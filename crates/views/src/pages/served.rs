@@ -91,7 +91,7 @@ pub fn served_to(reader: &Reader, shell: &PageShell<'_>, body: &Markup) -> Strin
                         (body)
                     }
                 }
-                footer { p { @if let Some(ledger) = &shell.ledger { (ledger.entries) " entries, as of " (parts::utc(ledger.at)) ". " }
+                footer { p { @if let Some(ledger) = &shell.ledger { (ledger.entries) (if ledger.entries == 1 { " entry" } else { " entries" }) ", as of " (parts::utc(ledger.at)) ". " }
                         "Served by althing " (env!("CARGO_PKG_VERSION")) ". Times without a zone are UTC. "
                     a href="/feed.atom" { "Feed" } ", " a href="/calendar.ics" { "calendar" } "." }
                     details {

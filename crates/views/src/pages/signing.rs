@@ -32,6 +32,9 @@ pub struct Signing {
     proposals: Vec<Value>,
     /// A subject to block on this server as well.
     pub block: Option<Subject>,
+    /// The entries that the page knows.
+    #[serde(skip)]
+    entries: u64,
     #[serde(skip)]
     server: Option<(ServerSigner, String)>,
 }
@@ -47,6 +50,7 @@ impl Signing {
                 .collect(),
             proposals: Vec::new(),
             block: None,
+            entries: state.recorded.entries,
             server: signer.map(|signer| (signer, state.members.name_of(signer.node))),
         }
     }
@@ -69,13 +73,14 @@ impl Signing {
     /// where a login leads back to.
     pub fn form(&self, path: &str, fields: &Markup, verb: &str) -> Markup {
         html! {
-            div.signing {
+            div.signing data-entries=(self.entries) {
                 @if let Some((ServerSigner { is_reader: true, .. }, name)) = &self.server {
                     form method="post" action=(path.split('#').next().unwrap_or(path)) {
                         (fields)
                         p { button type="submit" { "Sign and " (verb) } }
                         p { small { "This server signs for " (parts::said(name)) ", and records that you asked it to." } }
                     }
+                    div role="alert" {}
                 } @else {
                     (self.in_browser(fields, verb))
                     @if let Some((_, name)) = &self.server {

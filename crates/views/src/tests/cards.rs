@@ -52,6 +52,8 @@ fn today(group: &TestGroup) -> String {
         state: &state,
         names: &names,
         status: &status,
+        notices: maud::html! {},
+        unrecorded: &|_| None,
     }
     .page()
     .into_string()

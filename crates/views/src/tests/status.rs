@@ -10,6 +10,7 @@ use althing::values::time::Seconds;
 use althing::{Action, GrantKind, GrantTerms};
 
 use super::{approve, contradict, propose_as, settled};
+use crate::board::names::Names;
 use crate::feeds::{atom, calendar};
 use crate::nodes::NodeList;
 use crate::pages::{LinkStyle, today};
@@ -329,7 +330,10 @@ fn every_front_says_the_same_of_the_same_things() {
         );
         assert!(feed.contains(&item.lasting_note()), "{sentence}");
         let ends = item.time.is_some_and(|(_, at)| at > status.at);
-        let value = sentence.replace(',', "\\,").replace(';', "\\;");
+        let value = Names::of(&group.state)
+            .plain(sentence)
+            .replace(',', "\\,")
+            .replace(';', "\\;");
         let summary = format!("SUMMARY:{title}: {value}\r\n");
         assert_eq!(unfolded.contains(&summary), ends, "{sentence}");
     }

@@ -1,5 +1,5 @@
 // Signs proposals and votes: docs/specification, SIGN-1, SIGN-2 and SIGN-5.
-/* global home, noble, votingKeys, passkeys, utf8, toHex, canonical, notice, postJson, whileBusy, inputIn, codeOf, timestamp */
+/* global home, noble, votingKeys, passkeys, utf8, toHex, canonical, notice, postJson, whileBusy, inputIn, codeOf, timestamp, refuseUnseenObjections */
 
 (() => {
   const form = document.getElementById("signing");
@@ -27,20 +27,39 @@
     return timestamp(at);
   }
 
+  /** @typedef {{proposal: string, voters: Record<string, number>, decision: string, rationale: string}} Ballot */
+
+  /** @returns {Ballot[]} */
   const chosenBallots = () => [...form.querySelectorAll("[data-ballot]")].flatMap((part) => {
     const decision = inputIn(part, "[name^=decision]:is(:checked, [type=hidden])")?.value;
-    /** @type {{proposal: string, voters: Record<string, number>}} */
-    const { proposal, voters } = JSON.parse(part.getAttribute("data-ballot") ?? "");
-    return decision ? [{ proposal, voters, decision, rationale: inputIn(part, "[name^=rationale]")?.value ?? "" }] : [];
+    const rationale = inputIn(part, "[name^=rationale]")?.value ?? "";
+    return decision ? [{ ...JSON.parse(part.getAttribute("data-ballot") ?? ""), decision, rationale }] : [];
   });
+
+  /**
+   * On the Stop page, the approval of a freeze that is open by now, so that approvals don't split.
+   * @param {VotingKey} key
+   * @returns {Promise<{ballot: Ballot, isCovered: boolean} | undefined>}
+   */
+  async function openFreeze(key) {
+    const [subject, member] = [form?.querySelector("[data-stop]")?.getAttribute("data-stop"), members[key.fingerprint]];
+    if (!subject || !member) return undefined;
+    const open = await postJson(`/stop/vote?${new URLSearchParams({ subject, member })}`, "{}");
+    const rationale = inputIn(document, "[name=rationale]")?.value;
+    return open.ballot ? { ballot: { ...JSON.parse(open.ballot), decision: "approve", rationale }, isCovered: open.is_covered } : undefined;
+  }
 
   // Fixed at the first attempt, so that a retry sends the same proposals and opens none twice.
   let createdAt = "";
 
-  /** @param {VotingKey} key */
-  const signAll = async (key) => {
+  /**
+   * @param {VotingKey} key
+   * @param {object[]} drafts
+   * @param {Ballot[]} ballots
+   */
+  const signAll = async (key, drafts, ballots) => {
     const member = members[key.fingerprint];
-    if (!member) throw new Error("This key belongs to no current member. Its admission may still be open, or the group has replaced it.");
+    if (!member) throw new Error("This key belongs to no current member. Its admission may still be open, or the group has replaced it. If you have several passkeys, choose the newest.");
     /** @type {(domain: string, statement: object) => Promise<object>} */
     const signed = async (domain, statement) => ({ signature: await key.sign(domain, canonical(statement)), statement });
     /** @type {(proposal: string, decision: string, rationale: string, last: number) => Promise<object>} */
@@ -51,23 +70,42 @@
     const commands = [];
     const fields = new FormData(form);
     createdAt ||= timestamp(clock());
-    for (const draft of proposals) {
+    for (const draft of drafts) {
       const proposal = { ...draft, created_at: createdAt, proposer: member };
       commands.push({ propose: await signed("proposal", proposal) });
       const hash = toHex(noble.sha256(utf8(canonical(proposal))));
       if (fields.has("approve")) commands.push(await vote(hash, "approve", String(fields.get("rationale") ?? ""), 0));
     }
-    for (const { proposal, voters, decision, rationale } of chosenBallots()) {
+    for (const { proposal, voters, decision, rationale } of ballots) {
       if (!(member in voters)) throw new Error("This vote opened before you joined, so you can't take part in it. Your key is fine.");
       commands.push(await vote(proposal, decision, rationale, voters[member]));
     }
-    return commands;
+    const bodies = [];
+    while (commands.length) bodies.push(canonical(commands.splice(0, PER_REQUEST)));
+    return bodies;
   };
 
-  /** @param {string[]} bodies */
+  /**
+   * Returns the server's answers, with `undefined` for what it keeps until the host is back.
+   * @param {string[]} bodies
+   */
   async function submit(bodies) {
     const answers = [];
-    for (const body of bodies) answers.push(await postJson("/v1/statements", body));
+    for (const body of bodies) {
+      answers.push(await postJson("/v1/statements", body).catch((error) => {
+        if (codeOf(error) !== "host.kept") throw error;
+      }));
+    }
+    return answers;
+  }
+
+  /** @param {Awaited<ReturnType<typeof submit>>} answers */
+  function showResult(answers) {
+    if (answers.includes(undefined)) {
+      sessionStorage.setItem("kept", "The host can't record it now, so this server keeps what you signed and sends it on. You need not sign again.");
+      // The Stop page and Today say how far a stop has come.
+      return location.pathname.endsWith("/stop") ? location.reload() : location.assign(`${home}/`);
+    }
     const ids = [...new Set(answers.flatMap((answer) => answer.proposals).map((proposal) => proposal.proposal_id))];
     const operation = answers[0].recorded[0]?.operation;
     const what = { vote_cast: "your vote.", proposal_created: "your proposal." }[String(operation)] ?? "what you signed.";
@@ -92,21 +130,27 @@
       });
       const file = inputIn(form, "#signing-key")?.files?.[0];
       await votingKeys.use(file ? votingKeys.fromFile(file) : passkeys.open(), async (key) => {
-        const [commands, bodies] = [await signAll(key), /** @type {string[]} */ ([])];
-        while (commands.length) bodies.push(canonical(commands.splice(0, PER_REQUEST)));
-        await blocking;
-        await submit(bodies).catch(async (error) => {
+        /** @type {<T>(request: () => Promise<T>) => Promise<T>} */
+        const loggedIn = (request) => request().catch(async (error) => {
           // The login may have expired while the member was writing. The key that signed also logs in.
           if (!codeOf(error).startsWith("access.")) throw error;
           await votingKeys.logIn(key);
-          await submit(bodies);
+          return request();
         });
+        await loggedIn(() => refuseUnseenObjections(panel));
+        const open = await loggedIn(() => openFreeze(key));
+        const bodies = await (open ? signAll(key, [], [open.ballot]) : signAll(key, proposals, chosenBallots()));
+        await blocking;
+        const answers = await loggedIn(() => submit(bodies));
+        // A colleague may have proposed the same freeze in the same moment.
+        const twin = await openFreeze(key).catch(() => undefined);
+        showResult(twin?.isCovered ? await submit(await signAll(key, [], [twin.ballot])) : answers);
       });
     });
   });
 
   document.getElementById("signed")?.addEventListener("submit", (event) => {
     event.preventDefault();
-    whileBusy(panel, async () => submit([await inputIn(document, "#signed-file")?.files?.[0].text() ?? ""]));
+    whileBusy(panel, async () => showResult(await submit([await inputIn(document, "#signed-file")?.files?.[0].text() ?? ""])));
   });
 })();
