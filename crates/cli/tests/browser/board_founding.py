@@ -4,6 +4,7 @@ import json
 import re
 from base64 import b64encode
 from datetime import date, timedelta
+from urllib.parse import urlencode
 from urllib.request import urlopen
 
 from board_site import download, free_port, is_listening, says, sign, wait_until
@@ -85,10 +86,16 @@ def annual_review(site, people):
     sign(asa)
     first = asa.url
 
+    ben.goto(site.url + "/review")
+    ben.check("[value=approve]")
     emil.goto(first)
     emil.check("[value=reject]")
     emil.fill("[name=rationale]", "Untested on infants.")
     sign(emil)
+    ben.click("button:has-text('Sign and')")
+    says(ben, "Nothing was signed. A colleague has rejected Früherkennung", "#signing-result")
+    says(ben, "Emil Berg rejects: Untested on infants.", "[data-ballot]")
+    check(not ben.is_checked("[value=approve]"), "an objection that is newer than the page clears the approval")
     for page in ben, chen:
         approve(page, first, "Same results here.")
     for path, picture in ("/", "today-objection"), ("/review", "review-objection"):
@@ -113,11 +120,22 @@ def annual_review(site, people):
         approve(page, ben.url)
     _, after = site.run("authorization", "list")["authorizations"]
     check(before["expires_at"] == after["expires_at"], "a review does not extend the grant")
-    ben.goto(site.url + "/search?q=intensive")
+    ben.goto(site.url + "/search?q=intensive+fruherkennung")
     says(ben, "Früherkennung Sepsis (Kinder)")
     ben.goto(site.url + "/")
     check("due for review" not in ben.inner_text("main"), "the review is done")
     return after["subject"]
+
+
+def stop_together(site, people, subject):
+    """Both open the page before either has signed."""
+    first, second, *_ = people
+    for page in first, second:
+        page.goto(f"{site.url}/stop?{urlencode({'subject': subject})}")
+    for page in first, second:
+        sign(page)
+    says(second, "is frozen until")
+    check(first.url == second.url, "the approvals are on one freeze")
 
 
 def lose_the_host(site, inner, people, subject):
@@ -172,6 +190,35 @@ def five_found_a_board(site):
     inner, people = found(site)
     subject = annual_review(site, people)
     lose_the_host(site, inner, people, subject)
+    stop_together(site, people[1:], subject)
+
+
+def propose_an_admission_again(site):
+    """Two founders admit two people, after which they can't pass the third admission alone."""
+    for name in "chair", "clerk":
+        site.run("key", "new", name)
+    site.run("init", "--name", "Ethics board", "--founder", "chair", "--founder", "clerk")
+    site.serve_behind_nginx()
+    votes = []
+    for name in FOUNDERS[:3]:
+        invitee = site.person(site.run("invite", name, "--url", site.url)["link"])
+        invitee.click("#join-passkey")
+        votes.append(site.run("invite", name, "--confirm", invitee.inner_text(".fingerprint"), "--as", "chair"))
+    for vote in votes[:2]:
+        site.run("vote", vote["proposal_id"], "approve", "--as", "clerk")
+
+    asa = site.pages[0]
+    says(asa, "Åsa Lind", ".reader")
+    asa.goto(site.url + "/")
+    says(asa, "It can no longer pass", "article:has-text('Chen Wei'):has-text('Propose again')")
+    site.inspect(asa, "today-again")
+    asa.click("text=Propose again")
+    site.inspect(asa, "propose-again")
+    sign(asa)
+    site.approve(asa, "chair", "clerk")
+    says(invitee, "Chen Wei", ".reader")
+    asa.goto(site.url + "/")
+    check("Propose again" not in asa.inner_text("main"), "the admission is done")
 
 
 def a_lone_founder_must_save_the_key(site):

@@ -9,10 +9,13 @@ import json
 import subprocess
 import sys
 import tempfile
+from functools import partial
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
-from board_founding import a_lone_founder_must_save_the_key, five_found_a_board
+from board_founding import a_lone_founder_must_save_the_key, five_found_a_board, propose_an_admission_again
+from board_outage import stop_without_the_host
+from board_register import a_thousand_systems, import_a_workbook
 from board_site import Site, download, says, sign, wait_until
 from common import Browser, check, verified
 from playwright.sync_api import expect
@@ -249,6 +252,7 @@ def report_to_an_auditor(site, member):
     says(auditor, "1.0 s37", "[aria-label^=Revocations] tr:has-text('Triage assistant')")
     says(auditor, "For: medicine, Ethics", ".cards")
     says(auditor, "Cited file: ", ".cards")
+    says(auditor, "retrained for children", ".cards")
     says(auditor, "without any grant", "[aria-label=Use] tr:has-text('meeting-notes')")
     entries = auditor.inner_text("dt:text('Entries') + dd")
     says(auditor, site.run("replay", "--at", entries)["head"])
@@ -292,12 +296,18 @@ def company_login(site, tools):
     says(chair, "blocked here")
     site.inspect(chair, "company-login")
     upload(site, chair, ["Menu planner;Kitchen;Plans meals;low;;"])
+    chair.uncheck("[name=approve]")
     sign(chair)
     says(chair, "Menu planner")
     chair.goto(site.url + "/review")
     chair.click("#approve-all")
+    site.run("vote", "urn:model:menu-planner", "reject", "--rationale", "Ignores allergies.", "--as", "nursing")
+    wait_until(lambda: "Ignores allergies" in chair.request.get(chair.url).text(), "the server has the objection")
+    chair.click("button:has-text('Sign and')")
+    says(chair, "nursing rejects: Ignores allergies.", "article:has-text('Menu planner')")
     sign(chair)
     chair.goto(site.url + "/review")
+    says(chair, "Menu planner")
     check(not chair.is_visible("[data-bulk]"), "only what needs reading is left")
 
     says(log_in("intern"), "intern@clinic.example does not have the read permission")
@@ -348,34 +358,40 @@ def notify_a_chat(site):
     check("retry_seconds=3" in log.read_text() and "s3cret" not in log.read_text(), log.read_text())
 
 
+def work_in_the_demo(site, tools):
+    visitor_votes_in_the_demo(site)
+    site.serve_behind_nginx()
+    operator = site.with_token("on-call", "/nodes", "--scope", "submit", "--operator")
+    member = join_and_vote(site, operator)
+    stop_at_night(site, operator, member)
+    keep_an_inventory(site, member)
+    decide_on_evidence(site, member)
+    report_to_an_auditor(site, member)
+    replace_a_lost_passkey(site, member)
+    company_login(site, tools)
+    notify_a_chat(site)
+    site.run("verify")
+
+
 def main():
     althing, chromium, tools, *pictures = (Path(argument).absolute() for argument in sys.argv[1:])
     browser = Browser(chromium)
     for is_phone in False, True:
-        for job in five_found_a_board, a_lone_founder_must_save_the_key:
+        for job in (
+            five_found_a_board,
+            a_lone_founder_must_save_the_key,
+            propose_an_admission_again,
+            stop_without_the_host,
+            import_a_workbook,
+            a_thousand_systems,
+            partial(work_in_the_demo, tools=tools),
+        ):
             with (
                 tempfile.TemporaryDirectory() as directory,
                 Site(althing, browser, directory, is_phone, *pictures or [None]) as site,
             ):
                 job(site)
                 site.close_pages()
-        with (
-            tempfile.TemporaryDirectory() as directory,
-            Site(althing, browser, directory, is_phone, *pictures or [None]) as site,
-        ):
-            visitor_votes_in_the_demo(site)
-            site.serve_behind_nginx()
-            operator = site.with_token("on-call", "/nodes", "--scope", "submit", "--operator")
-            member = join_and_vote(site, operator)
-            stop_at_night(site, operator, member)
-            keep_an_inventory(site, member)
-            decide_on_evidence(site, member)
-            report_to_an_auditor(site, member)
-            replace_a_lost_passkey(site, member)
-            company_login(site, tools)
-            notify_a_chat(site)
-            site.run("verify")
-            site.close_pages()
         print(f"all jobs work on a {'phone' if is_phone else 'desktop'}", flush=True)
 
 

@@ -72,15 +72,18 @@ class Site(ExitStack):
         return process
 
     def run(self, *arguments):
+        return json.loads(self.output(*arguments, "--json") or "null")
+
+    def output(self, *arguments):
         done = subprocess.run(
-            [self.althing, *map(str, arguments), "--json"],
+            [self.althing, *map(str, arguments)],
             env=self.environment,
             capture_output=True,
             text=True,
             check=False,
         )
         check(done.returncode == 0 or arguments[0] == "check", f"{arguments}: {done.stdout} {done.stderr}")
-        return json.loads(done.stdout or "null")
+        return done.stdout
 
     def approve(self, page, *members):
         for member in members:
@@ -226,7 +229,7 @@ class Site(ExitStack):
     def close_pages(self):
         for page in self.pages:
             # Browsers log the refusals that the jobs provoke.
-            errors = [error for error in page.errors if not re.search(r"status of (40[134]|502)", error)]
+            errors = [error for error in page.errors if not re.search(r"status of (40[134]|50[23])", error)]
             check(not errors, f"{page.url}: {errors}")
             page.context.close()
 

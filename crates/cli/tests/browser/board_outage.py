@@ -1,0 +1,81 @@
+"""The Stop button on members' own servers, while the host is down."""
+
+from board_site import free_port, says, sign, wait_until
+from common import check
+
+MEMBERS = ["aurora", "birch", "coast", "delta"]
+
+
+def stop_without_the_host(site):
+    """One member's server signs for it, and the other member signs in the browser."""
+    ports = {name: free_port() for name in MEMBERS}
+    urls = {name: f"http://localhost:{port}" for name, port in ports.items()}
+
+    def at(name):
+        return "--ledger", site.dir / name, "--keys", site.dir / f"{name}-keys", "--state", site.dir / f"{name}-state"
+
+    def serve(name, *options):
+        listen = "--listen", f"127.0.0.1:{ports[name]}", "--url", urls[name], "--quiet", "--log", "error"
+        return site.start(site.althing, "serve", *listen, *at(name), *options, port=ports[name])
+
+    def answer(name):
+        return site.run("check", "triage", "--offline", *at(name))
+
+    founding, founders = site.dir / "founding.json", []
+    for name in MEMBERS:
+        site.run("key", "new", name, *at(name))
+        (site.dir / f"{name}.json").write_text(site.output("key", "show", name, *at(name)))
+        founders += "--founder", site.dir / f"{name}.json"
+    site.run("init", "--name", "Nordic", *founders, "--url", urls["aurora"], "--out", founding, *at("aurora"))
+    for name in MEMBERS[1:]:
+        site.run("founding", "sign", founding, *at(name))
+    site.run("init", "--from", founding, *at("aurora"))
+    vote = site.run("propose", "authorize-model", "triage", "--title", "Triage", "--approve", *at("aurora"))
+    host = serve("aurora")
+    for name in MEMBERS[1:]:
+        site.run("join", urls["aurora"], *at(name))
+    for name in "birch", "coast":
+        site.run("vote", vote["proposal_id"], "approve", *at(name))
+    token = site.run("token", "create", "on-call", "--scope", "read", "--scope", "sign", *at("birch"))["secret"]
+    serve("birch", "--access", "tokens", "--sign-as", "birch")
+    serve("coast", "--access", "tokens")
+    for name in "birch", "coast":
+        wait_until(lambda name=name: "would reach 2 of" in site.output("status", *at(name)), f"{name} knows its peer")
+    host.kill()
+
+    birch = site.person(urls["birch"] + "/authorizations")
+    birch.fill("#token", token)
+    birch.click("form.login button")
+    birch.click("tr:has-text('triage') a.stop")
+    birch.fill("[name=rationale]", "Wrong dosages.")
+    sign(birch)
+    missing = "Not stopped yet: 1 more approval needed, from "
+    says(birch, missing)
+    check(answer("birch")["allowed"], "one of four stops nothing")
+
+    coast = site.person(urls["coast"])
+    key = site.dir / "coast-keys/coast.pem"
+    coast.set_input_files("#login-file", key)
+    says(coast, "coast", ".reader")
+    wait_until(lambda: coast.reload() and coast.is_visible(".pending"), "the stop reaches the other server")
+    says(coast, missing, ".pending")
+    check("Nothing needs attention" not in coast.inner_text("main"), "Today does not play it down")
+    site.inspect(coast, "pending-today")
+    coast.click(".pending a")
+    says(coast, "birch approves: Wrong dosages.", ".reasons")
+    site.inspect(coast, "pending-stop")
+    coast.set_input_files("#signing-key", key)
+    sign(coast)
+    says(coast, "Stopped; not recorded yet.")
+    site.inspect(coast, "stopped-unrecorded")
+    wait_until(lambda: not answer("birch")["allowed"], "the first server denies too")
+    coast.click("h4 a")
+    birch.goto(urls["birch"])
+    for page in coast, birch:
+        says(page, "Stopped; not recorded yet.", ".pending")
+        check("Not frozen" not in page.inner_text("main"), "no page says the opposite")
+    says(coast, "triage is denied here", "#answer")
+
+    serve("aurora")
+    wait_until(lambda: birch.reload() and not birch.is_visible(".pending"), "the host records the stop")
+    says(birch, "triage is frozen", ".alert")

@@ -1,0 +1,119 @@
+"""A register as an agency keeps it: a workbook with its own columns, and a thousand systems."""
+
+import random
+import zipfile
+from datetime import datetime, timedelta, timezone
+
+from board_site import says, sign
+from common import check
+
+PAGE_BYTES = 100_000
+SPREADSHEET = "http://schemas.openxmlformats.org/spreadsheetml/2006/main"
+RELATIONS = "http://schemas.openxmlformats.org/officeDocument/2006/relationships"
+
+
+def write_workbook(file, rows):
+    def relation(kind, target):
+        return (
+            '<Relationships xmlns="http://schemas.openxmlformats.org/package/2006/relationships">'
+            f'<Relationship Id="one" Type="{RELATIONS}/{kind}" Target="{target}"/></Relationships>'
+        )
+
+    cells = ("".join(f'<c t="inlineStr"><is><t>{cell}</t></is></c>' for cell in row) for row in rows)
+    sheet = "".join(f"<row>{row}</row>" for row in cells)
+    with zipfile.ZipFile(file, "w") as workbook:
+        workbook.writestr("_rels/.rels", relation("officeDocument", "xl/workbook.xml"))
+        workbook.writestr("xl/_rels/workbook.xml.rels", relation("worksheet", "worksheets/sheet1.xml"))
+        workbook.writestr(
+            "xl/workbook.xml",
+            f'<workbook xmlns="{SPREADSHEET}" xmlns:r="{RELATIONS}">'
+            '<sheets><sheet name="Register" sheetId="1" r:id="one"/></sheets></workbook>',
+        )
+        workbook.writestr(
+            "xl/worksheets/sheet1.xml", f'<worksheet xmlns="{SPREADSHEET}"><sheetData>{sheet}</sheetData></worksheet>'
+        )
+
+
+def open_board(site):
+    site.serve_behind_nginx()
+    page = site.person(site.url + "/")
+    page.set_input_files("#login-file", site.dir / "keys/chair.pem")
+    says(page, "chair", ".reader")
+    return page
+
+
+def import_a_workbook(site):
+    site.run("key", "new", "chair")
+    site.run("init", "--name", "Agency", "--founder", "chair")
+    page, file = open_board(site), site.dir / "register.xlsx"
+
+    def upload(team, stage):
+        rows = [["Tool", "Team", "Stage", "Notes"], ["Röntgen helper", team, "Rolled out", ""]]
+        rows += [["Chat desk", "Front desk", stage, ""], ["Forecast", "Finance", "Planned", ""]]
+        # More than nginx accepts in one request.
+        rows += [[f"Old {number}", "", "Retired", "x" * 30_000] for number in range(40)]
+        write_workbook(file, rows)
+        page.goto(site.url + "/inventory/import")
+        with page.expect_navigation():
+            page.set_input_files(".upload [type=file]", file)
+        says(page, "Choose the column that has the systems' names")
+        page.select_option("[name=name]", "Tool")
+        page.select_option("[name=owner]", "Team")
+        page.click("text=Update the preview")
+        page.check("[value='Rolled out']")
+        with page.expect_navigation():
+            page.click("text=Update the preview")
+
+    def sign_with_file():
+        page.click("text=Use a key file")
+        page.set_input_files("#signing-key", site.dir / "keys/chair.pem")
+        sign(page)
+
+    upload("Radiology", "Deployed")
+    says(page, "2 new proposals, 0 rows already in the inventory. 41 rows left out.", "#plan")
+    site.inspect(page, "import-workbook")
+    sign_with_file()
+    upload("Imaging", "Retired")
+    says(page, "Imaging", "tr:has-text('changed'):has-text('Radiology')")
+    says(page, "retired", "tr:has-text('Chat desk')")
+    site.inspect(page, "import-again")
+    sign_with_file()
+    allowed = [site.run("check", name)["allowed"] for name in ("r%c3%b6ntgen-helper", "chat-desk", "forecast")]
+    check(allowed == [True, False, False], allowed)
+
+
+def a_thousand_systems(site):
+    """Approved over two weeks, all due for review, with a day's import waiting for the reader's vote."""
+    now, chance, file = datetime.now(timezone.utc), random.Random(1), site.dir / "register.csv"
+    words = ["automated", "document", "review", "claims", "fraud", "detection", "image", "triage", "forecast"]
+    rows = ["Name,Owner,Purpose,Risk,Review date"]
+    for number in range(1080):
+        name, purpose = (" ".join(chance.choices(words, k=count)) for count in (4, 60))
+        rows.append(f"{name} {number},Office of the Secretary {number % 40},{purpose},high,{now:%Y-%m-%d}")
+
+    def days_ago(days):
+        return "--now", f"{now - timedelta(days=days):%Y-%m-%dT%H:%M:%SZ}"
+
+    site.run("key", "new", "chair")
+    site.run("init", "--name", "Agency", "--founder", "chair", *days_ago(20))
+    file.write_text("\n".join(rows[:1001]))
+    for days in range(13, 0, -1):
+        site.run("inventory", "import", file, "--approve", *days_ago(days))
+    file.write_text("\n".join(rows))
+    site.run("inventory", "import", file)
+
+    page = open_board(site)
+    for path, text in {
+        "/": "Waiting for your vote — 80",
+        "/authorizations": "1080 systems",
+        "/authorizations?words=secretary&sort=-review": "1080 systems",
+        "/review": "Mark the rest as approved",
+        "/proposals": "may run everywhere",
+        "/search?q=secretary": "model",
+        "/stop": "Freeze everything instead",
+        "/timeline": "chair",
+    }.items():
+        size = len(page.goto(site.url + path).body())
+        says(page, text)
+        check(size <= PAGE_BYTES, f"{path} has {size} bytes")
+        site.inspect(page, "thousand" + path.partition("?")[0].replace("/", "-"))
