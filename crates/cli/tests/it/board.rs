@@ -271,23 +271,17 @@ fn a_change_of_facts_never_undoes_a_narrowing() {
         refused.stderr
     );
 
-    // A signed file is checked against the state of its signing, so it can still arrive in between.
     let first = place.json("proposal list --status open")["proposals"][0]["proposal_id"].clone();
     place.ok(&format!("withdraw {} --as ada", first.as_str().unwrap()));
-    place.ok(&format!(
-        "propose {narrowing} --title Narrow --as bea --out narrow.json"
-    ));
-    imported(&place, "list.csv");
-    place.ok("submit narrow.json");
-    let votes = place.json("proposal list --status open");
-    let [facts, open] =
-        [0, 1].map(|index| votes["proposals"][index]["proposal_id"].as_str().unwrap());
+    let narrowing = place.propose(&narrowing);
+    assert!(!imported(&place, "list.csv").contains("changed"));
     for member in ["ada", "bea", "dan"] {
-        place.ok(&format!("vote {open} approve --as {member}"));
+        place.ok(&format!("vote {narrowing} approve --as {member}"));
     }
-    place
-        .run(&format!("vote {facts} approve --as bea"))
-        .exits(3);
+    assert_eq!(imported(&place, "list.csv"), "changed scribe");
+    for member in ["ada", "bea", "dan"] {
+        place.ok(&format!("vote urn:model:scribe approve --as {member}"));
+    }
     place
         .run("check scribe --context environment=prod")
         .exits(3);

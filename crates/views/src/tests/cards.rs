@@ -11,6 +11,7 @@ use crate::board::card::Card;
 use crate::board::hazards::Hazard;
 use crate::board::names::{Names, PersonName};
 use crate::board::progress::can_be_proposed_again;
+use crate::board::register::same_again;
 use crate::board::today::Today;
 use crate::feeds;
 use crate::forms::ProposalForm;
@@ -254,4 +255,22 @@ fn the_host_can_not_be_voted_off_while_nobody_could_replace_it() {
         let ballot = Command::Vote(group.ballot(2, open, decision));
         assert_eq!(Hazard::check(&group.state, &ballot).is_err(), is_refused);
     }
+}
+
+#[test]
+fn a_change_of_facts_can_not_be_approved_once_its_grant_is_replaced() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    let grant = propose(&mut group, actions::authorize("scribe"), json!({}));
+    approve(&mut group, &[0, 1], grant);
+    let action = same_again(grant, group.state.grants.get(grant).unwrap());
+    // An earlier release may have opened both votes.
+    let facts = propose(
+        &mut group,
+        action.clone(),
+        json!({"system": {"owner": "Ward"}}),
+    );
+    let rival = propose(&mut group, action, json!({}));
+    assert!(Hazard::check_approval(&group.state, group.proposal(facts)).is_ok());
+    approve(&mut group, &[0, 1], rival);
+    assert!(Hazard::check_approval(&group.state, group.proposal(facts)).is_err());
 }
