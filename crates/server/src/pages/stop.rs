@@ -84,12 +84,16 @@ pub(super) fn pending_notices(source: &PageSource<'_>, subject: Option<&Subject>
 }
 
 /// How far the stops of a subject have come, recorded or not.
-pub(super) fn notices(source: &PageSource<'_>, subject: &Subject) -> Result<Markup, HttpError> {
+pub(super) fn notices(source: &PageSource<'_>, subject: &Subject) -> Markup {
     let state = &source.state;
-    let open = open_stop(state, &draft(state, subject)?.action, None).filter(|open| {
+    // The form refuses a subject that the group has never approved.
+    let open = draft(state, subject)
+        .ok()
+        .and_then(|draft| open_stop(state, &draft.action, None));
+    let open = open.filter(|open| {
         source.unrecorded(open.id).is_none() && !state.grants.is_frozen(subject, state.at)
     });
-    Ok(html! {
+    html! {
         (pending_notices(source, Some(subject)))
         @if let Some(open) = open {
             p.notice.bad {
@@ -98,7 +102,7 @@ pub(super) fn notices(source: &PageSource<'_>, subject: &Subject) -> Result<Mark
                 }
             }
         }
-    })
+    }
 }
 
 /// The open freeze that a member's Stop approves, and whether an earlier approval of an identical one covers it.

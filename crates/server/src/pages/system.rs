@@ -81,7 +81,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         details.terms { summary { "The name that programs use" } p { code.hash { (subject) } } }
         @if !is_unaddressed { (answer(source, Question::new(kind, &subject, &context))) }
         @if let Some(report) = uses.as_ref().and_then(|uses| StopReport::of(state, uses, &subject)) { p.notice #stopped { "On this server: " (report) "." } }
-        (stop::notices(source, &subject)?)
+        (stop::notices(source, &subject))
         (stop::block_notice(source, &subject))
         (stop::unblock_button(source, &subject))
         p.propose {
