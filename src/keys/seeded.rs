@@ -61,8 +61,24 @@ impl SignatureVerifier for StandInVerifier {
     }
 }
 
-fn stand_in(key: &PublicKey, message: &[u8]) -> [u8; 32] {
+pub(super) fn stand_in(key: &PublicKey, message: &[u8]) -> [u8; 32] {
     *Digest::of(&[key.as_bytes(), message].concat()).as_bytes()
+}
+
+#[cfg(feature = "testing")]
+static STANDS_IN_EVERYWHERE: std::sync::OnceLock<()> = std::sync::OnceLock::new();
+
+/// From now on every [`SigningKey`] of this process makes stand-ins, and [`MlDsaVerifier`] accepts them, so anyone can
+/// forge a signature. It is for simulations of whole installations, which load their own keys and name no verifier.
+#[cfg(feature = "testing")]
+#[doc(hidden)]
+pub fn accept_forgeable_signatures() {
+    STANDS_IN_EVERYWHERE.get_or_init(|| ());
+}
+
+#[cfg(feature = "testing")]
+pub(super) fn stands_in_everywhere() -> bool {
+    STANDS_IN_EVERYWHERE.get().is_some()
 }
 
 /// Signs with the key of a seed, without chance.

@@ -132,6 +132,11 @@ impl SigningKey {
     /// # Errors
     /// [`SigningKeyError::Sign`] if the library can't.
     pub fn sign_message(&self, message: &[u8]) -> Result<Signature, SigningKeyError> {
+        #[cfg(feature = "testing")]
+        if super::seeded::stands_in_everywhere() {
+            let digest = super::seeded::stand_in(&self.public_key, message);
+            return Ok(Signature::new(&digest)?);
+        }
         let mut bytes = vec![0; self.public_key.algorithm().signature_bytes()];
         let written = self
             .pair

@@ -23,6 +23,12 @@ pub struct MlDsaVerifier;
 
 impl SignatureVerifier for MlDsaVerifier {
     fn verify(&self, key: &PublicKey, message: &[u8], signature: &Signature) -> bool {
+        #[cfg(feature = "testing")]
+        if super::seeded::stands_in_everywhere()
+            && super::seeded::StandInVerifier.verify(key, message, signature)
+        {
+            return true;
+        }
         let algorithm = key.algorithm();
         signature.as_bytes().len() == algorithm.signature_bytes()
             && UnparsedPublicKey::new(verification(algorithm), subject_public_key_info(key))
