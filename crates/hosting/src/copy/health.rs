@@ -49,12 +49,17 @@ impl LedgerCopy {
     }
 
     pub(crate) fn check_membership(&self, view: &LedgerView) -> Result<(), CopyError> {
+        // A group without members' replicas has nobody else to notice that it needs a failover.
+        let advice = match view.state.members.present(view.state.host.node) {
+            Some(_) => "",
+            None => "; the remaining members elect a new host with `althing host stand`",
+        };
         if let Some(upstream) = Book::upstream(&self.dir)
             && view.state.members.present(upstream).is_none()
         {
             let name = view.state.members.name_of(upstream);
             let detail = format!(
-                "this replica follows {name}, which no longer receives the group's decisions"
+                "this replica follows {name}, which no longer receives the group's decisions{advice}"
             );
             self.local()
                 .report(Fault::Removed, &view.tree_head(), &detail);
@@ -63,10 +68,10 @@ impl LedgerCopy {
         }
         match self.is_removed(&view.state) {
             Some(true) => {
-                let detail = "this member was removed from the group";
+                let detail = format!("this member was removed from the group{advice}");
                 let hint = "to keep reading, run `althing join URL --token-file FILE` with an empty --keys directory";
                 self.local()
-                    .report(Fault::Removed, &view.tree_head(), detail);
+                    .report(Fault::Removed, &view.tree_head(), &detail);
                 return Err(CopyError::coded(REMOVED, detail, hint));
             }
             Some(false) => self.local().clear(Fault::Removed),

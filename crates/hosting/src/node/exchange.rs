@@ -55,6 +55,7 @@ impl Node {
             .map_err(|error| Reason::Malformed.because(error))?;
         self.heard_from(header.from, header.at, &view);
         self.unpack(&parcel);
+        lock(&self.peers.terms).insert(header.from, parcel.summary.term);
         let view = self.ledger.view()?;
         if !self.speaks_for(header.from, &view.state) {
             let theirs = parcel.summary;

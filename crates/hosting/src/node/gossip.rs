@@ -10,6 +10,7 @@ use serde_json::value::to_raw_value;
 
 use super::{Node, NodeError};
 use crate::connection::{Connection, HostError};
+use crate::error::CopyError;
 use crate::installation::admit::Reason;
 use crate::peers::{
     self, Announcement, Book, Parcel, PeerRequest, RequestHeader, StopFeed, Summary, tag_of,
@@ -56,6 +57,8 @@ pub(super) struct Peers {
     /// The summary, and the tag of the stop feed.
     news: Mutex<Option<(Summary, Digest)>>,
     has_received: AtomicBool,
+    /// The term that each member was last in, by its own word.
+    pub(super) terms: Mutex<BTreeMap<NodeId, u64>>,
 }
 
 impl Peers {
@@ -247,14 +250,39 @@ impl Node {
         let outcome = self.trade(peer, theirs, timeout);
         let answer = outcome.as_ref().map(|parcel| parcel.visitors.clone());
         lock(&self.peers.answers).insert(peer.clone(), answer.map_err(ToString::to_string));
-        if let Ok(Parcel { summary, .. }) = &outcome {
+        if let (Ok(Parcel { summary, .. }), Some(view)) = (&outcome, self.ledger.last_view()) {
+            lock(&self.peers.terms).insert(peer.member, summary.term);
             let _ = Book::update(self.dir(), |book| {
+                if peer.is_followed {
+                    book.note_answer(peer.member, &peer.url, &view.state);
+                }
                 if book.former_hosts().any(|(_, url)| url == peer.url) {
                     book.acknowledged.insert(peer.url.clone(), summary.term);
                 }
             });
         }
         outcome
+    }
+
+    /// Warns of a member who is in a later term whose election can't be verified here, as when a key rotation or a change
+    /// of members was recorded during the election. One member's word must not depose a host, so the operator decides.
+    pub(super) fn unconfirmed_term(&self) -> Option<CopyError> {
+        let state = &self.ledger.last_view()?.state;
+        let (member, term) = lock(&self.peers.terms)
+            .iter()
+            .filter(|(member, term)| {
+                **term > state.term && state.members.present(**member).is_some()
+            })
+            .map(|(member, term)| (*member, *term))
+            .max_by_key(|(_, term)| *term)?;
+        let is_verified = Book::load(self.dir()).elections.contains_key(&term);
+        let detail = format!(
+            "{} reports a failover to term {term}, which the members and keys in this ledger don't confirm; if the group has \
+             elected a new host, run `althing join` with its address",
+            state.members.name_of(member)
+        );
+        let hint = "ask the other members who the host is";
+        (!is_verified).then(|| CopyError::coded("host.former", detail, hint))
     }
 
     fn trade(

@@ -84,7 +84,10 @@ impl Node {
         self.refresh_stops();
         // The caller sees a rollback in its answers, or asks `pin` itself.
         let _ = self.pin();
-        synced
+        synced.map(|report| SyncReport {
+            warning: self.unconfirmed_term().or(report.warning),
+            ..report
+        })
     }
 
     fn sync_host(&self, replica: &mut Replica) -> Result<SyncReport, NodeError> {
@@ -127,7 +130,7 @@ impl Node {
             (false, _) => self.replica_step(&mut replica),
         };
         self.refresh_stops();
-        outcome
+        outcome.map(|warning| self.unconfirmed_term().or(warning))
     }
 
     fn replica_step(&self, replica: &mut Replica) -> Result<Option<CopyError>, NodeError> {

@@ -22,6 +22,7 @@ pub(crate) struct Book {
     addresses: BTreeMap<NodeId, Signed<Announcement>>,
     /// The verified elections, by term.
     pub(crate) elections: BTreeMap<u64, HostElection>,
+    /// With the address at which it has answered, if the ledger names none.
     first_host: Option<Host>,
     /// The term that the server at a former host's address was last seen in.
     pub(crate) acknowledged: BTreeMap<String, u64>,
@@ -102,6 +103,17 @@ impl Book {
         hosts.filter(move |(_, url)| self.acknowledged.get(*url).copied().unwrap_or(0) < latest)
     }
 
+    /// Notes that `member` has answered at `url`. A first host that the ledger names without an address could otherwise
+    /// never be told of its successor.
+    pub(crate) fn note_answer(&mut self, member: NodeId, url: &str, state: &State) {
+        if state.term == 0 && state.host.node == member && state.host.url.is_none() {
+            self.first_host = Some(Host {
+                node: member,
+                url: url.parse().ok(),
+            });
+        }
+    }
+
     /// Returns whether the ledger has an election that the book lacks.
     pub(crate) fn is_outdated(&self, state: &State) -> bool {
         state.term > 0 && (self.first_host.is_none() || !self.elections.contains_key(&state.term))
@@ -127,7 +139,9 @@ impl Book {
         });
         Self::update(dir, |book| {
             book.elections.extend(elections.iter().cloned());
-            book.first_host.clone_from(&first_host);
+            if book.first_host.is_none() {
+                book.first_host.clone_from(&first_host);
+            }
         })
     }
 }
