@@ -327,6 +327,7 @@ impl Life {
 
 /// Lives so many lives, and returns how often the host changed, and how many heads were settled.
 fn live(lives: std::ops::Range<u64>) -> (usize, usize) {
+    althing::keys::seeded::accept_forgeable_signatures();
     let (mut changes, mut settled) = (0, 0);
     let signatures = SignatureMode::MlDsa(KeyAlgorithm::MlDsa44);
     let founded = [3, 4, 5].map(|size| genesis(&vec![1; size], Policy::default(), signatures));
@@ -356,7 +357,7 @@ fn live(lives: std::ops::Range<u64>) -> (usize, usize) {
 #[test]
 fn no_settled_entry_is_ever_lost() {
     let lives = std::env::var("ALTHING_LIVES").ok();
-    let lives: u64 = lives.and_then(|it| it.parse().ok()).unwrap_or(40);
+    let lives: u64 = lives.and_then(|it| it.parse().ok()).unwrap_or(8);
     let half = lives / 2;
     let (one, other) = thread::scope(|scope| {
         let one = scope.spawn(move || live(0..half));

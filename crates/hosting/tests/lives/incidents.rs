@@ -11,7 +11,7 @@ use althing::{Action, Command, Decision, GrantTerms};
 use althing_hosting::{Node, dropped_statements, followed_host, known_checkpoint, sent};
 
 use crate::network::url;
-use crate::world::{DAY, World, copy_dir};
+use crate::world::{DAY, World, copy_dir, draft};
 
 #[track_caller]
 fn assert_everyone(world: &World, model: &str, expected: &str) {
@@ -496,9 +496,12 @@ fn a_long_tail_is_restored_in_several_verified_requests() {
     world.back_up(0);
     for member in [1, 2] {
         for _ in 0..55 {
-            world
-                .submit(0, &world.proposal(member, 0, revoke("y")).unwrap())
-                .unwrap();
+            world.wait(1);
+            let (mut long, view) = (draft(revoke("y")), world.view(0));
+            long.description = "long".repeat(1_000).parse().unwrap();
+            let key = world.key(member, &view.state);
+            let signed = key.propose(long, &view.state, world.clock(0)).unwrap();
+            world.submit(0, &althing::Command::Propose(signed)).unwrap();
         }
     }
     world.pass_at(0, &[0, 1], revoke("x"));

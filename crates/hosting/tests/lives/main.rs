@@ -1,8 +1,9 @@
 //! Hosts and replicas on a simulated network with injected clocks: scripted incidents, and random lives.
 //!
 //! ```sh
-//! ALTHING_LIVES=5000 cargo test --release -p althing-hosting --test lives -- random
-//! ALTHING_SEED=17 cargo test --test lives -- random
+//! .ci/lives                                               # 5,000 seeds and all pairs of events
+//! ALTHING_SEED=17 cargo test --test lives -- random_lives # one life, with its log if it fails
+//! ALTHING_PAIR=17 cargo test --test lives -- pairs
 //! ```
 
 #![allow(
@@ -16,9 +17,16 @@
 )]
 
 mod elections;
+mod events;
 mod incidents;
+mod invariants;
+mod life;
 mod network;
+mod peers;
 mod random;
+mod recovery;
+mod starting;
 mod stops;
+mod traps;
 mod untrusted;
 mod world;

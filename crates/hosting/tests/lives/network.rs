@@ -11,28 +11,53 @@ use althing::rules::statements::HostElection;
 use althing::rules::tree_head::TreeHead;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::{ConsistencyProof, LeafHash};
-use althing::{Checkpoint, Command, Digest, KeyStore, LedgerError, NodeId, Timestamp};
+use althing::{Action, Checkpoint, Command, Digest, KeyStore, LedgerError, NodeId, Timestamp};
 use althing_hosting::internal::{Parcel, PeerRequest, ReplicaId, StopFeed};
 use althing_hosting::{CopyError, HostConnection, HostError, Node, NodeError, RestoredEntries};
+
+/// How a machine is used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Usage {
+    /// `althing serve --url`
+    Announced,
+    /// `althing serve`, with an open port.
+    Listening,
+    /// `althing serve`, without an open port.
+    Closed,
+    /// Commands only.
+    CommandLine,
+    /// There is no ledger directory yet.
+    Absent,
+}
+
+/// What a dishonest host accepts and then leaves out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Omission {
+    Stops,
+    BallotsOnStops,
+}
 
 pub struct Machine {
     pub dir: PathBuf,
     pub keys: KeyStore,
-    /// The running server.
+    /// The running server, or the last command.
     pub node: Mutex<Option<Arc<Node>>>,
     /// Seconds by which its clock is ahead.
     pub skew: AtomicI64,
     pub is_cut_off: AtomicBool,
-    /// False if it neither announces an address nor takes connections.
-    pub has_address: bool,
+    pub usage: Mutex<Usage>,
+    pub omission: Mutex<Option<Omission>>,
 }
 
 #[derive(Default)]
 pub struct Network {
+    /// The members' machines, and then those of a fleet, which have a token and no key.
     pub machines: Vec<Machine>,
     pub ids: Vec<NodeId>,
-    /// Statements that every peer adds to its replies.
-    pub planted: Mutex<Vec<Command>>,
+    /// What every peer adds to its replies: a list's name, and an item.
+    pub planted: Mutex<Vec<(&'static str, serde_json::Value)>>,
+    /// If it is `Some`, collects the requests to peers as JSON.
+    pub wiretap: Mutex<Option<Vec<String>>>,
     /// The true time, in POSIX seconds.
     pub time: AtomicI64,
     /// If positive, the number of the next reply that gets lost.
@@ -54,6 +79,45 @@ impl Network {
 
     pub fn node(&self, machine: usize) -> Option<Arc<Node>> {
         self.machines[machine].node.lock().unwrap().clone()
+    }
+
+    pub fn usage(&self, machine: usize) -> Usage {
+        *self.machines[machine].usage.lock().unwrap()
+    }
+
+    pub fn listens(&self, machine: usize) -> bool {
+        matches!(self.usage(machine), Usage::Announced | Usage::Listening)
+    }
+
+    pub fn is_fleet(&self, machine: usize) -> bool {
+        machine >= self.ids.len()
+    }
+
+    pub fn omission(&self, machine: usize) -> Option<Omission> {
+        *self.machines[machine].omission.lock().unwrap()
+    }
+
+    pub fn set_omission(&self, machine: usize, omission: Option<Omission>) {
+        *self.machines[machine].omission.lock().unwrap() = omission;
+    }
+
+    pub fn omits(&self, machine: usize, command: &Command) -> bool {
+        let is_stop = |action: &Action| {
+            action.revokes().is_some() || matches!(action, Action::EmergencyFreeze { .. })
+        };
+        match (self.omission(machine), command) {
+            (Some(Omission::Stops), Command::Propose(signed)) => is_stop(&signed.content().action),
+            (Some(_), Command::Vote(signed)) => {
+                let view = self
+                    .node(machine)
+                    .and_then(|node| node.ledger().last_view());
+                view.is_none_or(|view| {
+                    let vote = view.state.proposals.named(&signed.content().proposal);
+                    vote.is_none_or(|vote| is_stop(&vote.content.action))
+                })
+            }
+            _ => false,
+        }
     }
 
     pub fn connects(&self, from: usize, to: usize) -> bool {
@@ -118,7 +182,7 @@ impl Wire {
         let node = self
             .network
             .node(self.to)
-            .filter(|_| self.network.machines[self.to].has_address)
+            .filter(|_| self.network.listens(self.to))
             .filter(|_| self.network.connects(self.from, self.to));
         let reply = request(&*node.ok_or_else(|| unreachable("no connection"))?);
         if self.network.lost_reply.fetch_sub(1, SeqCst) == 1 {
@@ -144,6 +208,22 @@ impl Wire {
         })
     }
 
+    /// A host that omits stops takes no part in the exchange either.
+    fn check_relays(&self) -> Result<(), HostError> {
+        let omission = self.network.omission(self.to);
+        omission.map_or(Ok(()), |_| Err(unreachable("no answer")))
+    }
+
+    fn caller(&self) -> ReplicaId {
+        match self.network.ids.get(self.from) {
+            Some(member) => ReplicaId::Member(*member),
+            None => ReplicaId::Token {
+                id: format!("token-{}", self.from),
+                name: "fleet".to_owned(),
+            },
+        }
+    }
+
     fn signed(&self, cosigned: Option<Checkpoint>) -> Result<Checkpoint, HostError> {
         self.call(|node| {
             let checkpoint = node.checkpoint(cosigned)?;
@@ -157,8 +237,7 @@ impl HostConnection for Wire {
     fn entries(&self, after: u64, _: Duration) -> Result<Vec<u8>, HostError> {
         self.call(|node| {
             if after > 0 {
-                let replica = ReplicaId::Member(self.network.ids[self.from]);
-                node.note_replica(&replica, None, Some(after));
+                node.note_replica(&self.caller(), None, Some(after));
             }
             node.entries(after)
         })
@@ -173,7 +252,10 @@ impl HostConnection for Wire {
     }
 
     fn submit(&self, command: &Command) -> Result<Vec<u64>, HostError> {
-        self.call(|node| submit(node, command))
+        self.call(|node| match self.network.omits(self.to, command) {
+            true => Ok(Vec::new()),
+            false => submit(node, command),
+        })
     }
 
     fn record_state(&self) -> Result<(), HostError> {
@@ -205,14 +287,24 @@ impl HostConnection for Wire {
     }
 
     fn exchange(&self, request: &PeerRequest) -> Result<Parcel, HostError> {
-        let mut reply = serde_json::to_value(self.call(|node| node.exchange(request))?).unwrap();
+        if let Some(requests) = &mut *self.network.wiretap.lock().unwrap() {
+            requests.push(serde_json::to_string(request).unwrap());
+        }
+        self.check_relays()?;
+        let reply = self.call(|node| node.exchange(request))?;
         let planted = self.network.planted.lock().unwrap();
-        let planted = planted.iter().map(|it| serde_json::to_value(it).unwrap());
-        reply["stops"].as_array_mut().unwrap().extend(planted);
+        if planted.is_empty() {
+            return Ok(reply);
+        }
+        let mut reply = serde_json::to_value(reply).unwrap();
+        for (list, item) in planted.iter() {
+            reply[list].as_array_mut().unwrap().push(item.clone());
+        }
         Ok(serde_json::from_str(&reply.to_string()).unwrap())
     }
 
     fn stops(&self, _: Option<Digest>) -> Result<StopFeed, HostError> {
+        self.check_relays()?;
         self.call(Node::stop_feed)
     }
 

@@ -7,7 +7,7 @@ use althing_hosting::{Node, dropped_statements, sent};
 use crate::world::{DAY, World, draft};
 
 /// `althing stop`. Returns whether the statements were recorded.
-fn stop(world: &World, member: usize, action: Action) -> bool {
+pub fn stop(world: &World, member: usize, action: Action) -> bool {
     world.wait(1);
     let submitted = world.cli(member, |node| {
         let _ = node.sync();
@@ -23,11 +23,11 @@ fn stop(world: &World, member: usize, action: Action) -> bool {
         .is_ok()
 }
 
-fn signed(world: &World, voters: &[usize], action: Action) -> Vec<Command> {
+pub fn signed(world: &World, voters: &[usize], action: Action) -> Vec<Command> {
     world.approved(0, voters, action).unwrap()
 }
 
-fn statuses(world: &World, member: usize, action: &Action) -> Vec<ProposalStatus> {
+pub fn statuses(world: &World, member: usize, action: &Action) -> Vec<ProposalStatus> {
     let view = world.view(member);
     let votes = view.state.proposals.iter();
     votes
@@ -37,10 +37,8 @@ fn statuses(world: &World, member: usize, action: &Action) -> Vec<ProposalStatus
 }
 
 /// Has a peer hand `statements` to member 2, and returns that member's answer about `x`.
-fn plant(world: &World, statements: &[Command]) -> &'static str {
-    *world.planted.lock().unwrap() = statements.to_vec();
-    world.gossip(2);
-    world.planted.lock().unwrap().clear();
+pub fn plant(world: &World, statements: &[Command]) -> &'static str {
+    world.plant(2, "stops", serde_json::json!(statements));
     world.answer(2, "x")
 }
 

@@ -3,11 +3,12 @@
 use std::fs;
 use std::ops::{Deref, Range};
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
-use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use althing::authorization::Question;
+use althing::keys::seeded::accept_forgeable_signatures;
 use althing::ledger::signing::{JournaledKey, ProposalDraft, SignError, claim};
 use althing::ledger::{LedgerOptions, LedgerView, LedgerWriter};
 use althing::rules::statements::hash_of;
@@ -17,27 +18,33 @@ use althing::{
     Action, Command, Context, Decision, Digest, Event, Genesis, GrantKind, KeyAlgorithm, KeyStore,
     MlDsaVerifier, Policy, Refusal, SigningKey, State, Statement, Timestamp,
 };
-use althing_hosting::internal::{Connection, JoinOptions, Serving};
+use althing_hosting::internal::{Connection, JoinOptions, Serving, SyncOptions};
 use althing_hosting::{CopyError, MachineKey, Node, NodeBuilder, NodeError, SyncReport};
 use tempfile::TempDir;
 
-use crate::network::{self, Machine, Network, Wire, url};
+use crate::network::{self, Machine, Network, Usage, Wire, url};
 
 pub const DAY: i64 = 86_400;
+
+/// How `althing status` and `althing stop` sync.
+pub const STATUS: SyncOptions = SyncOptions {
+    is_brief: true,
+    asks_everyone: true,
+};
 
 pub fn seeded_key(number: usize) -> SigningKey {
     let seed = Digest::of(format!("althing test key {number}").as_bytes());
     SigningKey::from_seed(KeyAlgorithm::MlDsa44, seed.as_bytes()).unwrap()
 }
 
-fn founding(size: usize) -> Genesis {
+fn founding(size: usize, names_host: bool) -> Genesis {
     let plain = genesis(
         &vec![1; size],
         Policy::default(),
         SignatureMode::MlDsa(KeyAlgorithm::MlDsa44),
     );
     let mut founding = plain.statement.content().clone();
-    founding.host.url = Some(url(0).parse().unwrap());
+    founding.host.url = names_host.then(|| url(0).parse().unwrap());
     let statement = Statement::new(founding).unwrap();
     let signatures = (0..size).map(|member| {
         seeded_key(member)
@@ -59,6 +66,17 @@ pub fn draft(action: Action) -> ProposalDraft {
     }
 }
 
+/// Who runs what.
+pub struct Layout {
+    pub founders: Vec<Usage>,
+    /// Whether there is a machine for one more member.
+    pub has_newcomer: bool,
+    /// The machine that each replica with a token follows.
+    pub fleet: Vec<usize>,
+    /// The models that may run.
+    pub models: &'static [&'static str],
+}
+
 pub struct World {
     network: Arc<Network>,
     _dir: TempDir,
@@ -74,7 +92,7 @@ impl Deref for World {
 
 impl Drop for World {
     fn drop(&mut self) {
-        self.members().for_each(|member| self.stop(member));
+        self.all().for_each(|machine| self.stop(machine));
     }
 }
 
@@ -86,22 +104,59 @@ impl World {
 
     /// As [`new`](Self::new), but only the first `addresses` members can be connected to.
     pub fn with_addresses(size: usize, addresses: usize) -> Self {
-        static FOUNDINGS: LazyLock<[Genesis; 3]> = LazyLock::new(|| [3, 4, 5].map(founding));
-        let genesis = &FOUNDINGS[size - 3];
+        let usage = |member| match member < addresses {
+            true => Usage::Announced,
+            false => Usage::Closed,
+        };
+        Self::with_usage(&Vec::from_iter((0..size).map(usage)), &[])
+    }
+
+    /// Members who all serve with `--url`, and replicas with a token that follow these machines.
+    pub fn with_fleet(size: usize, fleet: &[usize]) -> Self {
+        Self::with_usage(&vec![Usage::Announced; size], fleet)
+    }
+
+    pub fn with_usage(founders: &[Usage], fleet: &[usize]) -> Self {
+        Self::of(&Layout {
+            founders: founders.to_vec(),
+            has_newcomer: false,
+            fleet: fleet.to_vec(),
+            models: &["x"],
+        })
+    }
+
+    pub fn of(layout: &Layout) -> Self {
+        // Real signatures, and above all their size, would take most of the time.
+        accept_forgeable_signatures();
+        let size = layout.founders.len();
+        let members = size + usize::from(layout.has_newcomer);
+        let genesis = &founding(size, layout.founders[0] == Usage::Announced);
         let dir = tempfile::tempdir_in("/dev/shm")
             .or_else(|_| tempfile::tempdir())
             .unwrap();
-        let machines = (0..size).map(|member| {
-            let keys = KeyStore::new(dir.path().join(format!("keys-{member}")));
-            keys.import("first", &seeded_key(member), None).unwrap();
-            let dir = dir.path().join(member.to_string());
+        let mut ids = Vec::new();
+        let machines = (0..members + layout.fleet.len()).map(|machine| {
+            let keys = KeyStore::new(dir.path().join(format!("keys-{machine}")));
+            if machine < members {
+                ids.push(
+                    keys.import("first", &seeded_key(machine), None)
+                        .unwrap()
+                        .node,
+                );
+            }
+            let usage = match layout.founders.get(machine) {
+                Some(usage) => *usage,
+                None if machine < members => Usage::Absent,
+                None => Usage::Listening,
+            };
             Machine {
-                dir,
+                dir: dir.path().join(machine.to_string()),
                 keys,
                 node: None.into(),
                 skew: 0.into(),
                 is_cut_off: false.into(),
-                has_address: member < addresses,
+                usage: usage.into(),
+                omission: None.into(),
             }
         });
         let founding = genesis.statement.content();
@@ -110,11 +165,7 @@ impl World {
             network: Arc::new(Network {
                 machines: machines.collect(),
                 time,
-                ids: founding
-                    .founders
-                    .iter()
-                    .map(|founder| founder.node())
-                    .collect(),
+                ids,
                 ..Network::default()
             }),
             _dir: dir,
@@ -122,20 +173,39 @@ impl World {
         let store = FileStore::create(world.dir(0)).unwrap();
         drop(LedgerWriter::found(store, genesis, world.clock(0), Arc::new(MlDsaVerifier)).unwrap());
         world.start(0);
-        world.pass_at(0, &Vec::from_iter(0..size - 1), actions::authorize("x"));
-        for member in 1..size {
-            world.join(member, 0, false).unwrap();
-            world.start(member);
+        for model in layout.models {
+            world.pass_at(0, &Vec::from_iter(0..size - 1), actions::authorize(model));
+        }
+        let replicas = Vec::from_iter(world.installed().skip(1));
+        for replica in &replicas {
+            let server = replica
+                .checked_sub(members)
+                .map_or(0, |nth| layout.fleet[nth]);
+            world.join(*replica, server, false).unwrap();
+            world.start(*replica);
         }
         // The servers announce their addresses, and then everybody learns them.
-        for member in (1..size).chain(1..size) {
-            world.gossip(member);
+        for replica in replicas.iter().chain(&replicas) {
+            world.gossip(*replica);
         }
         world
     }
 
     pub fn members(&self) -> Range<usize> {
+        0..self.ids.len()
+    }
+
+    pub fn all(&self) -> Range<usize> {
         0..self.machines.len()
+    }
+
+    pub fn installed(&self) -> impl Iterator<Item = usize> {
+        self.all()
+            .filter(|machine| self.usage(*machine) != Usage::Absent)
+    }
+
+    pub fn set_usage(&self, machine: usize, usage: Usage) {
+        *self.machines[machine].usage.lock().unwrap() = usage;
     }
 
     pub fn dir(&self, member: usize) -> &Path {
@@ -192,13 +262,17 @@ impl World {
             .write_timeout(Duration::ZERO)
     }
 
+    pub fn open(&self, member: usize) -> Result<Arc<Node>, NodeError> {
+        self.builder(member).open()
+    }
+
     /// Runs a command in the member's directory, beside the server.
     pub fn cli<T>(
         &self,
         member: usize,
         command: impl FnOnce(&Node) -> Result<T, NodeError>,
     ) -> Result<T, NodeError> {
-        let node = self.builder(member).open()?;
+        let node = self.open(member)?;
         let outcome = command(&node);
         node.ledger().close();
         outcome
@@ -211,10 +285,13 @@ impl World {
     /// `althing serve`
     pub fn try_start(&self, member: usize) -> Result<(), NodeError> {
         self.stop(member);
-        let node = self.builder(member).serve(Serving {
-            url: self.machines[member].has_address.then(|| url(member)),
-            ..Serving::default()
-        })?;
+        let node = match self.usage(member) {
+            Usage::CommandLine => self.open(member)?,
+            usage => self.builder(member).serve(Serving {
+                url: (usage == Usage::Announced).then(|| url(member)),
+                ..Serving::default()
+            })?,
+        };
         flush(&node);
         *self.machines[member].node.lock().unwrap() = Some(node);
         Ok(())
@@ -229,21 +306,46 @@ impl World {
         }
     }
 
+    /// A round of a server's background work, or `althing status` where there is no server.
     pub fn step(&self, member: usize) -> Result<Option<CopyError>, NodeError> {
         self.wait(1);
-        self.node(member).map_or(Ok(None), |node| node.step())
+        let Some(node) = self.node(member) else {
+            return Ok(None);
+        };
+        if self.usage(member) == Usage::CommandLine {
+            self.try_start(member)?;
+            return Ok(self.node(member).unwrap().sync_with(STATUS)?.warning);
+        }
+        let outcome = node.step();
+        let view = node.ledger().last_view();
+        if view.is_some_and(|view| althing::rules::due(&view.state, self.clock(member)).is_some()) {
+            // The writer thread records deadlines, and a life has to repeat.
+            flush(&node);
+        }
+        outcome
     }
 
     /// Lets a running server exchange with each of its peers once.
     pub fn gossip(&self, member: usize) {
-        if let Some(node) = self.node(member) {
+        if let Some(node) = self
+            .node(member)
+            .filter(|_| self.omission(member).is_none())
+        {
             node.gossip(true);
         }
     }
 
+    /// As [`gossip`](Self::gossip), with peers that add `items` to a list in their replies.
+    pub fn plant(&self, member: usize, list: &'static str, items: serde_json::Value) {
+        let items = items.as_array().unwrap().iter();
+        *self.planted.lock().unwrap() = items.map(|item| (list, item.clone())).collect();
+        self.gossip(member);
+        self.planted.lock().unwrap().clear();
+    }
+
     /// Lets every running server take two steps, and exchange with its peers after each.
     pub fn settle(&self) {
-        for member in self.members().chain(self.members()) {
+        for member in self.all().chain(self.all()) {
             let _ = self.step(member);
             self.gossip(member);
         }
@@ -265,14 +367,14 @@ impl World {
         answer.map_or_else(|unavailable| unavailable.code(), |answer| answer.reason())
     }
 
+    /// The member's key according to `state`, or its first one if it is no member there.
     pub fn key(&self, member: usize, state: &State) -> JournaledKey {
-        let key = state
-            .members
-            .get(self.ids[member])
-            .unwrap()
-            .head_key()
-            .unwrap();
-        MachineKey::of(&self.machines[member].keys, key)
+        let named = state.members.get(self.ids[member]);
+        let key = named.map_or_else(
+            || seeded_key(member).public_key().clone(),
+            |named| named.head_key().unwrap().clone(),
+        );
+        MachineKey::of(&self.machines[member].keys, &key)
             .unwrap()
             .unwrap()
             .open()
@@ -352,7 +454,11 @@ impl World {
     }
 
     pub fn rotation(&self, member: usize) -> Result<Command, NodeError> {
-        self.sign(member, member, |key, state, now| {
+        self.rotation_at(member, member)
+    }
+
+    pub fn rotation_at(&self, member: usize, at: usize) -> Result<Command, NodeError> {
+        self.sign(member, at, |key, state, now| {
             let number = self.time.load(SeqCst) as usize;
             let new = seeded_key(number);
             self.machines[member]
@@ -396,6 +502,7 @@ impl World {
     ) -> Result<SyncReport, NodeError> {
         let options = JoinOptions {
             discards_history,
+            token: self.is_fleet(member).then_some("token"),
             ..JoinOptions::default()
         };
         let (node, report) = self.builder(member).join_with(&url(server), options)?;
@@ -441,8 +548,9 @@ impl World {
     pub fn restore_files(&self, member: usize, loses_journal: bool) {
         self.stop(member);
         copy_dir(&self.dir(member).with_extension("backup"), self.dir(member));
-        if loses_journal {
-            fs::remove_dir_all(self.machines[member].keys.dir().join("journal")).unwrap();
+        let journal = self.machines[member].keys.dir().join("journal");
+        if loses_journal && journal.exists() {
+            fs::remove_dir_all(journal).unwrap();
         }
     }
 }

@@ -1,0 +1,150 @@
+//! What a host that has just started waits for.
+
+use althing::testing::actions::{authorize, revoke};
+use althing::values::merkle::TreeRoot;
+use althing::{Command, Decision, Digest, ProposalStatus};
+use althing_hosting::Node;
+
+use crate::network::Usage;
+use crate::stops::statuses;
+use crate::world::{DAY, World};
+
+fn anchor(world: &World, member: usize) -> Command {
+    let view = world.view(0);
+    let tree = TreeRoot {
+        size: 1,
+        root: Digest::of(b"record"),
+    };
+    let key = world.key(member, &view.state);
+    let signed = key.anchor(
+        "calls".parse().unwrap(),
+        tree,
+        &view.state,
+        world.clock(member),
+    );
+    Command::AnchorRecords(signed.unwrap())
+}
+
+/// A host that is past its first seconds, and has not heard from its last replica.
+fn restarted(world: World) -> World {
+    world.settle();
+    world.cut_off(world.all().end - 1, true);
+    world.start(0);
+    world.wait(3);
+    world.settle();
+    world
+}
+
+#[test]
+fn every_write_waits_three_seconds_unless_there_are_no_replicas() {
+    for (other, waits) in [(Usage::Closed, true), (Usage::Absent, false)] {
+        let world = World::with_usage(&[Usage::Announced, other, other], &[]);
+        let proposal = world.proposal(0, 0, authorize("y")).unwrap();
+        world.start(0);
+        let code = world
+            .submit(0, &proposal)
+            .err()
+            .map(|error| error.code().to_owned());
+        assert_eq!(code.as_deref(), waits.then_some("host.starting"));
+        world.wait(3);
+        world.submit(0, &proposal).unwrap();
+    }
+}
+
+#[test]
+fn anchors_from_anyone_wait_for_the_replicas_a_statement_the_operator_or_a_day() {
+    let endings: [fn(&World); 4] = [
+        |world| world.cut_off(2, false),
+        |world| {
+            drop(
+                world
+                    .submit(0, &world.proposal(0, 0, revoke("x")).unwrap())
+                    .unwrap(),
+            )
+        },
+        |world| world.cli(0, Node::confirm_time).unwrap(),
+        |world| world.wait(DAY),
+    ];
+    for end_wait in endings {
+        let world = restarted(World::new(3));
+        let head = world.view(0).head;
+        let own = anchor(&world, 0);
+        assert_eq!(world.submit(0, &own).unwrap_err().code(), "host.starting");
+        let beside_server = world.cli(0, |node| node.submit(std::slice::from_ref(&own)));
+        assert_eq!(beside_server.unwrap_err().code(), "host.starting");
+        assert!(world.submit(1, &anchor(&world, 1)).unwrap_err().is_kept());
+        world.settle();
+        assert_eq!(world.view(0).head, head);
+
+        end_wait(&world);
+        world.settle();
+        world.submit(0, &own).unwrap();
+        assert_eq!(world.view(0).state.records.len(), 2);
+    }
+}
+
+#[test]
+fn a_replica_with_a_token_is_waited_for_too() {
+    let founders = [Usage::Announced, Usage::Absent, Usage::Absent];
+    let world = restarted(World::with_usage(&founders, &[0]));
+    let own = anchor(&world, 0);
+    assert_eq!(world.submit(0, &own).unwrap_err().code(), "host.starting");
+    world.cut_off(3, false);
+    world.step(3).unwrap();
+    world.submit(0, &own).unwrap();
+}
+
+#[test]
+fn a_stop_from_a_peer_denies_during_the_wait_and_is_recorded_after_it() {
+    let world = restarted(World::new(3));
+    let head = world.view(0).head;
+    let commands = world.approved(0, &[0, 1], revoke("x")).unwrap();
+    world.plant(0, "stops", serde_json::json!(commands));
+    world.step(0).unwrap();
+    assert_eq!(
+        (world.answer(0, "x"), world.view(0).head),
+        ("revoked", head)
+    );
+    world.cli(0, Node::confirm_time).unwrap();
+    world.step(0).unwrap();
+    assert_eq!(statuses(&world, 0, &revoke("x")), [ProposalStatus::Passed]);
+}
+
+#[test]
+fn objections_from_an_outage_have_a_minute_to_arrive() {
+    for (delay, expected) in [(20, ProposalStatus::Rejected), (60, ProposalStatus::Passed)] {
+        let world = World::with_addresses(5, 1);
+        let proposal = world.proposal(0, 0, authorize("y")).unwrap();
+        world.submit(0, &proposal).unwrap();
+        let vote = |member, at, decision| {
+            world.submit(at, &world.ballot(member, at, &proposal, decision).unwrap())
+        };
+        for member in 0..3 {
+            vote(member, 0, Decision::Approve).unwrap();
+        }
+        world.wait(7 * DAY - 3_600);
+        world.settle();
+        world.stop(0);
+        for member in [3, 4] {
+            assert!(
+                vote(member, member, Decision::Reject)
+                    .unwrap_err()
+                    .is_kept()
+            );
+        }
+        world.wait(2 * 3_600);
+        world.start(0);
+        world.wait(5);
+        for member in [1, 2, 0, 1] {
+            let _ = world.step(member);
+            world.gossip(member);
+            assert_ne!(world.answer(member, "y"), "granted");
+        }
+        world.wait(delay);
+        let _ = (world.step(1), world.step(0));
+        world.gossip(3);
+        world.gossip(4);
+        world.settle();
+        assert_eq!(statuses(&world, 1, &authorize("y")), [expected]);
+    }
+}

@@ -1,0 +1,213 @@
+//! The limits of a pending stop: its dates, changed votes and keys, and what ends it.
+
+use althing::rules::action::FreezeTarget;
+use althing::rules::statements::hash_of;
+use althing::testing::actions::{authorize, freeze, model, revoke};
+use althing::{Action, Command, Decision, Event, ProposalStatus, State};
+use althing_hosting::dropped_statements;
+
+use crate::network::Omission;
+use crate::stops::{plant, signed, statuses, stop};
+use crate::world::{DAY, World};
+
+/// A ballot that the rules are not asked about, dated `offset` seconds from now.
+fn ballot(world: &World, member: usize, on: &Command, decision: Decision, offset: i64) -> Command {
+    let Command::Propose(proposal) = on else {
+        panic!("expected a proposal")
+    };
+    world.wait(1);
+    let (mut state, hash) = (
+        State::clone(&world.view(2).state),
+        hash_of(&proposal.statement),
+    );
+    if state.proposals.named(&hash).is_none() {
+        state.apply(state.now, &Event::ProposalCreated(proposal.clone()));
+    }
+    let (vote, at) = (
+        state.proposals.named(&hash).unwrap(),
+        world.time_plus(offset),
+    );
+    let mut key = world.key(member, &state);
+    Command::Vote(
+        key.vote((decision, Default::default()), vote, &state, at)
+            .unwrap(),
+    )
+}
+
+#[test]
+fn a_freeze_runs_from_a_deciding_ballot_within_its_voting_day() {
+    for (delay, expected) in [(DAY - 60, "frozen"), (DAY, "granted")] {
+        let world = World::new(3);
+        let begun = signed(&world, &[0], freeze("x", 3));
+        world.stop(0);
+        plant(&world, &begun);
+        world.wait(delay);
+        let deciding = ballot(&world, 1, &begun[0], Decision::Approve, 0);
+        assert_eq!(plant(&world, &[deciding]), expected);
+        world.wait(3 * DAY - 60);
+        assert_eq!(world.answer(2, "x"), expected);
+        world.wait(60);
+        assert_eq!(world.answer(2, "x"), "granted");
+    }
+}
+
+#[test]
+fn an_old_stop_goes_to_the_host_only_while_it_denies() {
+    for (signers, days, expected) in [
+        (&[1][..], 2, &[][..]),
+        (&[1, 2], 2, &[ProposalStatus::Passed]),
+        (&[1, 2], 4, &[]),
+    ] {
+        let world = World::new(3);
+        world.stop(0);
+        for signer in signers {
+            stop(&world, *signer, freeze("x", 3));
+        }
+        world.wait(days * DAY);
+        world.start(0);
+        world.settle();
+        world.settle();
+        assert_eq!(statuses(&world, 0, &freeze("x", 3)), expected);
+        let is_told = !dropped_statements(world.dir(1)).unwrap().is_empty();
+        assert_eq!(is_told, expected.is_empty());
+    }
+}
+
+#[test]
+fn a_backdated_ballot_does_not_reopen_a_closed_vote() {
+    let world = World::new(3);
+    let begun = signed(&world, &[0], revoke("x"));
+    world.node(0).unwrap().submit(&begun).unwrap();
+    world.wait(DAY);
+    world.settle();
+    world.settle();
+    assert_eq!(
+        statuses(&world, 2, &revoke("x")),
+        [ProposalStatus::Rejected]
+    );
+    let backdated = ballot(&world, 1, &begun[0], Decision::Approve, -3_600);
+    assert_eq!(plant(&world, &[backdated]), "granted");
+}
+
+#[test]
+fn a_stop_whose_ballots_the_host_omits_denies_for_three_days_after_its_vote() {
+    let world = World::new(3);
+    world.set_omission(0, Some(Omission::BallotsOnStops));
+    let commands = signed(&world, &[1, 2], revoke("x"));
+    let node = world.node(2).unwrap();
+    node.submit(&commands).unwrap_err();
+    let health = || node.authorizer().unwrap().health();
+    assert_eq!((health().state(), world.answer(2, "x")), ("ok", "revoked"));
+    world.wait(10);
+    world.step(2).unwrap();
+    assert_eq!((health().state(), health().is_ready()), ("omitted", true));
+
+    world.wait(DAY);
+    world.settle();
+    world.settle();
+    assert_eq!(
+        statuses(&world, 2, &revoke("x")),
+        [ProposalStatus::Rejected]
+    );
+    let progress = node.stop_progress_of(&commands).unwrap().to_string();
+    assert!(progress.contains("sign it again"), "{progress}");
+    world.wait(3 * DAY - 60);
+    assert_eq!(world.answer(2, "x"), "revoked");
+    world.wait(60);
+    assert_eq!(world.answer(2, "x"), "granted");
+}
+
+#[test]
+fn a_members_latest_ballot_counts_whenever_it_arrives() {
+    for is_in_order in [true, false] {
+        let world = World::new(3);
+        let mut arrivals = [signed(&world, &[0, 1], revoke("x")), Vec::new()];
+        let proposal = arrivals[0][0].clone();
+        let changed = ballot(&world, 1, &proposal, Decision::Reject, 0);
+        arrivals[1] = vec![proposal, changed];
+        arrivals.rotate_left(usize::from(!is_in_order));
+        world.stop(0);
+        plant(&world, &arrivals[0]);
+        assert_eq!(plant(&world, &arrivals[1]), "granted");
+    }
+}
+
+#[test]
+fn pending_minority_freezes_count_towards_the_thirty_days() {
+    let world = World::new(4);
+    world.set_omission(0, Some(Omission::Stops));
+    let freeze_by = |voters: &[usize]| {
+        let answer = plant(&world, &world.approved(2, voters, freeze("x", 3)).unwrap());
+        world.wait(10 * DAY);
+        // The pool forgets by the ledger's time.
+        world.step(2).unwrap();
+        world.submit(0, &Command::RecordState).unwrap();
+        world.step(2).unwrap();
+        answer
+    };
+    assert_eq!(
+        [&[1, 2][..], &[1, 2], &[1, 2, 3], &[1, 2]].map(freeze_by),
+        ["frozen", "granted", "frozen", "frozen"]
+    );
+}
+
+#[test]
+fn a_later_lift_ends_a_pending_freeze() {
+    let world = World::new(3);
+    let unrecorded = signed(&world, &[0, 1], freeze("x", 3));
+    world.pass_at(0, &[0, 1], freeze("x", 3));
+    let target = FreezeTarget::Subject(model("x"));
+    world.pass_at(0, &[0, 1], Action::LiftFreeze { target });
+    world.settle();
+    world.stop(0);
+    assert_eq!(plant(&world, &unrecorded), "granted");
+}
+
+#[test]
+fn a_dismissed_stop_stays_dismissed_here_and_still_travels() {
+    let world = World::new(3);
+    let commands = signed(&world, &[0, 1], freeze("x", 3));
+    world.stop(0);
+    assert_eq!(plant(&world, &commands), "frozen");
+    let node = world.node(2).unwrap();
+    node.dismiss(&node.authorizer().unwrap().pending()[0])
+        .unwrap();
+    assert_eq!(plant(&world, &commands), "granted");
+    assert_eq!(world.answer(1, "x"), "frozen");
+}
+
+#[test]
+fn a_pooled_approval_lapses_with_its_key() {
+    let world = World::new(3);
+    let commands = signed(&world, &[0, 1], revoke("x"));
+    world.set_omission(0, Some(Omission::Stops));
+    plant(&world, &[commands[0].clone(), commands[2].clone()]);
+    world.submit(0, &world.rotation(1).unwrap()).unwrap();
+    world.step(2).unwrap();
+    assert_eq!(plant(&world, &commands), "granted");
+}
+
+#[test]
+fn an_approval_does_not_cover_a_twin_that_reaches_a_later_grant() {
+    let world = World::new(3);
+    stop(&world, 1, revoke("x"));
+    world
+        .submit(0, &world.proposal(0, 0, authorize("x")).unwrap())
+        .unwrap();
+    world
+        .submit(0, &world.proposal(2, 0, revoke("x")).unwrap())
+        .unwrap();
+    assert_eq!(world.node(0).unwrap().unsigned_stops(world.ids[1]), []);
+}
+
+#[test]
+fn a_clock_that_jumps_ahead_and_back_loses_no_pending_freeze() {
+    let world = World::new(3);
+    let commands = signed(&world, &[0, 1], freeze("x", 3));
+    world.stop(0);
+    plant(&world, &commands);
+    world.skew(2, 40 * DAY);
+    world.step(2).unwrap_err();
+    world.skew(2, 0);
+    assert_eq!(world.answer(2, "x"), "frozen");
+}
