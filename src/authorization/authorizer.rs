@@ -178,7 +178,7 @@ impl Authorizer {
     /// The local fact that keeps a grant from allowing anything now, and the reason that answers then give.
     #[must_use]
     pub fn local_denial(&self, grant: GrantId) -> Option<(CheckReason, LocalDenial)> {
-        self.objection(grant, false, self.interval(self.clock))
+        self.objection(grant, true, self.interval(self.clock))
     }
 
     /// The ledger as it is recorded.

@@ -8,13 +8,13 @@ use crate::rules::action::Action;
 use crate::rules::grants::{CheckReason, Grant, Grants, Verdict};
 use crate::rules::kind::GrantKind;
 use crate::rules::state::ProposalStatus;
-use crate::values::id::{GrantId, Subject};
+use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::time::Timestamp;
 
-/// The entries and times at which agents were revoked as a whole.
+/// The entries, proposals and times at which agents were revoked as a whole.
 #[doc(hidden)]
 #[derive(Debug, Clone)]
-pub struct RevokedAgents(BTreeMap<Subject, Vec<(u64, Timestamp)>>);
+pub struct RevokedAgents(BTreeMap<Subject, Vec<(u64, ProposalId, Timestamp)>>);
 
 impl RevokedAgents {
     #[must_use]
@@ -31,26 +31,32 @@ impl RevokedAgents {
                 revoked
                     .entry(terms.subject.clone())
                     .or_default()
-                    .push((end.entry, end.at));
+                    .push((end.entry, vote.id, end.at));
             }
         }
         Self(revoked)
     }
 
     pub(super) fn times(&self) -> impl Iterator<Item = Timestamp> {
-        self.0.values().flatten().map(|(_, at)| *at)
+        self.0.values().flatten().map(|(.., at)| *at)
     }
 
-    /// Returns whether the holder of this delegation, or of one above it, was revoked by `at`, after the vote on
-    /// that delegation had opened. As between grants of one kind (CON-15), the later proposal wins.
+    /// The first revocation of the holder of this delegation, or of one above it, after the vote on that delegation had
+    /// opened. As between grants of one kind (CON-15), the later decision wins.
     #[must_use]
-    pub fn ends(&self, id: GrantId, state: &State, at: Timestamp) -> bool {
-        lineage(&state.grants, id).any(|(id, grant)| {
+    pub fn ending(&self, id: GrantId, state: &State) -> Option<(ProposalId, Timestamp)> {
+        let delegations =
+            lineage(&state.grants, id).filter(|(_, grant)| grant.kind == GrantKind::Delegation);
+        let endings = delegations.flat_map(|(id, grant)| {
             let opened = state.proposals.get(id).map(|vote| vote.entry);
-            let mut revocations = self.0.get(&grant.terms.subject).into_iter().flatten();
-            grant.kind == GrantKind::Delegation
-                && revocations.any(|(entry, time)| opened < Some(*entry) && *time <= at)
-        })
+            let revocations = self.0.get(&grant.terms.subject).into_iter().flatten();
+            revocations.filter(move |(entry, ..)| opened < Some(*entry))
+        });
+        endings.min().map(|(_, by, at)| (*by, *at))
+    }
+
+    pub(super) fn ends(&self, id: GrantId, state: &State, at: Timestamp) -> bool {
+        self.ending(id, state).is_some_and(|(_, time)| time <= at)
     }
 }
 

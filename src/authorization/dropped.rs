@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::LocalDenial;
+use super::delegations::RevokedAgents;
 use super::installation::digest_of;
 use super::markers::{Marker, Note};
 use crate::rules::State;
@@ -36,8 +37,14 @@ impl DroppedDecision {
     pub(super) fn pending(marker: Marker, note: &Note, state: &State) -> Option<Self> {
         let (proposal, target, reason, until) = match marker {
             Marker::DroppedRevocation { by, grant } => {
+                let has_revoked_holder = || RevokedAgents::of(state).ending(grant, state).is_some();
                 let (subject, until) = match state.grants.get(grant) {
-                    Some(grant) if grant.ended.is_some() => return None,
+                    Some(grant)
+                        if grant.ended.is_some()
+                            || grant.parent.is_some() && has_revoked_holder() =>
+                    {
+                        return None;
+                    }
                     Some(grant) => (&grant.terms.subject, grant.expires_at),
                     // The grant was dropped too, but its vote can pass a second time.
                     None => {
@@ -154,8 +161,14 @@ pub(super) fn between(old: &State, new: &State) -> impl Iterator<Item = (Marker,
         at: Some(at),
         ..Note::default()
     };
+    let (agents_before, agents_after) = (RevokedAgents::of(old), RevokedAgents::of(new));
     let revocations = old.grants.iter().filter_map(move |(id, grant)| {
-        let (by, at) = grant.ended?;
+        let holder_revoked = || {
+            agents_before
+                .ending(id, old)
+                .filter(|_| agents_after.ending(id, new).is_none())
+        };
+        let (by, at) = grant.ended.or_else(holder_revoked)?;
         // A renewal also ends a grant, but nobody voted to stop the subject.
         old.proposals.get(by)?.content.action.revokes()?;
         let is_dropped = new.grants.get(id).is_none_or(|kept| kept.ended.is_none());

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::SettledState;
 use super::text::{csv_line, time, verdict};
-use althing::authorization::{LocalDenial, RevokedAgents};
+use althing::authorization::LocalDenial;
 use althing::rules::action::{FreezeTarget, GrantTerms};
 use althing::rules::grants::{CheckReason, Freeze};
 use althing::values::scope::{ScopeDimension, ScopeKey};
@@ -56,8 +56,8 @@ impl GrantView {
             terms: grant.terms.clone(),
             granted_at: grant.granted_at,
             expires_at: grant.expires_at,
-            ended_at: grant.ended.map(|(_, at)| at),
-            ended_by: grant.ended.map(|(by, _)| by),
+            ended_at: state.ending(id, grant).map(|(_, at)| at),
+            ended_by: state.ending(id, grant).map(|(by, _)| by),
         }
     }
 
@@ -93,14 +93,8 @@ impl GrantView {
 fn status(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> CheckReason {
     let is_frozen = |it: &Grant| state.grants.is_frozen(&it.terms.subject, state.at);
     let holds = |it: &Grant| it.state(state.at) == CheckReason::Granted && !is_frozen(it);
-    let has_revoked_holder = || {
-        let revoked = state
-            .revoked_agents
-            .get_or_init(|| RevokedAgents::of(state));
-        revoked.ends(id, state, state.at)
-    };
     match grant.state(state.at) {
-        CheckReason::Granted if grant.parent.is_some() && has_revoked_holder() => {
+        CheckReason::Granted if grant.ended.is_none() && state.ending(id, grant).is_some() => {
             CheckReason::Revoked
         }
         CheckReason::Granted if is_frozen(grant) => CheckReason::Frozen,

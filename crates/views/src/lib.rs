@@ -126,6 +126,21 @@ impl<'a> SettledState<'a> {
         }
     }
 
+    /// The decision that ended a grant, and when. For a delegation that can be the revocation of its holder.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ending(
+        &self,
+        id: GrantId,
+        grant: &althing::Grant,
+    ) -> Option<(althing::ProposalId, Timestamp)> {
+        grant.ended.or_else(|| {
+            grant.parent?;
+            let revoked = self.revoked_agents.get_or_init(|| RevokedAgents::of(self));
+            revoked.ending(id, self).filter(|(_, at)| *at <= self.at)
+        })
+    }
+
     /// The group at `at`, from a state that already has its deadlines applied.
     #[must_use]
     pub const fn at_hand(recorded: &'a State, settled: &'a State, at: Timestamp) -> Self {

@@ -423,7 +423,8 @@ fn ended_votes(state: &SettledState<'_>, since: Option<u64>) -> Vec<EndedVote> {
 /// Returns whether a vote on the same terms might be too late to renew a grant.
 fn ends_soon(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> bool {
     use CheckReason::{Expired, Revoked};
-    let is_over = matches!(grant.state(state.at), Expired | Revoked);
+    let is_over =
+        matches!(grant.state(state.at), Expired | Revoked) || state.ending(id, grant).is_some();
     let Some((end, given_by)) = grant.expires_at.zip(state.proposals.get(id)) else {
         return false;
     };

@@ -78,6 +78,11 @@ fn cause(state: &SettledState<'_>, uses: &UseCounts, subject: &Subject) -> Optio
             let expired = grant.expires_at.map(|at| (at, "expired"));
             [revoked, expired, suspension(&grant.terms.subject)]
         });
+        let ending = state
+            .grants
+            .get(*id)
+            .and_then(|grant| state.ending(*id, grant));
+        let causes = causes.chain([ending.map(|(_, at)| (at, "revoked"))]);
         causes.flatten().filter(|(at, _)| *at <= state.at).min()
     });
     let ends: Vec<Cause> = ends.collect::<Option<_>>()?;

@@ -280,7 +280,7 @@ fn peers_text(node: &NodeReport) -> String {
         );
         if !reach.not_reached.is_empty() {
             line += &format!(
-                ", not {}; `althing serve --url URL` makes a member a peer",
+                ", not {}; `althing serve --url URL` makes a member a peer, unless the host still runs 0.1.0",
                 reach.not_reached.join(", ")
             );
         }

@@ -91,9 +91,17 @@ fn actions(subject: &Subject, revoke: bool, state: &State, now: Timestamp) -> Ve
         (GrantKind::Agent, Action::RevokeAgent(terms())),
         (GrantKind::Delegation, Action::RevokeDelegation(terms())),
     ];
-    let held = revocations
-        .into_iter()
-        .filter(|(kind, _)| state.grants.standing(*kind, subject).next().is_some());
+    // An open vote would undo the stop by passing later, unless a revocation of its own kind supersedes it.
+    let is_proposed = |kind| {
+        let mut proposed = state
+            .proposals
+            .open()
+            .filter_map(|vote| vote.content.action.grants());
+        proposed.any(|(proposed, terms)| proposed == kind && terms.subject == *subject)
+    };
+    let held = revocations.into_iter().filter(|(kind, _)| {
+        state.grants.standing(*kind, subject).next().is_some() || is_proposed(*kind)
+    });
     held.map(|(_, action)| action).collect()
 }
 

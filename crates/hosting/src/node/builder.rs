@@ -74,6 +74,8 @@ pub(super) struct Server {
     /// Makes the tickets for polls.
     pub(super) secret: Digest,
     pub(super) url: Option<String>,
+    /// The followed address, once it is known not to be this server's own.
+    pub(super) other_url: Mutex<Option<String>>,
     pub(super) started_at: Timestamp,
     pub(super) on_news: Option<Box<dyn Fn() + Send + Sync>>,
 }
@@ -348,6 +350,7 @@ impl NodeBuilder {
             instance: uuid::Uuid::new_v4().to_string(),
             secret: Digest::of(uuid::Uuid::new_v4().as_bytes()),
             url: serving.url,
+            other_url: Mutex::default(),
             started_at: node.now(),
             on_news: serving.on_news,
         });

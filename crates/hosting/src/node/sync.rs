@@ -11,7 +11,7 @@ use crate::installation::admit::{Admission, Reason};
 use crate::installation::guards;
 use crate::installation::start::Phase;
 use crate::lock;
-use crate::place::{change_role, followed_host};
+use crate::place::{change_role, followed_host, is_same_url};
 use crate::replica::Replica;
 use crate::stops::Pool;
 use althing::authorization::Fault;
@@ -135,6 +135,7 @@ impl Node {
 
     fn replica_step(&self, replica: &mut Replica) -> Result<Option<CopyError>, NodeError> {
         self.stop_hosting();
+        self.leave_self(replica)?;
         let warning = self.sync_host(replica)?.warning;
         if self.ledger.view().is_err() && !matches!(warning, Some(CopyError::Silent(_))) {
             // Another process replaced the files, and the host has just vouched for what they hold now.
@@ -143,6 +144,42 @@ impl Node {
         replica.copy.prepare_writer();
         self.resume_if_host(replica, &*self.ledger.view()?)?;
         Ok(warning)
+    }
+
+    /// A replica that was told to follow its own server would look healthy and never hear of a revocation.
+    fn leave_self(&self, replica: &Replica) -> Result<(), CopyError> {
+        let (Some(server), Some(url), Some(view)) = (
+            &self.server,
+            followed_host(self.dir())?,
+            self.ledger.last_view(),
+        ) else {
+            return Ok(());
+        };
+        if lock(&server.other_url).as_ref() == Some(&url) || replica.has_host_key(&view.state) {
+            return Ok(());
+        }
+        let answer = self.settings.within(PROBE).connect(&url)?.instance();
+        if answer.as_ref() != Some(&server.instance) {
+            *lock(&server.other_url) = answer.map(|_| url);
+            return Ok(());
+        }
+        if let Some(host) = view
+            .state
+            .host
+            .url
+            .as_ref()
+            .filter(|host| !is_same_url(host.as_str(), &url))
+        {
+            return Ok(change_role(self.dir(), Some(host.as_str()))?);
+        }
+        let detail = "this replica follows its own server";
+        self.local()
+            .report(Fault::Unreachable, &view.tree_head(), detail);
+        Err(CopyError::coded(
+            "host.address",
+            detail,
+            "run `althing join` with the host's address",
+        ))
     }
 
     fn host_step(&self, replica: &mut Replica) -> Result<(), NodeError> {

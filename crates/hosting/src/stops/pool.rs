@@ -32,6 +32,8 @@ const AFTER_CLOSING: Seconds = Seconds::days(3);
 /// Covers the voting day, and the 30 days for which a minority freeze counts against its supporters.
 const RETENTION: Seconds = Seconds::days(32);
 
+const ROTATED: &str = "a voter has changed keys";
+
 /// Every signature in it was verified when it was admitted.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Pool {
@@ -44,6 +46,11 @@ struct Pooled {
     proposal: Option<Signed<Proposal>>,
     /// Each member's latest ballot, with the fingerprint of the key that signed it.
     ballots: BTreeMap<NodeId, (Digest, Signed<Ballot>)>,
+    /// The fingerprint of the key that signed `proposal`.
+    proposer_key: Option<Digest>,
+    /// How often the group had replaced each voter's key when the ballot arrived. Unlike a rotation, that voids it.
+    #[serde(default)]
+    replacements: BTreeMap<NodeId, u32>,
     /// The deciding ballot's date and the minority behind it, once this installation has denied for it.
     honoured: Option<(Timestamp, Vec<NodeId>)>,
     /// When this installation saw that the ledger had closed the vote without passing it.
@@ -61,6 +68,10 @@ pub(super) struct Stop {
     pub(super) denial: Option<PendingDenial>,
     pub(super) is_dismissed: bool,
     pub(super) resting: Resting,
+    /// Its proposal is unrecorded, and the host would refuse the key that signed it.
+    pub(super) is_orphaned: bool,
+    /// It is complete only with ballots whose keys have been rotated since.
+    needs_new_ballots: bool,
 }
 
 impl Stop {
@@ -72,6 +83,12 @@ impl Stop {
         self.denial
             .as_ref()
             .is_some_and(|denial| denial.applies(state, now))
+    }
+
+    /// Returns whether further ballots could get it recorded. Otherwise members have to propose it again.
+    fn takes_ballots(&self, state: &State, now: Timestamp) -> bool {
+        self.obstacle(state, now)
+            .is_none_or(|obstacle| obstacle == ROTATED)
     }
 
     /// Why it must not be sent to the host, which would open its vote on arrival.
@@ -86,10 +103,14 @@ impl Stop {
         };
         if self.is_closed() {
             Some("the vote has closed")
+        } else if self.is_orphaned {
+            Some("its proposer has left or changed keys")
         } else if state.proposals.iter().any(is_later_grant) {
             Some("it would end a grant that was proposed later")
         } else if !self.is_recorded && now >= self.vote.deadline && !self.denies(state, now) {
             Some("its voting day ended before the host could record it")
+        } else if self.needs_new_ballots {
+            Some(ROTATED)
         } else {
             None
         }
@@ -181,7 +202,9 @@ impl Pool {
             Ok(Some(_)) | Err(althing::Refusal::BudgetSpent { .. })
         );
         if is_valid {
-            self.stops.entry(hash).or_default().proposal = Some(signed.clone());
+            let pooled = self.stops.entry(hash).or_default();
+            pooled.proposal = Some(signed.clone());
+            pooled.proposer_key = fingerprint(proposal.proposer, state);
         }
     }
 
@@ -210,7 +233,8 @@ impl Pool {
                 Digest::of(signed.statement.as_str().as_bytes()),
             )
         };
-        let key = state.members.present(ballot.voter)?.voting_key()?;
+        let member = state.members.present(ballot.voter)?;
+        let key = member.voting_key()?;
         let known = pooled.and_then(|pooled| pooled.ballots.get(&ballot.voter));
         let is_later = known.is_none_or(|(signer, known)| {
             *signer != key.fingerprint() || rank(known) < rank(signed)
@@ -220,8 +244,13 @@ impl Pool {
             && ballot.ledger == state.ledger
             && signed.is_signed_by(key, &MlDsaVerifier))
         .then(|| {
-            let ballots = &mut self.stops.entry(ballot.proposal).or_default().ballots;
-            ballots.insert(ballot.voter, (key.fingerprint(), signed.clone()));
+            let pooled = self.stops.entry(ballot.proposal).or_default();
+            pooled
+                .replacements
+                .insert(ballot.voter, member.replacements);
+            pooled
+                .ballots
+                .insert(ballot.voter, (key.fingerprint(), signed.clone()));
         })
     }
 
@@ -297,47 +326,63 @@ impl Pool {
             for ballot in pooled.current_ballots(state) {
                 count::enter(&mut vote, ballot, state);
             }
-            let alone = count::decide(&vote, state, &Resting::new()).map(|decided| decided.at);
+            let decided_at =
+                |vote: &ProposalState| Some(count::decide(vote, state, &Resting::new())?.at);
+            let mut alone = decided_at(&vote);
+            // A routine rotation must not lift a denial, although the host can't record the old signatures.
+            let needs_new_ballots = alone.is_none() && pooled.honoured.is_some() && {
+                for ballot in pooled.unrevoked_ballots(state) {
+                    count::enter(&mut vote, ballot, state);
+                }
+                alone = decided_at(&vote);
+                alone.is_some()
+            };
             let order = alone.or(pooled.honoured.as_ref().map(|(at, _)| *at));
             votes.push((
                 order.unwrap_or(Timestamp::MAX),
                 alone.is_some(),
                 vote,
-                pooled,
+                (pooled, needs_new_ballots),
             ));
         }
         votes.sort_by_key(|(order, _, vote, _)| (*order, vote.hash));
         let mut resting = Resting::new();
-        let judged = votes.into_iter().map(|(_, is_complete, vote, pooled)| {
-            let decided = is_complete
-                .then(|| count::decide(&vote, state, &resting))
-                .flatten();
-            let before = resting.clone();
-            match (&decided, &pooled.honoured) {
-                (Some(decided), _) => {
-                    resting.extend(decided.minority.iter().map(|member| (*member, decided.at)))
-                }
-                // Taking an approval back doesn't return the freeze that it was used for.
-                (None, Some((at, minority))) if !is_complete => {
-                    resting.extend(minority.iter().map(|member| (*member, *at)))
-                }
-                _ => {}
-            }
-            let denial = decided
-                .as_ref()
-                .and_then(|decided| PendingDenial::new(vote.id, &vote.content.action, decided.at));
-            let end = pooled
-                .closed_at
-                .map_or(Timestamp::MAX, |at| at.saturating_add(AFTER_CLOSING));
-            Stop {
-                is_recorded: state.proposals.named(&vote.hash).is_some(),
-                denial: denial.map(|denial| denial.ending_by(end)),
-                is_dismissed: pooled.is_dismissed,
-                resting: before,
-                decided,
-                vote,
-            }
-        });
+        let judged =
+            votes
+                .into_iter()
+                .map(|(_, is_complete, vote, (pooled, needs_new_ballots))| {
+                    let decided = is_complete
+                        .then(|| count::decide(&vote, state, &resting))
+                        .flatten();
+                    let before = resting.clone();
+                    match (&decided, &pooled.honoured) {
+                        (Some(decided), _) => resting
+                            .extend(decided.minority.iter().map(|member| (*member, decided.at))),
+                        // Taking an approval back doesn't return the freeze that it was used for.
+                        (None, Some((at, minority))) if !is_complete => {
+                            resting.extend(minority.iter().map(|member| (*member, *at)))
+                        }
+                        _ => {}
+                    }
+                    let denial = decided.as_ref().and_then(|decided| {
+                        PendingDenial::new(vote.id, &vote.content.action, decided.at)
+                    });
+                    let end = pooled
+                        .closed_at
+                        .map_or(Timestamp::MAX, |at| at.saturating_add(AFTER_CLOSING));
+                    let is_recorded = state.proposals.named(&vote.hash).is_some();
+                    Stop {
+                        is_recorded,
+                        is_orphaned: !is_recorded
+                            && pooled.proposer_key != fingerprint(vote.content.proposer, state),
+                        needs_new_ballots,
+                        denial: denial.map(|denial| denial.ending_by(end)),
+                        is_dismissed: pooled.is_dismissed,
+                        resting: before,
+                        decided,
+                        vote,
+                    }
+                });
         judged.collect()
     }
 
@@ -422,7 +467,7 @@ impl Pool {
         for stop in self
             .judge(state)
             .iter()
-            .filter(|stop| !stop.is_closed() && now < stop.vote.deadline)
+            .filter(|stop| now < stop.vote.deadline && stop.takes_ballots(state, now))
         {
             for command in self.statements(&stop.vote.hash, state) {
                 if let (Some(at), Some(event)) = (command.dated(), event_of(command)) {
@@ -460,10 +505,24 @@ impl Pooled {
     /// The ballots that current members signed with their current keys.
     fn current_ballots<'a>(&'a self, state: &'a State) -> impl Iterator<Item = &'a Signed<Ballot>> {
         self.ballots.iter().filter_map(|(voter, (signer, ballot))| {
-            (state.members.present(*voter)?.voting_key()?.fingerprint() == *signer)
+            (fingerprint(*voter, state)? == *signer).then_some(ballot)
+        })
+    }
+
+    /// The ballots of current members whose keys the group has not replaced since.
+    fn unrevoked_ballots<'a>(
+        &'a self,
+        state: &'a State,
+    ) -> impl Iterator<Item = &'a Signed<Ballot>> {
+        self.ballots.iter().filter_map(|(voter, (_, ballot))| {
+            (state.members.present(*voter)?.replacements == *self.replacements.get(voter)?)
                 .then_some(ballot)
         })
     }
+}
+
+fn fingerprint(member: NodeId, state: &State) -> Option<Digest> {
+    Some(state.members.present(member)?.voting_key()?.fingerprint())
 }
 
 fn event_of(command: Command) -> Option<Event> {

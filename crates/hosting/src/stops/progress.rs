@@ -73,7 +73,7 @@ impl StopProgress {
 
     fn of(stop: &Stop, state: &State, now: Timestamp) -> Option<Self> {
         if stop.decided.is_none() {
-            let is_open = !stop.is_closed() && now < stop.vote.deadline;
+            let is_open = !stop.is_closed() && !stop.is_orphaned && now < stop.vote.deadline;
             return is_open.then(|| Self::collecting(&stop.vote, state, &stop.resting));
         }
         let obstacle = stop.obstacle(state, now);
@@ -96,7 +96,10 @@ impl Pool {
         let is_superfluous = |stop: &Stop| {
             let action = &stop.vote.content.action;
             let has_pending_twin = stops.iter().any(|twin| {
-                twin.vote.content.action == *action && twin.denies(state, now) && !twin.is_dismissed
+                twin.vote.content.action == *action
+                    && twin.denies(state, now)
+                    && twin.obstacle(state, now).is_none()
+                    && !twin.is_dismissed
             });
             let has_recorded_twin = state.proposals.iter().any(|twin| {
                 twin.content.action == *action

@@ -13,6 +13,7 @@ use crate::pages::parts::{self, said};
 use crate::pages::{self, STYLE};
 use crate::text::{escaped, plural, time};
 use crate::uses::{ChartDay, date, denied_of, in_words, sum};
+use althing::GrantKind;
 use althing::authorization::Authorizer;
 use althing::records::{UseCounts, day_before};
 use althing::rules::action::FreezeTarget;
@@ -141,10 +142,14 @@ impl Report<'_> {
         {
             let action = &proposal.content.action;
             let (target, cause, end) = match (action, action.revokes()) {
-                (_, Some((kind, terms))) => {
-                    let grants = &self.authorizer.state().grants;
-                    let ids = grants.of(kind, &terms.subject).iter();
-                    let mut endings = ids.filter_map(|id| grants.get(*id)?.ended);
+                (_, Some((_, terms))) => {
+                    let state = self.authorizer.state();
+                    let state = SettledState::at_hand(state, state, Timestamp::MAX);
+                    let ids = GrantKind::ALL
+                        .iter()
+                        .flat_map(|kind| state.grants.of(*kind, &terms.subject));
+                    let mut endings =
+                        ids.filter_map(|id| state.ending(*id, state.grants.get(*id)?));
                     let cause = match endings.any(|(by, _)| by == proposal.id) {
                         true => "revoked",
                         false => "the revocation ended no grant",

@@ -72,9 +72,11 @@ impl RenewalArgs {
         let chosen = chosen.transpose()?;
         let kinds = GrantKind::ALL.iter();
         let standing = kinds.flat_map(|kind| state.grants.standing(*kind, &subject));
+        let settled = SettledState::new(state, state.now);
         let (expired, current): (Vec<_>, Vec<_>) = standing
             .filter(|id| chosen.is_none_or(|chosen| chosen == *id))
             .filter_map(|id| Some((id, state.grants.get(id)?)))
+            .filter(|(id, grant)| settled.ending(*id, grant).is_none())
             .partition(|(_, grant)| grant.state(state.now) == CheckReason::Expired);
         let candidates = if current.is_empty() { expired } else { current };
         let (code, message, hint) = match candidates[..] {

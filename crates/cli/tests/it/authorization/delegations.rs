@@ -4,6 +4,7 @@ use std::fs;
 use std::io::Write as _;
 
 use althing::Context;
+use althing::authorization::Installation;
 use althing_hosting::Node;
 use serde_json::Value;
 
@@ -137,8 +138,47 @@ fn revoking_an_agent_ends_a_delegation_whose_vote_was_open() {
         "revoked"
     );
 
+    place.run("propose renew helper --as ada").exits(3);
+
     place.pass(&format!(
         "delegation helper --parent {lead} --scope tool=search"
     ));
     place.ok("check helper --context tool=search");
+}
+
+#[test]
+fn a_delegation_stays_ended_when_a_failover_drops_its_holders_revocation() {
+    let host = agents();
+    let before = host.twin();
+    let revoke = "propose revoke-agent delegate --title T --approve";
+    host.ok(revoke);
+    let local = Installation::at(before.dir());
+    local
+        .keep_dropped(&host.view().state, &before.view().state)
+        .unwrap();
+    assert_eq!(
+        before.run("check delegate --json").exits(3).json()["local_denial"],
+        "dropped"
+    );
+    before.ok("check lead");
+    before.ok(revoke);
+    assert_eq!(
+        before.ok("status --json").json()["dropped"],
+        Value::Array(Vec::new())
+    );
+}
+
+#[test]
+fn stopping_a_delegate_supersedes_an_open_vote_on_a_grant_of_its_own() {
+    let host = agents();
+    let open = host
+        .ok("propose authorize-agent delegate --title T --json")
+        .json();
+    host.ok("stop delegate --revoke --reason Incident");
+    host.run(&format!(
+        "vote {} approve",
+        open["proposal_id"].as_str().unwrap()
+    ))
+    .exits(3);
+    host.run("check delegate").exits(3);
 }

@@ -410,7 +410,7 @@ fn a_renewed_certificate_is_served_and_a_private_ca_is_trusted() {
 }
 
 #[test]
-fn a_host_that_joins_itself_resumes_and_nobody_stands_at_an_impossible_port() {
+fn a_server_that_joins_itself_recovers_and_nobody_stands_at_an_impossible_port() {
     let group = group();
     group.ok("a", &format!("join {}", group.url("a")));
     eventually(|| {
@@ -420,6 +420,11 @@ fn a_host_that_joins_itself_resumes_and_nobody_stands_at_an_impossible_port() {
             .join("althing-ledger/host.json")
             .exists()
     });
+    group.serve("b");
+    group.ok("b", &format!("join {}", group.url("b")));
+    let followed =
+        || althing_hosting::followed_host(&group.one("b").home.join("althing-ledger")).unwrap();
+    eventually(|| followed() == Some(group.url("a")));
     for url in ["http://127.0.0.1:99999", "https://ledger.example:443x"] {
         let refused = group.run("b", &format!("host stand --url {url} --json"));
         assert_eq!(refused.json()["error"]["code"], "host.address", "{url}");

@@ -147,6 +147,48 @@ fn a_stop_whose_twin_denies_asks_for_no_more_approvals() {
 }
 
 #[test]
+fn a_key_rotation_lifts_no_pending_stop_and_signing_again_records_it() {
+    for rotating in ["b", "c"] {
+        let group = four_members();
+        group.stop("a");
+        group
+            .run("b", "stop urn:m:x --revoke --reason Incident")
+            .exits(3);
+        group
+            .run("c", "stop urn:m:x --revoke --reason Incident")
+            .exits(3);
+        group.ok("d", "stop urn:m:x --revoke --reason Incident");
+        group.ok("c", "status");
+        group.stop("b");
+        group.ok(rotating, "key new next");
+        group.ok(
+            rotating,
+            &format!("rotate-key next --as {rotating} --out ../rotation.json"),
+        );
+        group.ok("a", "submit ../rotation.json");
+        group.serve("a");
+        group.run("d", CHECK).exits(3);
+        assert_eq!(
+            group.json("d", "status")["pending_stops"][0]["state"],
+            "unrecordable"
+        );
+
+        for name in ["b", "c", "d"] {
+            let key = if name == rotating { "next" } else { name };
+            group.run(
+                name,
+                &format!("stop urn:m:x --revoke --reason Again --as {key}"),
+            );
+        }
+        eventually(|| {
+            group.ok("d", "status");
+            let denial = group.run("a", &format!("--json {CHECK}")).json();
+            denial["reason"] == "revoked" && denial["local_denial"].is_null()
+        });
+    }
+}
+
+#[test]
 fn a_revocation_is_joined_instead_of_proposed_twice() {
     let group = group();
     let revoke = "stop urn:m:x --revoke --reason Withdrawn";
