@@ -6,7 +6,7 @@ use super::gate::is_overdue;
 use super::submit::Outcome;
 use super::{Node, NodeError};
 use crate::fate::{self, Fate};
-use crate::installation::admit::Reason;
+use crate::installation::admit::{Admission, Reason};
 use crate::installation::guards;
 use crate::installation::start::Phase;
 use crate::stops::Pool;
@@ -40,12 +40,18 @@ impl Node {
         Err(waiting.kept())
     }
 
-    /// Keeps those of a member's ballots that were signed in time for a vote that has not been closed.
+    /// Keeps those of a member's ballots that were signed in time for a vote that has not been closed, unless the member
+    /// can simply send them. A host that takes no writes yet, as with an unconfirmed clock, may reach the deadline first.
     pub(super) fn collect(&self, ballots: &[Command]) -> Result<(), NodeError> {
         let (view, now) = (self.ledger.view()?, self.now());
+        if ballots.is_empty()
+            || !is_overdue(&view.state, now) && self.admission(&[])? == Admission::Record
+        {
+            return Ok(());
+        }
         for ballot in ballots
             .iter()
-            .filter(|ballot| is_overdue(&view.state, now) && is_timely(ballot, &view.state, now))
+            .filter(|ballot| is_timely(ballot, &view.state, now))
         {
             outbox::add(
                 self.dir(),

@@ -149,8 +149,8 @@ impl Life {
         }
     }
 
-    /// A host waits a minute for kept ballots. Those that can't arrive in that time don't count, and neither do those
-    /// of an election's supporters, since the winner's first entry comes after the deadline.
+    /// A host waits a minute for kept ballots. Those that can't arrive in that time don't count. An election ends the
+    /// check, because a new host reopens the vote instead.
     pub fn excuse_lost_objections(&mut self) {
         if self.opposed.is_empty() {
             return;

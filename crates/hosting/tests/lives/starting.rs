@@ -110,28 +110,34 @@ fn a_stop_from_a_peer_denies_during_the_wait_and_is_recorded_after_it() {
     assert_eq!(statuses(&world, 0, &revoke("x")), [ProposalStatus::Passed]);
 }
 
+/// The host is down an hour before a grant's deadline. It has three approvals, and two members keep an objection.
+fn objected_during_outage() -> World {
+    let world = World::with_addresses(5, 1);
+    let proposal = world.proposal(0, 0, authorize("y")).unwrap();
+    world.submit(0, &proposal).unwrap();
+    let vote = |member, at, decision| {
+        world.submit(at, &world.ballot(member, at, &proposal, decision).unwrap())
+    };
+    for member in 0..3 {
+        vote(member, 0, Decision::Approve).unwrap();
+    }
+    world.wait(7 * DAY - 3_600);
+    world.settle();
+    world.stop(0);
+    for member in [3, 4] {
+        assert!(
+            vote(member, member, Decision::Reject)
+                .unwrap_err()
+                .is_kept()
+        );
+    }
+    world
+}
+
 #[test]
 fn objections_from_an_outage_have_a_minute_to_arrive() {
     for (delay, expected) in [(20, ProposalStatus::Rejected), (60, ProposalStatus::Passed)] {
-        let world = World::with_addresses(5, 1);
-        let proposal = world.proposal(0, 0, authorize("y")).unwrap();
-        world.submit(0, &proposal).unwrap();
-        let vote = |member, at, decision| {
-            world.submit(at, &world.ballot(member, at, &proposal, decision).unwrap())
-        };
-        for member in 0..3 {
-            vote(member, 0, Decision::Approve).unwrap();
-        }
-        world.wait(7 * DAY - 3_600);
-        world.settle();
-        world.stop(0);
-        for member in [3, 4] {
-            assert!(
-                vote(member, member, Decision::Reject)
-                    .unwrap_err()
-                    .is_kept()
-            );
-        }
+        let world = objected_during_outage();
         world.wait(2 * 3_600);
         world.start(0);
         world.wait(5);
@@ -147,4 +153,21 @@ fn objections_from_an_outage_have_a_minute_to_arrive() {
         world.settle();
         assert_eq!(statuses(&world, 1, &authorize("y")), [expected]);
     }
+}
+
+#[test]
+fn objections_count_if_the_deadline_passes_while_the_host_takes_no_writes() {
+    let world = objected_during_outage();
+    world.wait(3_600 - 60);
+    world.start(0);
+    // They arrive in the host's first seconds, and then it hears nothing more.
+    world.gossip(3);
+    world.gossip(4);
+    world.wait(120);
+    world.step(0).unwrap();
+    world.settle();
+    assert_eq!(
+        statuses(&world, 1, &authorize("y")),
+        [ProposalStatus::Rejected]
+    );
 }
