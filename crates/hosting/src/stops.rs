@@ -11,4 +11,5 @@ mod votes;
 pub(crate) use pool::Pool;
 pub use progress::{StopProgress, StopState};
 pub use votes::open_stop;
+pub(crate) use votes::open_stop_except;
 pub(crate) use votes::{recorded_statements, unsigned_twins};

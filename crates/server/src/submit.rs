@@ -209,7 +209,11 @@ pub(crate) async fn open(asker: &Asker, draft: ProposalDraft, vote: Option<VoteR
 pub(crate) async fn stop(asker: &Asker, draft: ProposalDraft, rationale: Prose) -> Answer {
     sign(asker, |key, state| {
         Ok(
-            match Node::sign_stop(key, draft, rationale, state, state.at)? {
+            match asker
+                .service
+                .node
+                .sign_stop(key, draft, rationale, state, state.at)?
+            {
                 (hash, commands) if commands.is_empty() => SignResult::Known(id_of(&hash)),
                 (_, commands) => SignResult::Signed(commands),
             },

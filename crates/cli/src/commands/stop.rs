@@ -11,10 +11,10 @@ use crate::session::CliSession;
 use crate::style::{bold, dim, escaped};
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::rules::action::{FreezeTarget, RevocationTerms};
+use althing::rules::grants::CheckReason;
 use althing::values::label::Prose;
 use althing::{Action, GrantKind, Seconds, State, Subject, SubjectName, Timestamp};
-use althing_hosting::Node;
-use althing_hosting::internal::{StopProgress, StopState, SyncOptions, open_stop};
+use althing_hosting::internal::{StopProgress, StopState, SyncOptions};
 
 /// Arguments of `stop`.
 #[derive(Debug, Args)]
@@ -44,6 +44,8 @@ struct StopOutcome {
     subject: Subject,
     stopped: bool,
     sentence: String,
+    /// When the last freeze that covers the subject ends.
+    frozen_until: Option<Timestamp>,
     stops: Vec<StopProgress>,
     #[serde(skip)]
     not_reached: Vec<String>,
@@ -54,6 +56,12 @@ impl CommandReport for StopOutcome {
 
     fn text(&self) -> String {
         let mut text = format!("{}\n", bold(&escaped(&self.sentence)));
+        if let Some(end) = self.frozen_until {
+            text += &format!(
+                "It is frozen until {} UTC; --revoke ends its grants.\n",
+                althing_views::text::time(end)
+            );
+        }
         for stop in &self.stops {
             text += &dim(&format!(
                 "{} {} of {}",
@@ -65,7 +73,7 @@ impl CommandReport for StopOutcome {
         }
         if !self.not_reached.is_empty() {
             text += &format!(
-                "It may not have reached {} yet. Keep `althing serve` running here, or repeat this command.\n",
+                "It may not have reached {} yet. Repeat this command until it has.\n",
                 escaped(&self.not_reached.join(", "))
             );
         }
@@ -135,7 +143,7 @@ pub fn run(
     let mut stops = Vec::new();
     for action in actions(&subject, stop.revoke, &recorded, now) {
         let state = node.signing_state(now)?;
-        let open = open_stop(&state, &action, Some(key.member(&state)?));
+        let open = node.stop_to_join(&state, &action, Some(key.member(&state)?));
         let shown = open.map_or(&action, |open| &open.content.action);
         session.confirm(&match stop.revoke {
             // The usual warning, that a grant of another kind survives, doesn't hold here.
@@ -156,7 +164,7 @@ pub fn run(
             parameters: serde_json::Map::new(),
         };
         let (proposal, commands) =
-            Node::sign_stop(&mut key, draft, stop.reason.clone(), &state, now)?;
+            node.sign_stop(&mut key, draft, stop.reason.clone(), &state, now)?;
         let failure = (!commands.is_empty())
             .then(|| node.submit(&commands).err())
             .flatten();
@@ -230,7 +238,21 @@ fn outcome(
     let is_unrecorded = !report.pending_stops.is_empty() && !left.is_empty();
     // What a command records on the host stays there if neither the host's server nor a peer is up.
     let is_host = session.node()?.is_host();
+    let state = authorizer.state();
+    let recorded = state
+        .grants
+        .freezes(authorizer.now().max(state.now))
+        .map(|(target, freeze)| (target.clone(), Some(freeze.until)));
+    let pending = authorizer
+        .pending()
+        .into_iter()
+        .filter(|stop| stop.reason == CheckReason::Frozen)
+        .map(|stop| (stop.target, stop.until));
+    let ends = recorded
+        .chain(pending)
+        .filter(|(target, _)| !revoke && target.covers(&subject));
     Ok(StopOutcome {
+        frozen_until: ends.filter_map(|(_, end)| end).max(),
         not_reached: report
             .reach
             .filter(|reach| is_unrecorded || is_host && !reach.problems.is_empty())

@@ -2,20 +2,40 @@
 
 use super::{Node, NodeError};
 use crate::fate;
-use crate::stops::{StopProgress, open_stop};
+use crate::stops::{Pool, StopProgress, open_stop_except};
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::rules::decide;
+use althing::rules::state::ProposalState;
 use althing::rules::statements::{Proposal, hash_of};
 use althing::values::label::Prose;
 use althing::{
-    Command, Decision, Digest, LedgerError, MlDsaVerifier, Refusal, Signed, State, Timestamp,
+    Action, Command, Decision, Digest, LedgerError, MlDsaVerifier, NodeId, Refusal, Signed, State,
+    Timestamp,
 };
 
 #[doc(hidden)]
 impl Node {
+    /// The open vote in a [`signing_state`](Self::signing_state) to join instead of proposing `action`. Joining one that
+    /// is complete and no longer denies would stop nothing.
+    #[must_use]
+    pub fn stop_to_join<'a>(
+        &self,
+        state: &'a State,
+        action: &Action,
+        voter: Option<NodeId>,
+    ) -> Option<&'a ProposalState> {
+        let pool = Pool::load(self.dir()).unwrap_or_default();
+        let spent = self
+            .ledger
+            .last_view()
+            .map(|view| pool.spent(&view.state, self.ledger.now()));
+        open_stop_except(state, action, voter, &spent.unwrap_or_default())
+    }
+
     /// Signs what `key`'s member still has to for the stop in `draft`. Returns the hash of the proposal, and the
     /// statements to submit; there are none if the member has approved already.
     pub fn sign_stop(
+        &self,
         key: &mut JournaledKey,
         draft: ProposalDraft,
         rationale: Prose,
@@ -23,7 +43,7 @@ impl Node {
         now: Timestamp,
     ) -> Result<(Digest, Vec<Command>), NodeError> {
         let (member, approval) = (key.member(state)?, (Decision::Approve, rationale));
-        if let Some(open) = open_stop(state, &draft.action, Some(member)) {
+        if let Some(open) = self.stop_to_join(state, &draft.action, Some(member)) {
             let last = open
                 .electorate
                 .get(&member)

@@ -218,7 +218,11 @@ impl Node {
         let mut signed = Vec::new();
         loop {
             let state = self.signing_state(self.ledger.now())?;
-            let twins = unsigned_twins(&state, key.member(&state)?, self.ledger.now());
+            // The key may just have been rotated.
+            let Ok(member) = key.member(&state) else {
+                return Ok(signed);
+            };
+            let twins = unsigned_twins(&state, member, self.ledger.now());
             // One at a time, the closest to passing first: once it has passed, the others need no approval.
             let unsigned = twins.into_iter().filter(|vote| !signed.contains(&vote.id));
             let Some(vote) = unsigned.max_by_key(|vote| state.tally(vote).approve) else {

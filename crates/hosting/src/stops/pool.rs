@@ -449,6 +449,16 @@ impl Pool {
         stops.map(|stop| stop.vote.hash).collect()
     }
 
+    /// The hashes of the complete stops that no longer deny here, because they have run out or were dismissed.
+    pub(crate) fn spent(&self, state: &State, now: Timestamp) -> Vec<Digest> {
+        let complete = self
+            .judge(state)
+            .into_iter()
+            .filter(|stop| stop.decided.is_some());
+        let spent = complete.filter(|stop| stop.is_dismissed || !stop.denies(state, now));
+        spent.map(|stop| stop.vote.hash).collect()
+    }
+
     /// The reasons for which stops must not be sent to the host any more, by their hash.
     pub(crate) fn held_back(
         &self,

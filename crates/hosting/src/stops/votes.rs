@@ -3,7 +3,9 @@
 use crate::{fate, history};
 use althing::rules::state::ProposalState;
 use althing::storage::LedgerFiles;
-use althing::{Action, Command, Decision, NodeId, ProposalStatus, Seconds, State, Timestamp};
+use althing::{
+    Action, Command, Decision, Digest, NodeId, ProposalStatus, Seconds, State, Timestamp,
+};
 
 /// The open vote to join instead of proposing `action`: the one with the most approvals. A freeze of the same target
 /// will do whatever its length.
@@ -12,6 +14,16 @@ pub fn open_stop<'a>(
     state: &'a State,
     action: &Action,
     voter: Option<NodeId>,
+) -> Option<&'a ProposalState> {
+    open_stop_except(state, action, voter, &[])
+}
+
+/// As [`open_stop`], without the proposals that have these hashes.
+pub(crate) fn open_stop_except<'a>(
+    state: &'a State,
+    action: &Action,
+    voter: Option<NodeId>,
+    except: &[Digest],
 ) -> Option<&'a ProposalState> {
     let is_same = |other: &Action| match (action, other) {
         (Action::EmergencyFreeze { target, .. }, Action::EmergencyFreeze { target: other, .. }) => {
@@ -22,7 +34,7 @@ pub fn open_stop<'a>(
     let open = state
         .proposals
         .open()
-        .filter(|vote| is_same(&vote.content.action));
+        .filter(|vote| is_same(&vote.content.action) && !except.contains(&vote.hash));
     open.filter(|vote| voter.is_none_or(|voter| vote.electorate.contains_key(&voter)))
         .max_by_key(|vote| {
             (

@@ -470,7 +470,7 @@ impl Life {
         let now = node.signing_time()?;
         let state = node.signing_state(now)?;
         let mut key = self.world.key(member, &state);
-        let (_, commands) = Node::sign_stop(
+        let (_, commands) = node.sign_stop(
             &mut key,
             draft(action.clone()),
             Default::default(),

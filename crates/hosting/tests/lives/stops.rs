@@ -15,7 +15,7 @@ pub fn stop(world: &World, member: usize, action: Action) -> bool {
         let state = node.signing_state(now)?;
         let mut key = world.key(member, &state);
         let (_, commands) =
-            Node::sign_stop(&mut key, draft(action), Default::default(), &state, now)?;
+            node.sign_stop(&mut key, draft(action), Default::default(), &state, now)?;
         node.submit(&commands)
     });
     submitted

@@ -120,7 +120,7 @@ fn to_join<'a>(
         .filter(|twin| twin.content.action == *action);
     match twins.max_by_key(|twin| state.tally(twin).approve) {
         Some(twin) => Some((twin, true)),
-        None => Some((open_stop(state, action, member)?, false)),
+        None => Some((node.stop_to_join(state, action, member)?, false)),
     }
 }
 

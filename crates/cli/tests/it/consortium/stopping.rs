@@ -189,6 +189,31 @@ fn a_key_rotation_lifts_no_pending_stop_and_signing_again_records_it() {
 }
 
 #[test]
+fn a_pending_freeze_that_has_run_out_is_not_joined() {
+    let group = four_members();
+    group.ok(
+        "b",
+        "propose emergency-freeze urn:m:x --duration 1h --title Short --approve",
+    );
+    for name in ["c", "d"] {
+        group.ok(name, "status");
+    }
+    group.stop("a");
+    assert!(group.json("c", "stop urn:m:x --reason Incident")["frozen_until"].is_string());
+    group.stop("b");
+    for name in ["b", "c", "d"] {
+        group.set_clock(name, 7_200);
+    }
+    group.serve_with("b", &format!("--url {}", group.url("b")));
+    group.ok("d", CHECK);
+    // Two of them have used their minority freeze, so it takes a majority.
+    for (name, code) in [("b", 3), ("c", 3), ("d", 0)] {
+        group.run(name, "stop urn:m:x --reason Again").exits(code);
+    }
+    group.run("d", CHECK).exits(3);
+}
+
+#[test]
 fn a_revocation_is_joined_instead_of_proposed_twice() {
     let group = group();
     let revoke = "stop urn:m:x --revoke --reason Withdrawn";
