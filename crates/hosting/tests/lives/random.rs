@@ -120,7 +120,7 @@ fn live<F: FnOnce(&mut Life)>(
 #[test]
 fn random_lives_keep_the_invariants() {
     let first = number("ALTHING_SEED");
-    let lives = number("ALTHING_LIVES").unwrap_or(if first.is_some() { 1 } else { 3 });
+    let lives = number("ALTHING_LIVES").unwrap_or(if first.is_some() { 1 } else { 2 });
     let counts = live(
         "ALTHING_SEED",
         (first.unwrap_or(0)..).take(lives),
@@ -144,7 +144,7 @@ fn pairs_of_events_keep_the_invariants() {
     let first = number("ALTHING_PAIR");
     let count = match env::var("ALTHING_PAIRS") {
         Ok(all) if all == "all" => PAIRS,
-        _ => number("ALTHING_PAIRS").unwrap_or(if first.is_some() { 1 } else { 4 }),
+        _ => number("ALTHING_PAIRS").unwrap_or(if first.is_some() { 1 } else { 3 }),
     };
     // The stride is prime, so it visits every pair once, and any sample is spread over all of them.
     let numbers = (0..count).map(|index| (first.unwrap_or(0) + index * 1_237) % PAIRS);

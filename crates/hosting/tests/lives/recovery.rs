@@ -117,8 +117,11 @@ impl Life {
         if self.note("decide", host, outcome).is_some() {
             return None;
         }
-        for machine in self.running() {
-            self.step(machine);
+        // A replica that follows another replica may need a second step.
+        for machine in self.running().repeat(2) {
+            if self.world.answer(machine, &name) != "granted" {
+                self.step(machine);
+            }
         }
         Some(name)
     }
