@@ -86,9 +86,15 @@ fn has_unit(name: &str, key: &str) -> bool {
 }
 
 /// Looks for a second value of a key that may exceed `harmless`, because the first would hide it.
-pub(super) fn larger(row: &Row<'_>, key: &str, harmless: f64) -> Option<Overlooked> {
+/// The first may have another name if the caller `is_naming` its field.
+pub(super) fn larger(
+    row: &Row<'_>,
+    key: &str,
+    harmless: f64,
+    is_naming: bool,
+) -> Option<Overlooked> {
     let text = searched(row).filter(|_| !row.is_preset || row.arguments.is_some())?;
-    mentions(&text, key.split('_').next().unwrap_or(key)).nth(1)?;
+    mentions(&text, key.split('_').next().unwrap_or(key)).nth(usize::from(!is_naming))?;
     let key = folded(key);
     let is_larger = |name: &str, value: &str| {
         let size = || read(value)?.parse::<f64>().ok();

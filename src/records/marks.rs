@@ -23,7 +23,7 @@ named_enum! {
         Blocked = "blocked",
         /// The verdict relies on an operator's override.
         Overridden = "overridden",
-        /// The row contradicts the context given for the whole log, so it is not granted.
+        /// The row contradicts the context given for the whole log, or may have another subject, so it is not granted.
         Conflict = "conflict",
         /// The row has no usable time and was judged as of its recording.
         Undated = "undated",

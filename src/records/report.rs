@@ -22,13 +22,13 @@ pub(super) enum Problem {
     Time,
     Conflict,
     Amount,
+    /// A tool call's agent may be named in a part of its trace that is missing.
+    Orphan,
     NoSubject,
     /// A row is judged under the subject that it names, not under that of the log.
     OtherSubject,
     /// Calls were skipped that another command would record.
     OtherKind,
-    /// A tool call's agent may be named in a part of its trace that is missing.
-    Orphan,
     /// A row without any known field. It matters only among rows that have times.
     Stray,
     NoPerson,
@@ -168,6 +168,7 @@ impl LogReport {
                 | Problem::Time
                 | Problem::Conflict
                 | Problem::Amount
+                | Problem::Orphan
                 | Problem::NoSubject => true,
                 Problem::Stray => self.counts.undated < self.counts.recorded,
                 Problem::MissingField | Problem::UnusedOption | Problem::NoPerson => {
@@ -177,7 +178,6 @@ impl LogReport {
                 | Problem::Forgotten
                 | Problem::Unavailable
                 | Problem::OtherSubject
-                | Problem::Orphan
                 | Problem::OtherKind => false,
             });
         found.map(|(_, warning)| warning)

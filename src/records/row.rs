@@ -191,9 +191,12 @@ impl<'a> Row<'a> {
     fn apply_call(&mut self, call: Call<'_>, report: &mut LogReport) {
         let is_actor_named = self.options.form.members.contains_key(&Model);
         if call.is_span {
-            if !is_actor_named && self.fields.iter().any(|field| field.name == ORPHAN) {
-                self.marks = self.marks.with(RecordMark::MissingField, true);
-                report.note(Problem::Orphan, "", || "the parent span of this tool call is missing, and with it the agent and person that it may name".into());
+            if self.get(Model).is_none() && self.fields.iter().any(|field| field.name == ORPHAN) {
+                // The log's subject may not be the agent that the parent names.
+                self.marks = (self.marks.with(RecordMark::MissingField, true))
+                    .with(RecordMark::Conflict, true);
+                report.note(Problem::Orphan, "", || "the parent span of this tool call is missing, and with it the agent and person that it may name, so it is never granted; \
+                    if the trace continues in other files, join them, as with `cat FILES > all.json`, or name the agent's field with --model".into());
             }
             // Without a preset, nothing else would remove these.
             self.filter.remove.extend(SPAN_FIELDS);

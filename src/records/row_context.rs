@@ -11,7 +11,7 @@ use super::log_line::unquoted;
 use super::paths::select;
 use super::report::{Problem, excerpt};
 use super::row::Row;
-use super::subjects::{known_subject, other_names, similar_subject};
+use super::subjects::{known_subject, meant_subject, other_names, similar_subject};
 use super::{LogMember, LogOptions, LogReport, RecordKind, RecordMark};
 use crate::authorization::Authorizer;
 use crate::rules::grants::CheckReason;
@@ -43,6 +43,8 @@ pub(super) struct SubjectKeys {
     is_known: bool,
     /// Another subject that the name in the log may mean.
     similar: Option<Subject>,
+    /// The subject that an unknown name means without its date or tag, if it is a row's second name.
+    meant: Option<Subject>,
     /// The keys in the scopes of its grants.
     granted: BTreeSet<ScopeKey>,
     sources: BTreeMap<ScopeKey, Source>,
@@ -53,9 +55,10 @@ pub(super) struct SubjectKeys {
 struct Source {
     role: Option<LogMember>,
     paths: Vec<String>,
-    /// Its name among a tool call's arguments.
-    argument: Option<String>,
-    is_named: bool,
+    /// Its paths among a tool call's arguments.
+    arguments: Vec<String>,
+    /// The paths that the caller named. For a limit they add to the others, or one amount would hide another.
+    named: Vec<String>,
     is_limit: bool,
     /// The lowest limit among the subject's grants.
     lowest_limit: Option<u64>,
@@ -109,17 +112,26 @@ impl<'a> ContextReader<'a> {
         if others.is_empty() {
             return own;
         }
-        let mut indexes: Vec<_> = (others.iter())
-            .map(|name| self.index_of(row.kind, name))
-            .collect();
+        let (mut indexes, mut near) = (Vec::new(), Vec::new());
+        for name in &others {
+            let index = self.index_of(row.kind, name);
+            let keys = &self.subjects[usize::from(row.kind == RecordKind::Action)][index];
+            if keys.is_known {
+                indexes.push(index);
+            } else if let Some(meant) = keys.meant.clone() {
+                near.push(self.index_of(row.kind, meant.as_str()));
+            }
+        }
         let subjects = &self.subjects[usize::from(row.kind == RecordKind::Action)];
-        indexes.retain(|index| subjects[*index].is_known);
         // An unknown name is a model without a grant, unless the log's subject stands for it.
         let is_named = name.is_some_and(|name| !name.starts_with('{'));
         let keys = &subjects[own];
-        if keys.is_known || keys.similar.is_some() || is_named && form.subject.is_none() {
+        let has_no_grant = is_named && form.subject.is_none();
+        if keys.is_known || keys.similar.is_some() || has_no_grant || indexes.is_empty() {
             indexes.insert(0, own);
         }
+        // Coming last, a near match can only make the verdict worse.
+        indexes.extend(near);
         let rank = |index: &usize| {
             let (authorizer, keys) = (self.authorizer?, &subjects[*index]);
             let subject = keys.subject.as_ref().filter(|_| keys.similar.is_none())?;
@@ -155,8 +167,7 @@ impl<'a> ContextReader<'a> {
         let (keys, mut values) = (&subjects[index], Vec::new());
         keys.check_subject(self.options, row, report);
         for (key, source) in &keys.sources {
-            let may_be_elsewhere =
-                source.is_limit && !source.is_named && form.context.get(key).is_none();
+            let may_be_elsewhere = source.is_limit && form.context.get(key).is_none();
             let value = source.read(row, report);
             let elsewhere =
                 may_be_elsewhere.then(|| source.read_elsewhere(key, value.as_deref(), row, report));
@@ -181,16 +192,21 @@ impl<'a> ContextReader<'a> {
 
 impl Source {
     fn read(&self, row: &mut Row<'_>, report: &mut LogReport) -> Option<String> {
-        let value = if self.is_named {
-            let values = row.require(self.paths.first()?, Problem::MissingField, report);
-            self.decisive(values.into_iter())?
+        let named: Vec<_> = (self.named.iter().rev())
+            .flat_map(|path| row.require(path, Problem::MissingField, report))
+            .collect();
+        let value = if !self.named.is_empty() && !self.is_limit {
+            self.decisive(named.into_iter())?
         } else if let Some(value) = self.role.and_then(|role| row.get(role)) {
             Cow::Borrowed(value)
         } else {
-            let argument = row.arguments.as_ref().zip(self.argument.as_ref());
-            let argument = argument.map(|(arguments, name)| format!("{arguments}.{name}"));
-            let values =
-                (argument.iter().chain(&self.paths)).flat_map(|path| select(&row.fields, path));
+            let arguments = row.arguments.iter().flat_map(|arguments| {
+                (self.arguments.iter()).map(move |path| format!("{arguments}.{path}"))
+            });
+            let arguments: Vec<_> = arguments.collect();
+            let usual =
+                (arguments.iter().chain(&self.paths)).flat_map(|path| select(&row.fields, path));
+            let values = usual.chain(named);
             let value = self.decisive(values);
             // The context is readable, so it must not give away whom the pseudonym stands for.
             value.filter(|value| self.is_limit || row.get(LogMember::Person) != Some(value))?
@@ -223,7 +239,7 @@ impl Source {
             None => amounts::overlooked(row, key.as_str()),
             Some(found) => {
                 let harmless = found.parse::<f64>().ok()?.max(self.lowest_limit? as f64);
-                amounts::larger(row, key.as_str(), harmless)
+                amounts::larger(row, key.as_str(), harmless, !self.named.is_empty())
             }
         };
         let Overlooked {
@@ -278,6 +294,10 @@ impl Source {
     }
 }
 
+fn bare_name(key: &ScopeKey) -> &str {
+    key.as_str().strip_prefix("max_").unwrap_or(key.as_str())
+}
+
 impl SubjectKeys {
     fn new(options: &LogOptions, state: &State, kind: RecordKind, name: &str) -> Self {
         let (form, grants, kinds) = (&options.form, &state.grants, grant_kinds(kind));
@@ -287,9 +307,12 @@ impl SubjectKeys {
         let given = form.subject.as_ref().filter(|_| known.is_none());
         let similar = given
             .filter(|_| is_asked)
-            .and_then(|given| similar_subject(state, kind, name, given))
+            .and_then(|given| similar_subject(state, kind, name, Some(given)))
             .cloned();
         let is_known = known.is_some();
+        let meant = (kind.is_judged() && !is_known)
+            .then(|| meant_subject(form, state, kind, name))
+            .flatten();
         let subject = given.cloned().or(known).or_else(|| name.parse().ok());
         let ids = kinds
             .iter()
@@ -308,7 +331,7 @@ impl SubjectKeys {
         }
         let mut sources: BTreeMap<ScopeKey, Source> = BTreeMap::new();
         for (&key, &lowest_limit) in granted.iter().filter(|_| kind.is_judged()) {
-            let name = key.as_str().strip_prefix("max_").unwrap_or(key.as_str());
+            let name = bare_name(key);
             // A value under `max_amount` hides one under `amount`, so it is the one to replace.
             let target = name
                 .parse()
@@ -323,7 +346,7 @@ impl SubjectKeys {
                 source.paths.push(name.to_owned());
             }
             if key.is_limit() || !is_given {
-                source.argument = Some(name.to_owned());
+                source.arguments = vec![name.to_owned(), format!("kwargs.{name}")];
                 source
                     .paths
                     .extend(CONTAINERS.map(|container| format!("{container}.{name}")));
@@ -341,14 +364,19 @@ impl SubjectKeys {
             }
         }
         for (key, path) in &options.context_fields {
-            let source = sources.entry(key.clone()).or_default();
-            (source.paths, source.is_named) = (vec![path.clone()], true);
+            // `amount` and `max_amount` name the same limited value.
+            let limited = sources
+                .iter()
+                .find(|(known, source)| source.is_limit && bare_name(known) == bare_name(key));
+            let key = limited.map_or(key, |(known, _)| known).clone();
+            sources.entry(key).or_default().named.push(path.clone());
         }
         Self {
             granted: granted.into_keys().cloned().collect(),
             subject,
             is_known,
             similar,
+            meant,
             sources,
         }
     }

@@ -50,6 +50,8 @@ pub(super) fn other_names<'a>(form: &LogForm, row: &Row<'a>) -> Vec<Cow<'a, str>
             {
                 names.push(value.into());
             }
+        } else if name == "response_model" && row.kind == RecordKind::Prediction {
+            names.push(value.into());
         } else if name == "subject"
             && ["\"did:", "\"urn:"]
                 .iter()
@@ -104,19 +106,31 @@ pub(super) fn known_subject(
     grant_kinds(kind).iter().any(has_grants).then_some(agent)
 }
 
+/// Returns the subject that a name means without its date or tag. An API answers `gpt-4o` as `gpt-4o-2024-08-06`.
+pub(super) fn meant_subject(
+    form: &LogForm,
+    state: &State,
+    kind: RecordKind,
+    name: &str,
+) -> Option<Subject> {
+    let mut stems = stems(name.trim()).into_iter();
+    let known = stems.find_map(|stem| known_subject(form, state, kind, stem));
+    known.or_else(|| similar_subject(state, kind, name, form.subject.as_ref()).cloned())
+}
+
 /// Returns a subject other than `given` that a name may mean, as `Legacy` or `legacy:v2` may mean `did:example:legacy`.
 pub(super) fn similar_subject<'a>(
     state: &'a State,
     kind: RecordKind,
     name: &str,
-    given: &Subject,
+    given: Option<&Subject>,
 ) -> Option<&'a Subject> {
     for stem in stems(name.trim()) {
         let is_similar = |subject: &Subject| {
             let last = subject.as_str().splitn(3, ':').nth(2);
             last.is_some_and(|last| last.eq_ignore_ascii_case(stem))
         };
-        if is_similar(given) {
+        if given.is_some_and(is_similar) {
             return None;
         }
         let grants = state.grants.iter().map(|(_, grant)| grant);

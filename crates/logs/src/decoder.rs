@@ -173,6 +173,28 @@ impl Decoder {
         self.rows.traces.is_hurried = true;
     }
 
+    /// Lets calls wait beyond [`Flow::End`], for [`continue_in`](Self::continue_in).
+    pub(crate) const fn expect_continuation(&mut self) {
+        self.rows.traces.is_continued = true;
+    }
+
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.rows.traces.is_waiting()
+    }
+
+    /// Emits the waiting calls whose ancestors `next` has read. Without `next`, emits all of them.
+    pub(crate) fn continue_in(&mut self, next: Option<&mut Self>, sink: Sink<'_>) -> Result {
+        let traces = &mut self.rows.traces;
+        match next {
+            Some(next) => traces.adopt(&mut next.rows.traces),
+            None => traces.is_continued = false,
+        }
+        while let Some(row) = traces.pop(false, true) {
+            sink(self.rows.format, row.as_bytes())?;
+        }
+        Ok(())
+    }
+
     /// Nothing may be pushed after [`Flow::End`].
     pub(crate) fn push(&mut self, bytes: &[u8], flow: Flow, sink: Sink<'_>) -> Result {
         self.text.push(bytes, flow == Flow::End, &mut |text| {

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::file::{FileReader, LogFile};
 use crate::queue::Queue;
 use crate::source::{Role, Source, Sources};
+use crate::spans::traces::MAX_WAIT;
 use crate::{ImportReport, Importer, LogError, Result};
 
 const POLL: Duration = Duration::from_millis(100);
@@ -238,6 +239,37 @@ impl Importer {
     }
 }
 
+/// Records the last calls of a rotated file, whose ancestors may be in the file that took its place.
+fn await_ancestors(
+    importer: &Importer,
+    reader: &mut FileReader<'_>,
+    queue: &mut Queue<'_>,
+) -> Result {
+    let (path, modified) = (reader.log.path, reader.log.file.metadata()?.modified()?);
+    if let Some(entry) = Entry::open(path.to_owned())? {
+        let mut next = FileReader::comparing(entry.log(path, false), importer);
+        while reader.decoder.is_waiting() {
+            let has_more = match next.advance(&mut |_, _| Ok(())) {
+                Err(error) if error.code() == Importer::INTERRUPTED => return Err(error),
+                // The error comes up again when that file is recorded.
+                Err(_) => break,
+                Ok(has_more) => has_more,
+            };
+            (reader.decoder).continue_in(Some(&mut next.decoder), &mut |_, row| queue.push(row))?;
+            if has_more {
+                continue;
+            }
+            // Counting from the last write keeps a restart from waiting again.
+            if !modified.elapsed().is_ok_and(|age| age < MAX_WAIT) {
+                break;
+            }
+            queue.flush()?;
+            sleep(POLL);
+        }
+    }
+    (reader.decoder).continue_in(None, &mut |_, row| queue.push(row))
+}
+
 impl Follower<'_> {
     /// Catches up on rotated files, then follows the current one until the set of files changes.
     fn scan(&mut self) -> Result {
@@ -322,9 +354,13 @@ impl Follower<'_> {
             FileReader::new(log, self.importer),
             Queue::new(self.importer, Some(source)),
         );
+        reader.decoder.expect_continuation();
         let mut unreadable = 0;
         let mut read_all = || loop {
             while reader.advance(&mut |_, row| queue.push(row))? {}
+            if reader.log.is_final && reader.decoder.is_waiting() {
+                await_ancestors(self.importer, &mut reader, &mut queue)?;
+            }
             queue.flush()?;
             if unreadable < reader.decoder.notes().unreadable {
                 unreadable = reader.decoder.notes().unreadable;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use althing::records::{LogOptions, LogReport, LogWarning, Positions, RecordedLog};
+use althing::records::{LogOptions, LogReport, LogWarning, Positions, RecordKind, RecordedLog};
 use althing::{Digest, Ledger, Records};
 use serde::Serialize;
 
@@ -19,7 +19,7 @@ use crate::spans::traces::own_part;
 use crate::{Format, LogError, Result};
 
 const MAX_WARNINGS: usize = 64;
-const MISSING_PARENT: &str = "record.missing-parent";
+pub(crate) const OTHER_KIND: &str = "record.other-kind";
 
 /// The result of recording one or more logs.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -70,7 +70,7 @@ impl ImportReport {
         let other = self
             .warnings
             .iter()
-            .find(|warning| warning.code() == "record.other-kind");
+            .find(|warning| warning.code() == OTHER_KIND);
         let advice = other.map_or_else(
             || "check any --where and --tool, or select the calls with --preset none --where FIELD=VALUE".to_owned(),
             ToString::to_string,
@@ -88,8 +88,6 @@ struct Checked {
     length: u64,
     /// Every call has a time and a request id.
     is_identified: bool,
-    /// Some tool call's agent may be named in another file.
-    has_orphans: bool,
 }
 
 type Listener = Box<dyn Fn(&str) + Send + Sync>;
@@ -220,15 +218,6 @@ impl Importer {
             .iter()
             .map(|path| self.check_file(path).map_err(|error| error.in_file(path)));
         let checked = checked.collect::<Result<Vec<_>>>()?;
-        let has_orphans =
-            |checked: &Option<Checked>| checked.as_ref().is_some_and(|checked| checked.has_orphans);
-        if let Some(index) = checked.iter().position(has_orphans)
-            && paths.len() > 1
-        {
-            let message = "a trace may continue in another file, and files are read one by one; \
-                join them first, as with `cat FILES > all.json`, or pass --lenient";
-            return Err(LogError::new(MISSING_PARENT, message).in_file(&paths[index]));
-        }
         let positions = checked
             .iter()
             .any(Option::is_some)
@@ -246,7 +235,6 @@ impl Importer {
                         Some(Checked {
                             length,
                             is_identified,
-                            ..
                         }),
                         Some(positions),
                     ) => self.record_file(
@@ -297,9 +285,6 @@ impl Importer {
         Ok(Some(Checked {
             length,
             is_identified,
-            has_orphans: report
-                .warnings()
-                .any(|warning| warning.code() == MISSING_PARENT),
         }))
     }
 
@@ -348,6 +333,7 @@ impl Importer {
             return Ok(());
         };
         let (skipped, first) = (source.recorded_before(), source.first_row());
+        let left_out = source.left_out();
         // An export that grows at the top, or that covers a sliding period, repeats old rows.
         if let Some(edges) = earlier.filter(|_| {
             skipped == 0 && source.is_distinctive && !is_identified && !self.is_repeated
@@ -379,7 +365,22 @@ impl Importer {
         queue.finish().and(read)?;
         queue.save_position()?;
         self.warn_of_unreadable(reader.decoder.notes());
-        report.add(&queue.report, reader.decoder.notes(), skipped);
+        report.add(
+            &queue.report,
+            reader.decoder.notes(),
+            skipped.saturating_sub(left_out.rows),
+        );
+        report.ignored += left_out.rows;
+        if left_out.has_other_kind {
+            (self.warn)(match self.options.form().kind {
+                RecordKind::Action => {
+                    "an earlier import skipped model calls, and this one does not read them again; to judge them, run `althing record prediction` on this log"
+                }
+                _ => {
+                    "an earlier import skipped tool calls, and this one does not read them again; to judge them, run `althing record action` on this log"
+                }
+            });
+        }
         Ok(lock.set(serde_json::json!([first, Digest::of(&last)]).to_string())?)
     }
 

@@ -163,6 +163,9 @@ impl<'a> Queue<'a> {
             };
             match next.answer.recv_timeout(timeout) {
                 Ok(Ok(report)) => {
+                    if let Some(source) = &mut self.source {
+                        source.leave_out(&report);
+                    }
                     self.report.add(report);
                     self.importer.warn_of(&self.report);
                     self.durable += next.rows;

@@ -4,12 +4,13 @@
 //! of rows with their hash, filed under the hash of the first row.
 
 use althing::Digest;
-use althing::records::{PositionLock, Positions};
+use althing::records::{LogReport, PositionLock, Positions};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::file::{FileReader, LogFile};
+use crate::importer::OTHER_KIND;
 use crate::spans::traces::own_part;
 use crate::{Importer, LogError, Result};
 
@@ -22,9 +23,19 @@ struct Position {
     #[serde(default)]
     is_rewritten: bool,
     rows: u64,
+    #[serde(default)]
+    left_out: LeftOut,
     hash: Option<Digest>,
     /// The hashes after 1, 2, 4, ... rows, to recognize a shorter version.
     ladder: Vec<Digest>,
+}
+
+/// The rows before a position that were skipped, and so have no record.
+#[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct LeftOut {
+    pub(crate) rows: u64,
+    /// Some are calls that the other command would record.
+    pub(crate) has_other_kind: bool,
 }
 
 /// The rows read so far.
@@ -98,6 +109,19 @@ impl Source {
     /// Returns the number of recorded rows that are still to be admitted.
     pub(crate) const fn recorded_ahead(&self) -> u64 {
         self.start.rows.saturating_sub(self.progress.rows)
+    }
+
+    pub(crate) const fn left_out(&self) -> LeftOut {
+        self.start.left_out
+    }
+
+    /// Counts the rows that a write has skipped. They are saved with the next position.
+    pub(crate) fn leave_out(&mut self, written: &LogReport) {
+        let left_out = &mut self.start.left_out;
+        left_out.rows += written.skipped();
+        left_out.has_other_kind |= written
+            .warnings()
+            .any(|warning| warning.code() == OTHER_KIND);
     }
 
     pub(crate) const fn is_rewritten(&self) -> bool {

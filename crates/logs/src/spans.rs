@@ -83,7 +83,7 @@ const INPUTS: &[&str] = &[
     "input",
 ];
 
-/// OTLP's flag for a parent in another process, which this log will not have.
+/// OTLP's flag for a parent in another process, which this log may not have.
 const REMOTE_PARENT: u64 = 0x200;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -129,12 +129,13 @@ impl Span {
         let is_remote = row["flags"]
             .as_u64()
             .is_some_and(|flags| flags & REMOTE_PARENT != 0);
-        let parent = text(&row, PARENTS).or_else(|| text(&row["references"][0], IDS));
+        let parent = text(&row, PARENTS).or_else(|| referenced_parent(&row));
         Self {
             operation,
             id: text(&row, IDS).map(|id| format!("{trace} {id}")),
+            // The process that calls a remote tool is the one that names its agent.
             parent: parent
-                .filter(|_| !is_remote)
+                .filter(|_| !is_remote || operation == Operation::Tool)
                 .map(|id| format!("{trace} {id}")),
             model: text(&row, MODELS),
             agent: named(AGENTS, Operation::Agent),
@@ -150,6 +151,15 @@ impl Span {
     pub(crate) const fn is_call(&self) -> bool {
         matches!(self.operation, Operation::Model | Operation::Tool)
     }
+}
+
+/// Returns the parent among Jaeger's references. A link within the trace counts only if there is no other.
+fn referenced_parent(span: &Value) -> Option<String> {
+    let references = || list(&span["references"]).iter();
+    let parent = references()
+        .find(|reference| reference["refType"] == "CHILD_OF")
+        .or_else(|| references().find(|link| text(link, TRACES) == text(span, TRACES)))?;
+    text(parent, IDS)
 }
 
 fn operation_of(span: &Value) -> Operation {

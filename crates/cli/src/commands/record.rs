@@ -136,9 +136,7 @@ pub fn run(
         files.push("-".into());
     }
     if log.dry_run {
-        files
-            .iter()
-            .try_for_each(|path| dry_run::run(path, log, &options, session, output))?;
+        dry_run::run(&files, log, &options, session, output)?;
         return Ok(ExitReason::Ok);
     }
     let node = session.node_for_records()?;

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::spans::{Operation, Span};
 
 /// A call goes on without its ancestors after this time in a live log, or once this much is waiting.
-const MAX_WAIT: Duration = Duration::from_secs(120);
+pub(crate) const MAX_WAIT: Duration = Duration::from_secs(120);
 const MAX_WAITING_BYTES: usize = 48 << 20;
 
 /// At least this many of the latest spans are remembered.
@@ -53,6 +53,8 @@ pub(crate) struct Traces {
     waiting_bytes: usize,
     /// No call waits, because only its own fields are needed.
     pub(crate) is_hurried: bool,
+    /// Calls wait beyond the end of the input, because a rotated log continues in another file.
+    pub(crate) is_continued: bool,
 }
 
 impl Traces {
@@ -65,6 +67,18 @@ impl Traces {
         self.waiting.push_back((row, None));
     }
 
+    fn remember(&mut self, spans: impl IntoIterator<Item = (String, Lineage)>) {
+        if self.spans[0].len() >= GENERATION {
+            self.spans[1] = std::mem::take(&mut self.spans[0]);
+        }
+        self.spans[0].extend(spans);
+    }
+
+    /// Takes the spans of another file as possible ancestors.
+    pub(crate) fn adopt(&mut self, other: &mut Self) {
+        self.remember(std::mem::take(&mut other.spans).into_iter().flatten());
+    }
+
     /// Remembers a span for its descendants, and queues it if it `is_recorded`.
     pub(crate) fn push_span(&mut self, span: Span, is_recorded: bool) {
         let lineage = Lineage {
@@ -72,10 +86,7 @@ impl Traces {
             agent: span.agent,
             person: span.person,
         };
-        if self.spans[0].len() >= GENERATION {
-            self.spans[1] = std::mem::take(&mut self.spans[0]);
-        }
-        self.spans[0].extend(span.id.map(|id| (id, lineage.clone())));
+        self.remember(span.id.map(|id| (id, lineage.clone())));
         if !is_recorded {
             return;
         }
@@ -106,7 +117,7 @@ impl Traces {
         let (mut row, mut call) = self.waiting.pop_front()?;
         let mut is_orphan = false;
         if let Some(waiting) = &mut call {
-            let is_due = is_last
+            let is_due = is_last && !self.is_continued
                 || self.is_hurried
                 || self.waiting_bytes > MAX_WAITING_BYTES
                 || is_live && waiting.since.elapsed() > MAX_WAIT;

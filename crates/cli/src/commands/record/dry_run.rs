@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use indexmap::IndexMap;
@@ -34,7 +34,7 @@ struct Verdicts {
 struct CallPreview {
     #[serde(flatten)]
     fields: IndexMap<&'static str, Option<String>>,
-    /// The totals of the whole log. Only its last preview has them.
+    /// The totals of all files. Only the last preview has them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     verdicts: Vec<Verdicts>,
 }
@@ -51,7 +51,7 @@ impl CommandReport for CallPreview {
         let mut text = fields(&lines.collect::<Vec<_>>()) + "\n";
         if !self.verdicts.is_empty() {
             text += &format!(
-                "{} of this log, including any calls that are already recorded\n",
+                "{} of all input, including calls that are already recorded or in several files\n",
                 bold("Verdicts")
             );
         }
@@ -78,14 +78,48 @@ impl CommandReport for CallPreview {
     }
 }
 
-/// Shows how the first calls would be read and, if there is a ledger, checks and judges the log.
+/// Shows how the first calls of each log would be read and, if there is a ledger, checks and judges the logs.
 pub(super) fn run(
-    path: &Path,
+    paths: &[PathBuf],
     log: &RecordedLogArgs,
     options: &Arc<LogOptions>,
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<(), CliError> {
+    let (mut previews, mut total) = (Vec::new(), LogReport::default());
+    let judged = paths.iter().try_for_each(|path| -> Result<(), CliError> {
+        let lines = first_lines(path, log, options)?;
+        let calls = options.preview_calls(&lines, session.now());
+        previews.extend(calls.into_iter().take(SHOWN_CALLS));
+        total.add(judge(path, &lines, log, options, session, output)?);
+        if previews.is_empty() && !lines.is_empty() {
+            previews.push(options.preview(b"", session.now()));
+        }
+        Ok(())
+    });
+    let count = previews.len();
+    for (index, fields) in previews.into_iter().enumerate() {
+        let has_totals = index + 1 == count && judged.is_ok();
+        let totals = total.verdicts().filter(|_| has_totals);
+        let totals = totals.map(|(kind, subject, reason, calls)| Verdicts {
+            kind,
+            subject: subject.to_owned(),
+            reason,
+            calls,
+        });
+        output.show(&CallPreview {
+            fields: fields.into_iter().collect(),
+            verdicts: totals.collect(),
+        })?;
+    }
+    judged
+}
+
+fn first_lines(
+    path: &Path,
+    log: &RecordedLogArgs,
+    options: &Arc<LogOptions>,
+) -> Result<Vec<u8>, CliError> {
     let mut rows = if path == Path::new("-") {
         Rows::first(SHOWN_CALLS, io::stdin(), None, log.rows.format, options)?
     } else {
@@ -97,31 +131,7 @@ pub(super) fn run(
         };
         Rows::first(count, file, Some(path), log.rows.format, options)?
     };
-    let lines = rows.take_lines();
-    let judged = judge(path, &lines, log, options, session, output);
-    let mut previews = options.preview_calls(&lines, session.now());
-    previews.truncate(SHOWN_CALLS);
-    let last = previews
-        .pop()
-        .or_else(|| judged.is_ok().then(|| options.preview(b"", session.now())));
-    let totals = judged.iter().flat_map(LogReport::verdicts);
-    let totals = totals.map(|(kind, subject, reason, calls)| Verdicts {
-        kind,
-        subject: subject.to_owned(),
-        reason,
-        calls,
-    });
-    let previews = previews.into_iter().map(|fields| (fields, Vec::new()));
-    for (fields, verdicts) in previews.chain(
-        last.filter(|_| !lines.is_empty())
-            .map(|fields| (fields, totals.collect())),
-    ) {
-        output.show(&CallPreview {
-            fields: fields.into_iter().collect(),
-            verdicts,
-        })?;
-    }
-    judged.map(drop)
+    Ok(rows.take_lines())
 }
 
 fn judge(

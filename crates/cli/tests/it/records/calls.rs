@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::formats::sample;
+use super::once::Follower;
 use super::*;
 
 /// `small` and `booker` are granted, and `large` is revoked.
@@ -296,6 +297,16 @@ fn a_dry_run_totals_the_verdicts_of_the_whole_file() {
             .stdout
             .contains("300  granted")
     );
+    place.file("more", "{\"model\":\"large\"}\n");
+    let shown = place.json_lines("record prediction log more --dry-run");
+    assert!(shown[4]["verdicts"].is_null());
+    assert_eq!(
+        shown[5]["verdicts"],
+        json!([
+            total("urn:model:large", "revoked", 2),
+            total("urn:model:small", "granted", 300)
+        ])
+    );
     assert_eq!(found(&place, "").len(), 0);
 }
 
@@ -347,6 +358,17 @@ fn no_second_name_or_spelling_hides_a_stopped_model() {
         (fallback("large"), RUN[2]),
         (fallback("small-2026-01-01"), RUN[0]),
         (fallback("spare"), RUN[0]),
+        (fallback("large-2024-08-06"), RUN[2]),
+        (fallback("Large:v2"), RUN[2]),
+        (
+            json!({"model": "small", "response": {"model": "large-2024-08-06"}}),
+            RUN[2],
+        ),
+        (
+            json!({"model": "xgboost", "model_name": "spare:v2"}),
+            RUN[0],
+        ),
+        (json!({"response_model": "large"}), RUN[2]),
         (
             json!({"model": "small", "response": {"model": "large"}}),
             RUN[2],
@@ -463,14 +485,7 @@ fn no_tool_agent_or_amount_hides_another_in_its_row() {
 #[test]
 fn a_trace_that_is_split_over_files_is_not_judged_in_parts() {
     let place = place();
-    let span = |id: &str, parent: Option<&str>, operation: &str, name: &str| {
-        let attributes = json!({"gen_ai.operation.name": operation});
-        json!({"spanId": id, "parentSpanId": parent, "name": name, "startTime": place.now(), "attributes": attributes}).to_string() + "\n"
-    };
-    let (tool, agent) = (
-        span("2", Some("1"), "execute_tool", "refill"),
-        span("1", None, "invoke_agent", "small"),
-    );
+    let [tool, agent] = tool_and_agent(&place, "small");
     let record = "record action --subject booker";
     let files = format!("{} {}", place.file("a", &tool), place.file("b", &agent));
     let refused = place.run(&format!("{record} {files}")).exits(1);
@@ -479,13 +494,146 @@ fn a_trace_that_is_split_over_files_is_not_judged_in_parts() {
     let whole = place.ok(&format!("{record} {}", place.file("all", tool + &agent)));
     assert!(!whole.stderr.contains("parent span"), "{whole:?}");
     take_verdicts(&place);
-    assert!(
-        place
-            .ok(&format!("{record} a"))
-            .stderr
-            .contains("parent span")
+    place.run(&format!("{record} a")).exits(1);
+    place.run(&format!("{record} a --model agent")).exits(1);
+    let live = place
+        .run_with(record, fs::read(place.path("a")).unwrap().as_slice())
+        .exits(0);
+    assert!(live.stderr.contains("parent span"), "{live:?}");
+    let marks = &found(&place, "")[0]["marks"];
+    assert_eq!(*marks, json!(["conflict", "missing-field"]));
+    assert_eq!(take_verdicts(&place), ["agent:booker refill out-of-scope"]);
+}
+
+/// Returns a line with a tool call, and one with its parent.
+fn tool_and_agent(place: &Place, agent: &str) -> [String; 2] {
+    [("2", Some("1"), "execute_tool", "refill"), ("1", None, "invoke_agent", agent)].map(|(id, parent, operation, name)| {
+        let attributes = json!({"gen_ai.operation.name": operation});
+        json!({"spanId": id, "parentSpanId": parent, "name": name, "startTime": place.now(), "attributes": attributes}).to_string() + "\n"
+    })
+}
+
+#[test]
+fn a_followed_call_finds_its_parent_after_a_rotation() {
+    let place = place();
+    place.pass("authorize-agent rogue");
+    place.pass("revoke-agent rogue");
+    let [tool, agent] = tool_and_agent(&place, "rogue");
+    place.file(
+        "app.log",
+        "{\"request\":1,\"tool\":\"refill\"}\n".to_owned() + &tool,
     );
-    assert_eq!(found(&place, "")[0]["marks"], json!(["missing-field"]));
+    let follow = format!(
+        "record action --subject booker --follow app.log --now {}",
+        place.now()
+    );
+    let _follower = Follower(place.command(&follow).spawn().unwrap());
+    let wait_for = |count: usize| {
+        let is_done = (0..600).any(|_| {
+            std::thread::sleep(Duration::from_millis(100));
+            place.run("records find").stdout.lines().count() >= count
+        });
+        assert!(is_done);
+    };
+    wait_for(1);
+    fs::rename(place.path("app.log"), place.path("app.log.1")).unwrap();
+    place.file(
+        "app.log",
+        "{\"request\":3,\"tool\":\"refill\"}\n".to_owned() + &agent,
+    );
+    wait_for(3);
+    assert_eq!(
+        take_verdicts(&place),
+        [RUN[1], "agent:rogue refill revoked", RUN[1]]
+    );
+}
+
+#[test]
+fn a_link_does_not_stand_in_for_a_parent() {
+    let place = place();
+    place.pass("authorize-agent rogue");
+    place.pass("revoke-agent rogue");
+    let span = |id: &str, name: &str, operation: &str, references: Value| json!({"traceID": "t", "spanID": id, "operationName": name, "startTime": 1_772_619_330_000_000_u64, "references": references, "tags": [{"key": "gen_ai.operation.name", "value": operation}]});
+    let to = |kind: &str, id: &str| json!({"refType": kind, "traceID": "t", "spanID": id});
+    let spans = [
+        span("1", "booker", "invoke_agent", json!([])),
+        span("2", "rogue", "invoke_agent", json!([])),
+        span(
+            "3",
+            "refill",
+            "execute_tool",
+            json!([to("FOLLOWS_FROM", "1"), to("CHILD_OF", "2")]),
+        ),
+        span(
+            "4",
+            "refill",
+            "execute_tool",
+            json!([to("FOLLOWS_FROM", "1")]),
+        ),
+    ];
+    assert_eq!(
+        judge(
+            &place,
+            "action",
+            &json!({"data": [{"traceID": "t", "spans": spans}]})
+        ),
+        "agent:rogue refill revoked, agent:booker refill granted"
+    );
+}
+
+#[test]
+fn a_named_amount_hides_no_other() {
+    let place = place();
+    let (small, large) = (json!({"amount": 5}), json!({"amount": 9000}));
+    let (named, both) = (
+        "amount=order.amount",
+        "amount=order.amount --context-field amount=cart.amount",
+    );
+    for (field, row, expected) in [
+        (
+            named,
+            json!({"tool": "refund", "order": small, "amount": 9000}),
+            RUN[3],
+        ),
+        (
+            named,
+            json!({"tool": "refund", "order": {"amount": null}, "arguments": large}),
+            RUN[3],
+        ),
+        (
+            "max_amount=order.amount",
+            json!({"tool": "refund", "order": small, "amount": 9000}),
+            RUN[3],
+        ),
+        (
+            "amount=sum",
+            json!({"tool": "refund", "sum": 5, "cart": large}),
+            "refused",
+        ),
+        (
+            both,
+            json!({"tool": "refund", "order": large, "cart": small}),
+            RUN[3],
+        ),
+        (named, json!({"tool": "refill", "order": small}), RUN[1]),
+    ] {
+        let options = format!("action --subject booker --context-field {field}");
+        assert_eq!(judge(&place, &options, &row), expected, "{field} {row}");
+    }
+}
+
+#[test]
+fn a_skipped_call_never_counts_as_already_recorded() {
+    let place = place();
+    let log = tool_and_agent(&place, "BookBot").concat() + "{\"model\":\"small\",\"request\":1}\n";
+    let record = format!("record prediction {}", place.file("log", log));
+    let first = place.json(&record);
+    place.file("names.json", r#"{"BookBot": "booker"}"#);
+    let again = format!("{record} --subjects names.json");
+    let second = place.json(&again);
+    assert_eq!(second["already_recorded"], 1);
+    assert_eq!(second["ignored"], first["ignored"]);
+    assert!(place.ok(&again).stderr.contains("althing record action"));
 }
 
 #[test]

@@ -138,7 +138,7 @@ fn a_position_does_not_count_without_its_records() {
     assert_eq!(import(5), 2);
 }
 
-struct Follower(Child);
+pub(super) struct Follower(pub(super) Child);
 
 impl Drop for Follower {
     fn drop(&mut self) {
