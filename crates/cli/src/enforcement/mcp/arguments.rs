@@ -238,7 +238,9 @@ fn collect_at(
     if !value.get().starts_with('{') {
         // The official Python server parses a string where it expects an object.
         if is_json(&scalar(key, value)?) {
-            return Err(format!("{key} must be in an object, not in a string"));
+            return Err(format!(
+                "the object with {key} must be sent as JSON, not in a string"
+            ));
         }
         return Ok(false);
     }

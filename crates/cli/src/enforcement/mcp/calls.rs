@@ -16,6 +16,8 @@ pub struct Call {
     pub context: Context,
     /// Covers the tool or resource and the arguments, which a retry repeats.
     pub identity: Digest,
+    /// Whether the client accepts a tool's result in response.
+    pub takes_tool_result: bool,
 }
 
 /// The requests with one id that await a response. A client that reuses an id gets each response judged by all.

@@ -24,6 +24,14 @@ impl From<String> for Refusal {
 }
 
 impl Refusal {
+    pub const fn denied(text: String, takes_tool_result: bool) -> Self {
+        if takes_tool_result {
+            Self::DeniedTool(text)
+        } else {
+            Self::Denied(text)
+        }
+    }
+
     /// Answers each request in a message, which may be a batch, malformed, or too large to hold.
     pub fn answer(&self, message: impl Read) -> io::Result<()> {
         let mut ids = Vec::new();

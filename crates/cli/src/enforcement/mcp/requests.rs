@@ -155,12 +155,12 @@ impl Requests {
             declared: None,
         };
         let guard = Arc::clone(&self.guard);
-        let base = guard.context_for(&tool).map_err(Refusal::DeniedTool)?;
+        let deny = |text| Refusal::denied(text, takes_tool_result("tools/call", params));
+        let base = guard.context_for(&tool).map_err(deny)?;
         let judged = guard.judge(&base, input, || self.declared(&tool, params));
-        let (call, is_retry) =
-            self.identify("tools/call", judged.map_err(Refusal::DeniedTool)?, params)?;
+        let (call, is_retry) = self.identify("tools/call", judged.map_err(deny)?, params)?;
         if !is_retry {
-            self.record(&call, arguments).map_err(Refusal::DeniedTool)?;
+            self.record(&call, arguments).map_err(deny)?;
         }
         Ok(call)
     }
@@ -200,6 +200,7 @@ impl Requests {
             method: method.to_owned(),
             context: self.judge_answers(&origin.context, answers, unanswered)?,
             identity: origin.identity,
+            takes_tool_result: false,
         };
         // The first record does not show an amount that is stated only now.
         if call.context != origin.context {
@@ -246,6 +247,7 @@ impl Requests {
             method: method.to_owned(),
             context,
             identity: identity(params)?,
+            takes_tool_result: takes_tool_result(method, params),
         };
         let state = params.scalar("requestState")?;
         let is_retry = (state.is_some() || params.get("inputResponses")?.is_some())
@@ -296,6 +298,11 @@ impl Requests {
         }
         None
     }
+}
+
+/// A client that asks for a task, as in 2025-11-25, accepts only a task or a protocol error.
+fn takes_tool_result(method: &str, params: &Object<'_>) -> bool {
+    method == "tools/call" && params.exact("task").is_none()
 }
 
 fn identity(params: &Object<'_>) -> Result<Digest, String> {

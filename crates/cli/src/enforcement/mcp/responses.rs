@@ -95,10 +95,7 @@ impl Responses {
         }
         for call in &pending.calls {
             if let Some(text) = self.objection(&call.context) {
-                let refusal = match call.method.as_str() {
-                    "tools/call" => Refusal::DeniedTool(text),
-                    _ => Refusal::Denied(text),
-                };
+                let refusal = Refusal::denied(text, call.takes_tool_result);
                 return refusal.send(id).map(|()| false);
             }
         }

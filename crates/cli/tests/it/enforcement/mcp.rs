@@ -346,6 +346,23 @@ fn a_task_is_judged_by_its_call_and_recorded_once() {
 }
 
 #[test]
+fn a_call_that_asks_for_a_task_is_refused_with_a_protocol_error() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
+    let mcp = &mut connect(&group, "");
+    let payment = |amount: u32| json!({"name": "pay", "arguments": {"amount": amount}, "task": {}});
+    let started = json!({"method": "notifications/progress"});
+    let denied = ask(mcp, 1, "tools/call", payment(5000), &[&started]);
+    assert_eq!(ask(mcp, 2, "tools/call", payment(5), &[&started]), started);
+    group.decide("emergency-freeze booker");
+    let created = json!({"id": 2, "result": {"task": {"taskId": "t"}}});
+    let withheld = ask(mcp, 3, "ping", json!({}), &[&created]);
+    for (response, reason) in [(denied, "5000"), (withheld, "frozen")] {
+        let message = response["error"]["message"].as_str().unwrap_or_default();
+        assert!(message.contains(reason), "{response}");
+    }
+}
+
+#[test]
 fn a_retry_that_the_server_asked_for_is_checked_but_not_recorded_again() {
     let group = Group::granting("authorize-agent booker --scope max_amount=100");
     let mcp = &mut connect(&group, "");
