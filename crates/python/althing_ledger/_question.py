@@ -54,7 +54,7 @@ class Question:
             self._remember(for_all_contexts=answer.get("reason") not in (None, "out-of-scope"))
             sentence = answer.get("sentence") or answer.get("detail")
             if answer.get("name_stopped"):
-                raise NotAllowed(f"{sentence} This spelling of the name is also revoked, frozen or blocked.")
+                raise NotAllowed(f"{self.subject} may not run: this spelling is revoked, frozen or blocked.")
             # Older servers tell of a freeze without a grant only in the sentence.
             is_stopped = answer.get("local_denial") or " is frozen until " in str(sentence)
             raise (UnknownSubject if answer.get("reason") == "no-grant" and not is_stopped else NotAllowed)(sentence)

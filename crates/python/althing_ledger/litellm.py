@@ -6,7 +6,10 @@ a client's request says nothing about aliases, pools and fallbacks.
 
 import asyncio
 import os
-from collections.abc import AsyncGenerator, Callable, Iterable
+from collections.abc import AsyncGenerator, AsyncIterable, Callable, Iterable
+from contextlib import suppress
+from contextvars import ContextVar
+from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
 from importlib import import_module
@@ -34,6 +37,19 @@ _CHOSEN, _ALLOWED = "althing_model", "althing_allowed"
 # Parts of the call types whose models are chosen in a file, a session or a stored object, or that bypass the router.
 _UNCHECKABLE: tuple[str, ...] = ("create_batch", "pass_through", "passthrough", "realtime", "websocket")
 _UNCHECKABLE += ("run_thread", "create_run", "video_remix", "video_edit", "video_extension")
+
+_LOGGING_WAIT = 3.0
+"""Seconds that LiteLLM gets to log an ended stream with its token counts, before it is recorded without them."""
+
+_gemini_call: ContextVar[Any] = ContextVar("gemini_call", default=None)
+
+
+@dataclass
+class _Use:
+    """One attempt of a call. LiteLLM's copies of the call's details share it."""
+
+    model: str
+    is_recorded: bool = False
 
 
 def _spellings(model: str) -> list[str]:
@@ -76,11 +92,57 @@ def _client_error(denial: NotAllowed, model: str) -> Any:
     return _litellm.PermissionDeniedError(str(denial), llm_provider="althing", model=model, response=response)
 
 
+def _calls_of_attempt(call: Any, model: object) -> list[Any]:
+    """LiteLLM translates a Gemini request for another provider by making a second call inside the first."""
+    if "generate_content" in str(call.call_type):
+        _gemini_call.set(call)
+    elif outer := _gemini_call.get():
+        use = outer.model_call_details.get(_CHOSEN)
+        if use and _is_same(use.model, str(model)):
+            return [call, outer]
+    return [call]
+
+
+def _note(calls: list[Any], allowed: dict[str, list[Question]], use: _Use | None) -> None:
+    for call in calls:
+        call.model_call_details.update({_ALLOWED: allowed, _CHOSEN: use})
+
+
 async def _close(stream: object) -> None:
-    """Closes every layer: text-completion wrappers do not forward a close, so the provider would keep generating."""
-    while stream is not None:
-        await close_async(stream)
-        stream = getattr(stream, "completion_stream", None)
+    """Closes every layer: many of LiteLLM's wrappers do not forward a close, so the provider would keep generating."""
+    layers = [stream]
+    for layer in layers:
+        inner = [getattr(layer, name, None) for name in ("completion_stream", "response")]
+        if frame := getattr(layer, "ag_frame", None):  # A generator holds its source only in a variable.
+            inner += [value for value in frame.f_locals.values() if isinstance(value, AsyncIterable)]
+        layers += [found for found in inner if found is not None and not any(found is known for known in layers)]
+    for layer in layers:
+        with suppress(Exception):
+            await close_async(layer)
+
+
+async def _record(details: dict[str, Any], start_time: datetime, logged: dict[str, Any]) -> None:
+    """Records an attempt, once. A denied one chose no model."""
+    use = details.get(_CHOSEN)
+    if not use or use.is_recorded:
+        return
+    use.is_recorded = True
+    fields = ("call_type", "status", "prompt_tokens", "completion_tokens", "response_cost")
+    usage = {field: logged.get(field) for field in fields}
+    # The provider may have used these too, as a fallback or a tool.
+    if others := [name for name in details[_ALLOWED] if not _is_same(name, use.model)]:
+        usage["other_models"] = others
+    line = members(timestamp=start_time.timestamp(), request=details.get("litellm_call_id"), model=use.model, **usage)
+    target = f"/v1/records/prediction?{details[_ALLOWED][use.model][0].query}"
+    await asyncio.to_thread(send_or_keep, target, f"{{{line}}}")
+
+
+async def _record_unless_logged(call: Any, status: str) -> None:
+    """LiteLLM logs nothing for most streams that are cut or abandoned, and for some that it has no price for."""
+    try:
+        await asyncio.sleep(_LOGGING_WAIT)
+    finally:
+        await _record(call.model_call_details, call.start_time, {"call_type": call.call_type, "status": status})
 
 
 class _Callback(_CustomLogger):  # type: ignore[misc]
@@ -93,6 +155,7 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             if self._subjects.setdefault(_without_providers(model), subject) != subject:
                 raise ValueError(f"ALTHING_SUBJECTS: {model} has two subjects, because provider prefixes are ignored")
         self._unchecked = {name.strip() for name in os.environ.get("ALTHING_UNCHECKED", "").split(",")}
+        self._recordings: set[asyncio.Task[None]] = set()  # The event loop holds tasks only weakly.
         # Assistants runs call no hook.
         assistants: Any = import_module("litellm.assistants.main")
         assistants.run_thread = partial(self._run_thread, assistants.run_thread)
@@ -178,15 +241,18 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         models = [*([model] if model else []), *named_models(request), *deployments_in(request.get("api_base"))]
         allowed = await asyncio.to_thread(self._require, models)
         if call:
-            call.model_call_details.update({_ALLOWED: allowed, _CHOSEN: model})
+            calls = _calls_of_attempt(call, model)
+            _note(calls, allowed, _Use(model) if model else None)
             # Only this method sees the request that is sent. The hook that it calls cannot refuse one.
-            call.pre_call = partial(self._before_sending, call)
+            call.pre_call = partial(self._before_sending, calls)
 
-    def _before_sending(self, call: Any, *args: object, **kwargs: Any) -> object:
+    def _before_sending(self, calls: list[Any], *args: object, **kwargs: Any) -> object:
         """Catches what LiteLLM changes after its last hook: aliases, defaults and prompt templates."""
+        call = calls[0]
         details, sent = call.model_call_details, kwargs.get("additional_args") or {}
         body, allowed = parsed(sent.get("complete_input_dict")), details.get(_ALLOWED, {})
-        chosen = details.pop(_CHOSEN, None)  # A denied call is no use.
+        chosen = details.get(_CHOSEN)
+        _note(calls, allowed, None)  # A denied call is no use.
         names = [*named_models(body), *deployments_in(sent.get("api_base"))]
         new = [name for name in names if not any(_is_same(name, known) for known in allowed)]
         # This blocks the event loop, but ordinary calls have nothing new.
@@ -196,13 +262,25 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         url = f"{unquote(str(sent.get('api_base')))}/"
         matches = [known for known in allowed if f"/{_without_providers(known)}/" in url]
         matches += [known for known in allowed if _is_same(known, str(name))]
-        details.update({_ALLOWED: allowed, _CHOSEN: next(iter(matches), chosen)})
+        _note(calls, allowed, _Use(matches[0]) if matches else chosen)
         return type(call).pre_call(call, *args, **kwargs)
 
     async def async_post_call_streaming_iterator_hook(
         self, user_api_key_dict: object, response: Any, request_data: dict[str, Any]
     ) -> AsyncGenerator[Any, None]:
-        call = request_data.get("litellm_logging_obj")
+        call, status = request_data.get("litellm_logging_obj"), "failure"
+        try:
+            async for chunk in self._watched(response, call):
+                yield chunk
+            status = "success"
+        finally:
+            if call:
+                # In its own task, because a client that disconnects cancels this one.
+                recording = asyncio.create_task(_record_unless_logged(call, status))
+                self._recordings.add(recording)
+                recording.add_done_callback(self._recordings.discard)
+
+    async def _watched(self, response: Any, call: Any) -> AsyncGenerator[Any, None]:
         allowed: dict[str, list[Question]] = {}
         watches: list[tuple[str, Watch]] = []
         async for chunk in response:
@@ -222,22 +300,12 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
     async def async_log_success_event(
         self, kwargs: dict[str, Any], response_obj: object, start_time: datetime, end_time: datetime
     ) -> None:
-        if not (model := kwargs.get(_CHOSEN)):
-            return
-        logged = kwargs.get("standard_logging_object") or {}
-        fields = ("call_type", "status", "prompt_tokens", "completion_tokens", "response_cost")
-        usage = {field: logged.get(field) for field in fields}
-        # The provider may have used these too, as a fallback or a tool.
-        if others := [name for name in kwargs[_ALLOWED] if not _is_same(name, model)]:
-            usage["other_models"] = others
-        line = members(timestamp=start_time.timestamp(), request=kwargs.get("litellm_call_id"), model=model, **usage)
-        target = f"/v1/records/prediction?{kwargs[_ALLOWED][model][0].query}"
-        await asyncio.to_thread(send_or_keep, target, f"{{{line}}}")
+        await _record(kwargs, start_time, kwargs.get("standard_logging_object") or {})
 
     async def async_log_failure_event(
         self, kwargs: dict[str, Any], response_obj: object, start_time: datetime, end_time: datetime
     ) -> None:
-        # A call that was allowed and then failed or was cut is still a use. A denied one chose no model.
+        # A call that was allowed and then failed or was cut is still a use.
         await self.async_log_success_event(kwargs, response_obj, start_time, end_time)
 
 

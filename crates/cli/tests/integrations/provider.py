@@ -1,4 +1,7 @@
-"""A stand-in for a model provider that counts the calls that reach it. Its streams last until they are cut."""
+"""A stand-in for a model provider that counts the calls that reach it. Its streams last until they are cut.
+
+Only the streams of a model whose name starts with `brief` end by themselves.
+"""
 
 import json
 import sys
@@ -31,7 +34,10 @@ class Handler(BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers["Content-Length"]))
         self.server.requests.append(f"{self.path} {self.headers} {body}")
         request = json.loads(body) if body.startswith(b"{") else {}
-        model = request.get("model")
+        if ":streamGenerateContent" in self.path:
+            request |= {"model": self.path.split(":")[0].rpartition("/")[2], "stream": True}
+        self.model = model = request.get("model")
+        is_brief = str(model).startswith("brief")
         if model == "slow":
             time.sleep(70)
         self.server.models.append(model)
@@ -39,7 +45,7 @@ class Handler(BaseHTTPRequestHandler):
         self.send_response(500 if model == "broken" else 200)
         is_stream = request.get("stream") and model != "broken"
         self.send_header("Content-Type", "text/event-stream" if is_stream else "application/json")
-        if is_stream:  # So that clients can tell a cut from the end.
+        if is_stream and not is_brief:  # So that clients can tell a cut from the end.
             self.send_header("Content-Length", str(1 << 30))
         self.end_headers()
         common = {"id": "1", "created": 1, "model": model}
@@ -48,13 +54,15 @@ class Handler(BaseHTTPRequestHandler):
             return
         self.server.open_streams.add(self)
         with suppress(OSError):
-            for _ in range(1200):
+            for _ in range(3 if is_brief else 1200):
                 self.wfile.write(f"data: {json.dumps(common | self.chunk())}\n\n".encode())
                 time.sleep(0.05)
             self.server.completed_streams.append(request)
         self.server.open_streams.remove(self)
 
     def chunk(self):
+        if ":streamGenerateContent" in self.path:
+            return {"candidates": [{"content": {"role": "model", "parts": [{"text": "a"}]}}]}
         if self.path.endswith("/responses"):
             place = {"item_id": "1", "output_index": 0, "content_index": 0}
             return {"type": "response.output_text.delta", "delta": "a", **place}

@@ -84,10 +84,11 @@ UNCHECKABLE = {
 }
 
 
-def start_proxy(clinic, provider, start, directory, unchecked=""):
+def start_proxy(clinic, provider, start, directory, unchecked="", named=()):
     upstream = {"api_base": f"http://127.0.0.1:{provider.server_port}/v1", "api_key": "none", "max_retries": 0}
     models = [(name, "risky") for name in ("risky", "alias", "backed", "pool")]
     models += [("pool", "safe"), ("safe", "safe"), ("broken", "broken"), ("any/*", "*")]
+    models += [(name, name) for name in named]
     deployments = [
         {
             "model_name": name,
@@ -102,6 +103,7 @@ def start_proxy(clinic, provider, start, directory, unchecked=""):
         "bedrock": {"model": "bedrock/converse/claude", "model_id": "profile", **aws},
         "failing": {"model": "openai/broken"},
         "renamed": {"model": "openai/old"},
+        "gemini/*": {"model": "gemini/*"},
         "vllm/*": {"model": "hosted_vllm/*"},
         "vllm-risky": {"model": "hosted_vllm/risky"},
     }
@@ -190,6 +192,46 @@ def test_no_route_reaches_a_revoked_model(clinic, provider, start, tmp_path):
     (status,) = clinic.run("status")
     assert status["unauthorized"] == []
     assert status["stops"][0]["denied"] >= len(ROUTES) and status["stops"][0]["stopped_at"]
+
+
+def test_every_stream_is_recorded_once_and_a_cut_reaches_the_provider(clinic, provider, start, tmp_path):
+    gemini = {"contents": [{"role": "user", "parts": [{"text": "a"}]}]}
+    routes = {
+        "chat": (CHAT, ASK),
+        "completions": ("completions", {"prompt": "a"}),
+        "responses": ("responses", {"input": "a"}),
+        "messages": ("messages", ASK),
+        "translated": ("../v1beta/models/{}:streamGenerateContent?alt=sse", gemini),
+        "gemini": ("../v1beta/models/gemini/{}:streamGenerateContent?alt=sse", gemini),
+    }
+    # The last stream is one that LiteLLM does not log, so a duplicate of any other record would precede its record.
+    models = [f"{end}-{route}" for end in ("cut", "abandoned", "brief") for route in routes]
+    for model in models:
+        clinic.propose("authorize-model", model)
+    # Under a wildcard, LiteLLM only imitates the stream of an unknown model on the Responses API.
+    client = start_proxy(clinic, provider, start, tmp_path, named=[name for name in models if "gemini" not in name])
+    for model in models:
+        end, route = model.split("-")
+        path, body = routes[route]
+        body = body if body is gemini else body | {"model": model, "stream": True}
+        with client.stream("POST", client.base_url.join(path.format(model)), json=body) as response:
+            assert response.status_code == 200, (model, response.read())
+            lines = response.iter_lines()
+            next(lines)
+            if end == "cut":
+                clinic.propose("revoke-model", model)
+            if end != "abandoned":
+                assert ("may not run" in "".join(lines)) == (end == "cut"), model
+
+    def uses():
+        records = clinic.run("records", "find")
+        return [record["subject"].removeprefix("urn:model:") for record in records if record["kind"] == "prediction"]
+
+    wait_until(lambda: set(uses()) == set(models))
+    assert sorted(uses()) == sorted(models)
+    closed = {f"cut-{route}" for route in routes if route != "completions"}
+    wait_until(lambda: closed.isdisjoint(stream.model for stream in list(provider.open_streams)))
+    assert closed.isdisjoint(request["model"] for request in provider.completed_streams)
 
 
 def test_no_override_or_spelling_reaches_a_revoked_model(clinic, provider, start, tmp_path):
