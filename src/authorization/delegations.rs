@@ -60,6 +60,19 @@ impl RevokedAgents {
     }
 }
 
+/// As [`Action::overtakes`]. Revoking an agent as a whole also ends its delegations, for questions without a kind.
+#[doc(hidden)]
+#[must_use]
+pub fn overtakes(decision: &Action, older: &Action) -> bool {
+    let ends_delegation = match (decision, older.grants()) {
+        (Action::RevokeAgent(revoked), Some((GrantKind::Delegation, terms))) => {
+            revoked.grant_id.is_none() && revoked.subject == terms.subject
+        }
+        _ => false,
+    };
+    ends_delegation || decision.overtakes(older)
+}
+
 /// A grant, then the one that it was delegated from, up to the first.
 pub(super) fn lineage(grants: &Grants, id: GrantId) -> impl Iterator<Item = (GrantId, &Grant)> {
     let found = |id| Some((id, grants.get(id)?));

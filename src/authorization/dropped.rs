@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::LocalDenial;
-use super::delegations::RevokedAgents;
+use super::delegations::{RevokedAgents, overtakes};
 use super::installation::digest_of;
 use super::markers::{Marker, Note};
 use crate::rules::State;
@@ -180,6 +180,28 @@ pub(super) fn between(old: &State, new: &State) -> impl Iterator<Item = (Marker,
             )
         })
     });
+    // A revocation also supersedes the votes that were open, and the new history may pass them.
+    let is_passed = |vote: &&ProposalState| vote.status == ProposalStatus::Passed;
+    let lost = old.proposals.iter().filter(is_passed);
+    let lost = lost.filter(move |vote| new.proposals.get(vote.id).filter(is_passed).is_none());
+    let superseded = lost.flat_map(move |revocation| {
+        new.proposals.iter().filter_map(move |vote| {
+            let (at, (_, terms)) = (revocation.ended.as_ref()?.at, vote.content.action.grants()?);
+            let is_covered = vote.content.created_at <= at
+                && overtakes(&revocation.content.action, &vote.content.action);
+            let may_allow = vote.ended.is_none() || new.grants.stands(vote.id);
+            let marker = Marker::DroppedRevocation {
+                by: revocation.id,
+                grant: vote.id,
+            };
+            (is_covered && may_allow).then(|| {
+                (
+                    marker,
+                    note(FreezeTarget::Subject(terms.subject.clone()), at),
+                )
+            })
+        })
+    });
     // The old host's clock may have run ahead, so freezes count that are in force by either history's time.
     let freezes = old
         .grants
@@ -196,5 +218,5 @@ pub(super) fn between(old: &State, new: &State) -> impl Iterator<Item = (Marker,
         let is_dropped = kept.is_none_or(|vote| vote.status != ProposalStatus::Passed);
         is_dropped.then(|| (marker, note(target.clone(), freeze.from)))
     });
-    revocations.chain(freezes)
+    revocations.chain(superseded).chain(freezes)
 }

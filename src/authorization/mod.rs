@@ -40,7 +40,7 @@ pub use answer::{Answer, LocalDenial, Question, Unavailable};
 pub use authorizer::Authorizer;
 pub use checkpoints::{HeadError, host_signature, verify_tree_head};
 #[doc(hidden)]
-pub use delegations::RevokedAgents;
+pub use delegations::{RevokedAgents, overtakes};
 pub use dropped::DroppedDecision;
 pub use fault::Fault;
 pub use health::Health;

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use althing::authorization::overtakes;
 use althing::keys::MlDsaVerifier;
 use althing::rules::decide;
 use althing::rules::statements::hash_of;
 use althing::values::time::Seconds;
-use althing::{
-    Action, Command, Digest, GrantKind, Proposal, ProposalStatus, Refusal, State, Timestamp,
-};
+use althing::{Action, Command, Digest, Proposal, ProposalStatus, Refusal, State, Timestamp};
 
 /// How long a statement is resent, and how long its loss is reported.
 pub(crate) const RETENTION: Seconds = Seconds::days(90);
@@ -108,19 +107,15 @@ fn is_overtaken(proposal: &Proposal, state: &State) -> bool {
     let mut later = recent.take_while(|other| other.opened_at >= proposal.created_at);
     later.any(|other| {
         matches!(other.status, ProposalStatus::Open | ProposalStatus::Passed)
-            && overtakes(&other.content.action, &proposal.action)
+            && (overtakes(&other.content.action, &proposal.action)
+                || revives_delegate(&other.content.action, &proposal.action))
     })
 }
 
-/// As [`Action::overtakes`]. Revoking an agent as a whole also ends its delegations, for questions without a kind.
-pub(crate) fn overtakes(decision: &Action, older: &Action) -> bool {
-    let ends_delegation = match (decision, older.grants()) {
-        (Action::RevokeAgent(revoked), Some((GrantKind::Delegation, terms))) => {
-            revoked.grant_id.is_none() && revoked.subject == terms.subject
-        }
-        _ => false,
-    };
-    ends_delegation || decision.overtakes(older)
+/// Returns whether `grant` would let an agent act again whose delegations `decision` revokes.
+fn revives_delegate(decision: &Action, grant: &Action) -> bool {
+    matches!((decision, grant), (Action::RevokeDelegation(revoked), Action::AuthorizeAgent(terms))
+        if revoked.grant_id.is_none() && revoked.subject == terms.subject)
 }
 
 /// The hash of the proposal that a statement is about.

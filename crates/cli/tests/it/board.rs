@@ -234,6 +234,8 @@ fn a_doubtful_status_is_never_taken_for_in_use() {
             "Name,Status,Phase\na,Approved,Retired\nb,Approved,Live",
             "b",
         ),
+        ("Name,Retired\na,Yes\nb,No", "b"),
+        ("Name,In use?\na,No\nb,Yes", "b"),
         ("Name,Notes\n#REF!,\na,Planned to grow", "a"),
     ] {
         place.file("list.csv", sheet);

@@ -98,7 +98,10 @@ impl Stop {
                 .as_ref()
                 .is_some_and(|decided| other.content.created_at > decided.at)
                 && matches!(other.status, ProposalStatus::Open | ProposalStatus::Passed)
-                && fate::overtakes(&self.vote.content.action, &other.content.action)
+                && althing::authorization::overtakes(
+                    &self.vote.content.action,
+                    &other.content.action,
+                )
                 && other.content.action.grants().is_some()
         };
         if self.is_closed() {

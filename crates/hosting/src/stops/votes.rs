@@ -77,7 +77,8 @@ pub(crate) fn unsigned_twins(state: &State, member: NodeId, now: Timestamp) -> V
         };
         // The member has not agreed to revoke what was proposed after it signed.
         let reaches_further = state.proposals.iter().any(|other| {
-            other.content.created_at > approved_at && fate::overtakes(action, &other.content.action)
+            other.content.created_at > approved_at
+                && althing::authorization::overtakes(action, &other.content.action)
         });
         let has_passed = |twin: &ProposalState| {
             twin.status == ProposalStatus::Passed || state.is_decided_early(twin)

@@ -16,6 +16,7 @@ use crate::service::Asker;
 use crate::submit::{self, VoteRequest};
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
+use althing::values::label::Prose;
 use althing::{Action, Decision, NodeId, ProposalKind, State, Subject};
 use althing_hosting::Node;
 use althing_hosting::internal::{StopProgress, StopState, open_stop};
@@ -199,7 +200,10 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
             @if let Some(rule) = progress::warning(state, action, state.at) { p.notice.open { (rule) } }
             (signing.form(&link("/stop", &subject), &fields, "stop it"))
             @if can_block {
-                form method="post" action=(link("/stop/block", &subject)) { p { button.second { "Only block it on this server" } } }
+                form method="post" action=(link("/stop/block", &subject)) {
+                    label.field { "Or give a reason for a block (optional)" input name="reason" maxlength="1000"; }
+                    p { button.second { "Only block it on this server" } }
+                }
             }
         }
     };
@@ -300,10 +304,15 @@ pub(super) async fn sign(
     let state = authorizer.state();
     let draft = draft(state, &subject)?;
     let blocked = block_in_place(|| {
-        asker
-            .operator()
-            .ok()
-            .map(|operator| blocks::change(&asker.service, &subject, true, &operator, REASON))
+        asker.operator().ok().map(|operator| {
+            blocks::change(
+                &asker.service,
+                &subject,
+                true,
+                &operator,
+                reason(&vote.rationale),
+            )
+        })
     });
     let (node, action) = (&asker.service.node, draft.action.clone());
     let mut stopped = submit::stop(&asker, draft, vote.rationale.clone()).await;
@@ -335,16 +344,30 @@ pub(super) async fn sign(
     }
 }
 
-const REASON: &str = "Stop button";
+fn reason(typed: &Prose) -> &str {
+    match typed.as_str() {
+        "" => "Stop button",
+        typed => typed,
+    }
+}
 
 pub(super) async fn block(
     asker: Asker,
     headers: HeaderMap,
-    mut parameters: Parameters,
+    Posted(mut parameters): Posted,
 ) -> Result<Response, HttpError> {
     let subject: Subject = parameters.require("subject")?;
-    block_in_place(|| blocks::change(&asker.service, &subject, true, &asker.operator()?, REASON))
-        .map(drop)?;
+    let typed: Prose = parameters.take("reason")?.unwrap_or_default();
+    block_in_place(|| {
+        blocks::change(
+            &asker.service,
+            &subject,
+            true,
+            &asker.operator()?,
+            reason(&typed),
+        )
+    })
+    .map(drop)?;
     Ok(match wants_html(&headers) {
         true => login::see(&link("/authorizations", &subject)),
         false => Json(json!({})).into_response(),

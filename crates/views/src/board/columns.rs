@@ -273,6 +273,12 @@ impl Register {
             .iter()
             .enumerate()
             .filter(|(column, _)| !self.positions.values().any(|read| read == column));
+        let mut answers = unread.clone().filter(|_| stage == Stage::InUse);
+        if let Some(answered) =
+            answers.find_map(|(column, cell)| Stage::answered(self.header.get(column)?, cell))
+        {
+            return answered;
+        }
         let says_retired = |cell: &str| {
             Stage::named(cell) == Some(Stage::Retired)
                 && Stage::of(cell, &self.in_use) != Stage::InUse
@@ -366,6 +372,23 @@ impl Stage {
             () if Self::PLANNED.split('|').any(is_start) => Self::Planned,
             () => Self::Unknown,
         })
+    }
+
+    /// The stage, and its name, that a yes or no under a heading such as "Retired" or "In use?" gives.
+    fn answered(heading: &str, cell: &str) -> Option<(Self, &'static str)> {
+        let is_yes = match cell.trim().to_lowercase().as_str() {
+            "yes" | "y" | "true" | "x" | "ja" => true,
+            "no" | "n" | "false" | "nee" | "nein" => false,
+            _ => return None,
+        };
+        let heading = words(&heading.replace('?', ""));
+        let asks_use = ["in use", "active", "in gebruik", "in betrieb"].contains(&heading.as_str());
+        match (Self::named(&heading)?, is_yes) {
+            (Self::Retired, true) => Some((Self::Retired, "retired")),
+            (Self::Planned, true) => Some((Self::Planned, "planned")),
+            (_, false) if asks_use => Some((Self::Retired, "not in use")),
+            _ => None,
+        }
     }
 
     /// The stage whose name is all that a cell says.

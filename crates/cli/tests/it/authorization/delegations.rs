@@ -182,3 +182,25 @@ fn stopping_a_delegate_supersedes_an_open_vote_on_a_grant_of_its_own() {
     .exits(3);
     host.run("check delegate").exits(3);
 }
+
+#[test]
+fn a_dropped_revocation_covers_a_vote_that_it_had_superseded() {
+    let host = agents();
+    let open = host
+        .ok("propose authorize-model late --title T --json")
+        .json();
+    let successor = host.twin();
+    host.ok("propose revoke-model late --title T --approve");
+    successor.ok(&format!(
+        "vote {} approve",
+        open["proposal_id"].as_str().unwrap()
+    ));
+    let local = Installation::at(successor.dir());
+    local
+        .keep_dropped(&host.view().state, &successor.view().state)
+        .unwrap();
+    assert_eq!(
+        successor.run("check late --json").exits(3).json()["local_denial"],
+        "dropped"
+    );
+}
