@@ -218,6 +218,22 @@ fn the_command_line_and_the_server_open_and_write_only_through_a_node() {
 }
 
 #[test]
+fn only_tests_make_signatures_forgeable() {
+    let crates = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("crates")).unwrap();
+    let dirs = crates.map(|entry| entry.unwrap().path().join("src"));
+    let files = dirs
+        .filter(|dir| dir.exists())
+        .flat_map(|dir| sources(&dir));
+    let root = sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"));
+    for file in files.chain(root) {
+        let text = fs::read_to_string(&file).unwrap();
+        let count = text.matches("accept_forgeable_signatures").count();
+        let definitions = usize::from(file.ends_with("keys/seeded.rs"));
+        assert_eq!(count, definitions, "{}", file.display());
+    }
+}
+
+#[test]
 fn pure_parts_know_no_clock_no_chance_no_files_no_floats_and_no_unordered_maps() {
     for part in PURE {
         for (place, line) in code_below(&format!("src/{part}")) {
