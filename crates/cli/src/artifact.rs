@@ -87,7 +87,10 @@ pub fn mismatch_hint(folder: &str) -> Option<String> {
 /// # Errors
 /// `artifact.files` if the files can't be hashed.
 pub fn read(named: &str) -> Result<Artifact, CliError> {
-    if let Ok(digest) = named.parse::<Digest>() {
+    // A content-addressed store names files by their digest, which says nothing about what they hold now.
+    if let Ok(digest) = named.parse::<Digest>()
+        && !Path::new(named).exists()
+    {
         return Ok(digest.into());
     }
     let (is_terminal, started) = (io::stderr().is_terminal(), Instant::now());

@@ -108,5 +108,8 @@ class Question:
 def _denied_at(marker: Path) -> int | None:
     try:
         return _unsaved.get(marker) or marker.stat().st_mtime_ns
+    except PermissionError:
+        # Another user has saved a denial of this subject, and nothing shows that it has ended.
+        return time.time_ns() if os.path.isdir(marker.parent) else None
     except OSError:
         return None

@@ -47,7 +47,12 @@ def send_or_keep(target: str, line: str, problem: Exception | None = None) -> st
 
 
 def deliver() -> int:
-    """Sends the records that wait on disk, and returns how many still do."""
+    """Sends the records that wait on disk, and returns how many still do.
+
+    Raises PermissionError if they are another user's.
+    """
+    with suppress(FileNotFoundError, NotADirectoryError):
+        os.listdir(_directory("waiting"))  # A search would take an unreadable directory for an empty one.
     if _waiting():
         _deliver(fcntl.LOCK_EX)
     return len(_waiting())

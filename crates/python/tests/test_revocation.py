@@ -10,6 +10,7 @@ import subprocess
 import sys
 import time
 from hashlib import sha256
+from pathlib import Path
 from uuid import uuid4
 
 import numpy as np
@@ -79,6 +80,21 @@ def test_a_denial_is_remembered_without_a_writable_disk(ledger, model, monkeypat
     revoke(ledger, model)
     assert_denied(model)
     ledger.kill()
+    assert_denied(model)
+
+
+def test_another_users_denial_holds_in_an_outage(ledger, model, monkeypatch):
+    revoke(ledger, model)
+    assert_denied(model)
+    ledger.kill()
+    real = Path.stat
+
+    def stat(path, **options):
+        if "denied-v1" in str(path):
+            raise PermissionError(path)
+        return real(path, **options)
+
+    monkeypatch.setattr(Path, "stat", stat)
     assert_denied(model)
 
 

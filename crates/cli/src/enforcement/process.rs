@@ -180,8 +180,11 @@ impl Supervised {
 
     /// Ends whatever is left of the command: SIGTERM, then SIGKILL after `grace`.
     pub fn stop(mut self, grace: Duration) -> Result<(), CliError> {
-        let is_gone = self.signal_and_wait(Signal::TERM, grace)
-            || self.signal_and_wait(Signal::KILL, KILL_TIMEOUT);
+        let is_gone = self.signal_and_wait(Signal::TERM, grace) || {
+            // Waiting for a command that may not be signaled would hide that it still runs.
+            let is_refused = test_kill_process_group(self.leader) == Err(rustix::io::Errno::PERM);
+            self.signal_and_wait(Signal::KILL, if is_refused { TICK } else { KILL_TIMEOUT })
+        };
         terminal::take_from(self.leader);
         // The group's id may now be reused, so the watchdog must not fire.
         if matches!(self.watchdog.try_wait(), Ok(None)) {

@@ -292,6 +292,18 @@ fn a_service_user_gets_the_same_digest_without_the_files_that_only_root_reads() 
 }
 
 #[test]
+fn a_folder_that_is_named_by_its_digest_is_still_hashed() {
+    let place = Place::founded();
+    let name = Digest::of(b"weights").to_string();
+    write_folder(&place, &name, &[("model.bin", "weights")]);
+    place.pass(&format!("authorize-model triage --artifact {name}"));
+    let check = format!("check triage --artifact {name}");
+    place.ok(&check);
+    write_folder(&place, &name, &[("model.bin", "changed")]);
+    place.run(&check).exits(3);
+}
+
+#[test]
 fn a_digest_mismatch_points_to_the_newest_file() {
     let place = Place::founded();
     let files = ["a.py", "b.bin", "c.bin", "d.bin"].map(|name| (name, name));

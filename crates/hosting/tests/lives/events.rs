@@ -374,7 +374,7 @@ impl Life {
         code
     }
 
-    /// The old host and whoever is not needed for a majority hear nothing of it from their operators.
+    /// The old host and the members not needed for a majority hear nothing of it from their operators.
     fn election(&mut self, is_completed: bool) -> Ending {
         let at = self.pick(&[
             At::Replica,
@@ -417,7 +417,7 @@ impl Life {
             names.retain(is_allowed);
         }
         let (action, mut signers) = (action(&self.pick(&names)), self.shuffled_members());
-        // Whoever runs a host that is down or dishonest is the last to be asked.
+        // The operator of a host that is down or dishonest is the last to be asked.
         signers.sort_by_key(|member| {
             self.world.node(*member).is_none() || self.world.omission(*member).is_some()
         });
