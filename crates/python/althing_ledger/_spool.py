@@ -4,15 +4,18 @@ Each is a file of its own, so that processes can share the directory and none is
 
     STATE/spool/SERVER/waiting   in the order of their names, which begin with the time
     STATE/spool/SERVER/refused   what the server will never take as it is
+
+A waiting file that is locked is a `Reservation`, and is not delivered.
 """
 
 import fcntl
 import logging
 import os
 import time
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from threading import Thread
+from typing import TextIO
 from uuid import uuid4
 
 from ._server import Unreachable, ask, state_directory
@@ -22,6 +25,18 @@ log = logging.getLogger("althing_ledger")
 
 class Refused(Exception):
     """The server's no to a record, which will never be taken as it is."""
+
+
+class Reservation:
+    """A record that is delivered only if this process ends before it has sent a better one."""
+
+    def __init__(self, target: str, line: str) -> None:
+        # Not synced: it has to outlast only the process, and is written on an event loop.
+        self._file, self._path = _write(target, line, is_synced=False)
+
+    def cancel(self) -> None:
+        with self._file:
+            self._path.unlink(missing_ok=True)
 
 
 def send(target: str, line: str) -> str | None:
@@ -73,18 +88,40 @@ def _waiting() -> list[Path]:
     return sorted(_directory("waiting").glob("[0-9]*"))
 
 
-def _keep(target: str, line: str) -> None:
+def _write(target: str, line: str, is_synced: bool) -> tuple[TextIO, Path]:
+    """Adds a waiting record, which is not delivered until its file is closed."""
     directory = _directory("waiting")
     directory.mkdir(0o700, parents=True, exist_ok=True)  # Inputs and persons are in there in clear.
     name = f"{time.time_ns()}-{uuid4().hex}"
-    with open(directory / f".{name}", "x") as file:
+    with ExitStack() as on_failure:
+        file = on_failure.enter_context(open(directory / f".{name}", "x"))
+        fcntl.flock(file, fcntl.LOCK_EX)
         file.write(f"{target}\n{line}")
         file.flush()
-        os.fsync(file.fileno())
-    os.rename(directory / f".{name}", directory / name)
-    entries = os.open(directory, os.O_RDONLY)
+        if is_synced:
+            os.fsync(file.fileno())
+        os.rename(directory / f".{name}", directory / name)
+        on_failure.pop_all()
+    return file, directory / name
+
+
+def _keep(target: str, line: str) -> None:
+    file, path = _write(target, line, is_synced=True)
+    with file:
+        fcntl.flock(file, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
+    entries = os.open(path.parent, os.O_RDONLY)
     os.fsync(entries)
     os.close(entries)
+
+
+def _is_reserved(record: Path) -> bool:
+    """Also true of a reservation that was cancelled after the directory was listed."""
+    try:
+        with open(record) as file:
+            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+            return not record.exists()
+    except (BlockingIOError, FileNotFoundError):
+        return True
 
 
 def _deliver(turn: int) -> None:
@@ -92,7 +129,8 @@ def _deliver(turn: int) -> None:
         fcntl.flock(lock, turn)
         try:
             for record in _waiting():
-                _deliver_one(record)
+                if not _is_reserved(record):
+                    _deliver_one(record)
         except Unreachable as problem:
             log.warning("Records remain in the spool: %s", problem)
         finally:

@@ -19,7 +19,7 @@ from urllib.parse import unquote
 from ._model_names import deployments_in, erases_model, named_models, parsed
 from ._question import Question, UnknownSubject
 from ._server import NotAllowed, Unreachable
-from ._spool import send_or_keep
+from ._spool import Reservation, send_or_keep
 from ._streams import Watch, close_async
 from ._values import members
 
@@ -50,6 +50,16 @@ class _Use:
 
     model: str
     is_recorded: bool = False
+    reservation: Reservation | None = None
+
+    def reserve(self, target: str, line: str) -> None:
+        with suppress(OSError, RuntimeError):  # Recording does not need a state directory while the server is up.
+            self.reservation = self.reservation or Reservation(target, line)
+
+    def send(self, target: str, line: str) -> None:
+        send_or_keep(target, line)
+        if self.reservation:
+            self.reservation.cancel()
 
 
 def _spellings(model: str) -> list[str]:
@@ -112,37 +122,41 @@ async def _close(stream: object) -> None:
     """Closes every layer: many of LiteLLM's wrappers do not forward a close, so the provider would keep generating."""
     layers = [stream]
     for layer in layers:
-        inner = [getattr(layer, name, None) for name in ("completion_stream", "response")]
-        if frame := getattr(layer, "ag_frame", None):  # A generator holds its source only in a variable.
-            inner += [value for value in frame.f_locals.values() if isinstance(value, AsyncIterable)]
-        layers += [found for found in inner if found is not None and not any(found is known for known in layers)]
+        # Each wrapper has its own name for its source, and a generator holds it only in a variable.
+        frame = getattr(layer, "ag_frame", None)
+        held = frame.f_locals if frame else getattr(layer, "__dict__", {})
+        inner = [value for value in held.values() if isinstance(value, (AsyncIterable, _httpx.Response))]
+        layers += [found for found in inner if not any(found is known for known in layers)]
     for layer in layers:
         with suppress(Exception):
             await close_async(layer)
 
 
-async def _record(details: dict[str, Any], start_time: datetime, logged: dict[str, Any]) -> None:
-    """Records an attempt, once. A denied one chose no model."""
+def _unrecorded(details: dict[str, Any], start_time: datetime, logged: dict[str, Any]) -> tuple[str, str] | None:
+    """The target and the line of an attempt's record, unless it has one. A denied attempt chose no model."""
     use = details.get(_CHOSEN)
     if not use or use.is_recorded:
-        return
-    use.is_recorded = True
+        return None
     fields = ("call_type", "status", "prompt_tokens", "completion_tokens", "response_cost")
     usage = {field: logged.get(field) for field in fields}
     # The provider may have used these too, as a fallback or a tool.
     if others := [name for name in details[_ALLOWED] if not _is_same(name, use.model)]:
         usage["other_models"] = others
     line = members(timestamp=start_time.timestamp(), request=details.get("litellm_call_id"), model=use.model, **usage)
-    target = f"/v1/records/prediction?{details[_ALLOWED][use.model][0].query}"
-    await asyncio.to_thread(send_or_keep, target, f"{{{line}}}")
+    return f"/v1/records/prediction?{details[_ALLOWED][use.model][0].query}", f"{{{line}}}"
 
 
-async def _record_unless_logged(call: Any, status: str) -> None:
+async def _record(details: dict[str, Any], start_time: datetime, logged: dict[str, Any]) -> None:
+    """Records an attempt, once."""
+    if record := _unrecorded(details, start_time, logged):
+        details[_CHOSEN].is_recorded = True
+        await asyncio.to_thread(details[_CHOSEN].send, *record)
+
+
+async def _record_unless_logged(call: Any, logged: dict[str, Any]) -> None:
     """LiteLLM logs nothing for most streams that are cut or abandoned, and for some that it has no price for."""
-    try:
-        await asyncio.sleep(_LOGGING_WAIT)
-    finally:
-        await _record(call.model_call_details, call.start_time, {"call_type": call.call_type, "status": status})
+    await asyncio.sleep(_LOGGING_WAIT)
+    await _record(call.model_call_details, call.start_time, logged)
 
 
 class _Callback(_CustomLogger):  # type: ignore[misc]
@@ -275,10 +289,17 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             status = "success"
         finally:
             if call:
-                # In its own task, because a client that disconnects cancels this one.
-                recording = asyncio.create_task(_record_unless_logged(call, status))
-                self._recordings.add(recording)
-                recording.add_done_callback(self._recordings.discard)
+                self._record_stream(call, {"call_type": call.call_type, "status": status})
+
+    def _record_stream(self, call: Any, logged: dict[str, Any]) -> None:
+        details = call.model_call_details
+        if record := _unrecorded(details, call.start_time, logged):
+            # After SIGTERM, LiteLLM exits as soon as its streams have ended, and runs no exit handler.
+            details[_CHOSEN].reserve(*record)
+            # In its own task, because a client that disconnects cancels this one.
+            recording = asyncio.create_task(_record_unless_logged(call, logged))
+            self._recordings.add(recording)
+            recording.add_done_callback(self._recordings.discard)
 
     async def _watched(self, response: Any, call: Any) -> AsyncGenerator[Any, None]:
         allowed: dict[str, list[Question]] = {}

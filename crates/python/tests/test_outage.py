@@ -13,6 +13,7 @@ from wsgiref.simple_server import WSGIRequestHandler, WSGIServer
 from conftest import MODEL
 
 import althing_ledger as althing
+from althing_ledger import _spool
 
 
 @althing.audited(MODEL, request=lambda case: case, version="4.0", environment="prod")
@@ -109,3 +110,16 @@ def test_two_processes_deliver_everything_although_one_is_killed(ledger, tmp_pat
     recorded = [it["request"] for it in ledger.records() if it.get("request") in cases]
     assert list(dict.fromkeys(recorded)) == cases
     assert len(recorded) <= len(cases) + 1
+
+
+def test_a_reserved_record_is_delivered_only_if_its_process_ends(ledger, monkeypatch):
+    sent = []
+    monkeypatch.setattr(_spool, "send", lambda _, line: sent.append(line))
+    reservation = _spool.Reservation("/target", "cancelled")
+    if not (child := os.fork()):
+        _held = _spool.Reservation("/target", "left behind")
+        os._exit(0)
+    os.waitpid(child, 0)
+    assert (althing.deliver(), sent) == (1, ["left behind"])
+    reservation.cancel()
+    assert (althing.deliver(), sent) == (0, ["left behind"])

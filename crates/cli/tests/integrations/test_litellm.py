@@ -1,7 +1,11 @@
 """The LiteLLM proxy with the callback. What counts is which calls reach the provider."""
 
 import json
+import socket
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import httpx
 import pytest
@@ -131,11 +135,15 @@ def start_proxy(clinic, provider, start, directory, unchecked="", named=()):
     env |= {"GEMINI_API_BASE": upstream["api_base"], "GEMINI_API_KEY": "none"}
     # A route that falls back to a provider's public address ends at the stand-in too.
     env |= {"HTTPS_PROXY": f"http://127.0.0.1:{provider.server_port}", "AIOHTTP_TRUST_ENV": "True"}
+    # The garbage collector would sooner or later close a stream that the callback missed.
+    env |= {"PYTHON_GC_THRESHOLD": "0,0,0"}
     port = free_port()
     proxy = start("litellm", "--config", directory / "litellm.yaml", "--host", "127.0.0.1", "--port", port, env=env)
     wait_until(lambda: status_of(port, "/health/liveliness") == 200, proxy)
     headers = {"Authorization": "Bearer sk-application"}
-    return httpx.Client(base_url=f"http://127.0.0.1:{port}/v1", headers=headers, timeout=120, trust_env=False)
+    client = httpx.Client(base_url=f"http://127.0.0.1:{port}/v1", headers=headers, timeout=120, trust_env=False)
+    client.proxy, client.proxy_env = proxy, env
+    return client
 
 
 def test_no_route_reaches_a_revoked_model(clinic, provider, start, tmp_path):
@@ -172,9 +180,8 @@ def test_no_route_reaches_a_revoked_model(clinic, provider, start, tmp_path):
         clinic.propose("revoke-model", "risky")
         for route, stream in streams.items():
             assert "may not run" in stream.result().text[-2000:], route
-    # LiteLLM gives a callback no way to close the connection of a legacy text completion.
-    wait_until(lambda: all(stream.path == "/v1/completions" for stream in list(provider.open_streams)))
-    assert all("prompt" in request for request in provider.completed_streams)
+    wait_until(lambda: not provider.open_streams)
+    assert provider.completed_streams == []
 
     provider.models.clear()
     for route, (_, _, status) in ROUTES.items():
@@ -206,7 +213,7 @@ def test_every_stream_is_recorded_once_and_a_cut_reaches_the_provider(clinic, pr
     }
     # The last stream is one that LiteLLM does not log, so a duplicate of any other record would precede its record.
     models = [f"{end}-{route}" for end in ("cut", "abandoned", "brief") for route in routes]
-    for model in models:
+    for model in [*models, "brief-last"]:
         clinic.propose("authorize-model", model)
     # Under a wildcard, LiteLLM only imitates the stream of an unknown model on the Responses API.
     client = start_proxy(clinic, provider, start, tmp_path, named=[name for name in models if "gemini" not in name])
@@ -229,9 +236,21 @@ def test_every_stream_is_recorded_once_and_a_cut_reaches_the_provider(clinic, pr
 
     wait_until(lambda: set(uses()) == set(models))
     assert sorted(uses()) == sorted(models)
-    closed = {f"cut-{route}" for route in routes if route != "completions"}
+    closed = {f"cut-{route}" for route in routes}
     wait_until(lambda: closed.isdisjoint(stream.model for stream in list(provider.open_streams)))
     assert closed.isdisjoint(request["model"] for request in provider.completed_streams)
+
+    # LiteLLM exits as soon as its last stream has ended, and does not log this one.
+    for stream in list(provider.open_streams):
+        with suppress(OSError):
+            stream.connection.shutdown(socket.SHUT_RDWR)
+    with client.stream("POST", client.base_url.join(routes["gemini"][0].format("brief-last")), json=gemini) as response:
+        client.proxy.terminate()
+        response.read()
+    client.proxy.wait()
+    deliver = "import althing_ledger; assert althing_ledger.deliver() == 0"
+    subprocess.run([sys.executable, "-c", deliver], env=client.proxy_env, check=True)
+    assert sorted(uses()) == sorted([*models, "brief-last"])
 
 
 def test_no_override_or_spelling_reaches_a_revoked_model(clinic, provider, start, tmp_path):
