@@ -1,6 +1,6 @@
 //! A group in which every member runs `althing serve`, on loopback.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -67,16 +67,20 @@ impl Server {
             .map(drop)
     }
 
-    /// The whole response to a request.
-    pub fn ask(&self, request: &str, headers: &str, body: &str) -> Outcome<String> {
-        let (mut stream, mut response) = (TcpStream::connect(self.address)?, String::new());
+    /// Sends a request, and returns the connection on which the response will come.
+    pub fn send(&self, request: &str, headers: &str, body: &str) -> Outcome<TcpStream> {
         let (address, length) = (self.address, body.len());
         let request = format!(
             "{request} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n{headers}content-length: {length}\r\n\r\n{body}"
         );
+        let mut stream = TcpStream::connect(address)?;
         stream.write_all(request.as_bytes())?;
-        stream.read_to_string(&mut response)?;
-        Ok(response)
+        Ok(stream)
+    }
+
+    /// The whole response to a request without a body.
+    pub fn ask(&self, request: &str) -> Outcome<String> {
+        Ok(io::read_to_string(self.send(request, "", "")?)?)
     }
 }
 

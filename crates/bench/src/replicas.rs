@@ -100,22 +100,20 @@ fn measure(entries: u64, signal: Option<&str>) -> Outcome<Vec<f64>> {
     thread::sleep(Duration::from_secs(10));
     signal.map(|signal| host.signal(signal)).transpose()?;
 
-    let mut delays = Vec::new();
+    let (mut delays, mut requests) = (Vec::new(), Vec::new());
     for (model, ballot) in ballots.iter().enumerate() {
         thread::sleep(Duration::from_millis(500));
         let check = format!("GET /v1/check?kind=model&subject=urn:model:{model}");
         for replica in &replicas {
-            if !replica.ask(&check, "", "")?.contains("\"allowed\":true") {
+            if !replica.ask(&check)?.contains("\"allowed\":true") {
                 return Err("the model was denied before its revocation".into());
             }
         }
         let ballot = serde_json::to_string(ballot)?;
-        delays.extend(thread::scope(|scope| {
-            let start = Instant::now();
-            // The reply waits for a hung host, and the stop doesn't.
-            scope.spawn(|| receiver.ask("POST /v1/statements", &headers, &ballot));
-            await_denials(&replicas, &check, start)
-        })?);
+        let start = Instant::now();
+        // The reply waits for a hung host, and the stop doesn't.
+        requests.push(receiver.send("POST /v1/statements", &headers, &ballot)?);
+        delays.extend(await_denials(&replicas, &check, start)?);
     }
     Ok(delays)
 }
@@ -125,10 +123,7 @@ fn await_denials(replicas: &[Server], check: &str, start: Instant) -> Outcome<Ve
     let (mut delays, mut waiting) = (Vec::new(), Vec::from_iter(replicas));
     while !waiting.is_empty() {
         for replica in std::mem::take(&mut waiting) {
-            if replica
-                .ask(check, "", "")?
-                .contains("\"reason\":\"revoked\"")
-            {
+            if replica.ask(check)?.contains("\"reason\":\"revoked\"") {
                 delays.push(start.elapsed().as_secs_f64());
             } else {
                 waiting.push(replica);
