@@ -48,7 +48,7 @@ pub const LAST_SHARED: SideFile = SideFile::versioned("last-shared.json");
 pub const EVIDENCE: SideFile = SideFile::bare("evidence.json");
 /// A replica's read token.
 pub const HOST_TOKEN: SideFile = SideFile::versioned("host-token.json");
-/// When the host's clock was last trusted. It exists once a member has replicated this host.
+/// When the host's clock was last trusted. It exists once a replica has confirmed it.
 pub const HOST_CLOCK: SideFile = SideFile::versioned("host-clock.json");
 /// The server's tokens.
 pub const TOKENS: SideFile = SideFile::bare("tokens.json");

@@ -7,7 +7,7 @@ use crate::history::RestoredEntries;
 use crate::peers::{Parcel, PeerRequest, StopFeed, Summary};
 use althing::rules::statements::HostElection;
 use althing::values::merkle::ConsistencyProof;
-use althing::{Checkpoint, Command, Digest, NodeId};
+use althing::{Checkpoint, Command, Digest, NodeId, Timestamp};
 
 /// A connection that threads can share.
 pub type Connection = Arc<dyn HostConnection + Send + Sync>;
@@ -71,9 +71,9 @@ pub trait HostConnection {
         Err(unsupported())
     }
 
-    /// The complete pending stops. With `seen`, it waits until they no longer have that tag.
+    /// The complete pending stops. With `seen`, it waits until they no longer have that tag. `now` is the caller's time.
     #[doc(hidden)]
-    fn stops(&self, _seen: Option<Digest>) -> Result<StopFeed, HostError> {
+    fn stops(&self, _seen: Option<Digest>, _now: Timestamp) -> Result<StopFeed, HostError> {
         Err(unsupported())
     }
 }

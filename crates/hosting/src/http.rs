@@ -373,11 +373,11 @@ impl HostConnection for HttpHost {
         self.read(&self.ask(&path, None, wait)?)
     }
 
-    fn stops(&self, seen: Option<Digest>) -> Result<StopFeed, HostError> {
+    fn stops(&self, seen: Option<Digest>, now: Timestamp) -> Result<StopFeed, HostError> {
         let wait = seen.map_or(Duration::ZERO, |_| peers::LONG_POLL);
         let poll = seen.map(|seen| format!("&seen={seen}&wait={}", wait.as_secs()));
         let path = format!(
-            "/v1/stops?version={}{}",
+            "/v1/stops?version={}&clock={now}{}",
             peers::VERSION,
             poll.unwrap_or_default()
         );

@@ -179,7 +179,7 @@ impl Node {
     }
 
     /// The time for replication. A time that the caller gave dates entries, but never a checkpoint or a login.
-    fn now(&self) -> Timestamp {
+    pub(crate) fn now(&self) -> Timestamp {
         match self.options.given_time {
             Some(_) => althing::ledger::clock::system_time(),
             None => self.ledger.now(),

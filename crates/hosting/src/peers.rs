@@ -8,7 +8,7 @@ mod message;
 
 use std::time::Duration;
 
-pub(crate) use book::Book;
+pub(crate) use book::{Book, CachedBook};
 pub(crate) use message::{Announcement, Budget, RequestHeader, id_of, tag_of};
 pub use message::{Parcel, PeerRequest, StopFeed, Summary};
 

@@ -36,7 +36,7 @@ pub(crate) struct Endpoint {
 const ZEROS: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
 /// Parameters by their names, which mean the same everywhere: an example, and what each is for.
-const PARAMETERS: [(&str, &str, &str); 46] = [
+const PARAMETERS: [(&str, &str, &str); 47] = [
     (
         "about",
         "about",
@@ -197,6 +197,11 @@ const PARAMETERS: [(&str, &str, &str); 46] = [
         "The ticket from that member's last exchange",
     ),
     ("seen", ZEROS, "The tag of the last answer"),
+    (
+        "clock",
+        "2026-03-02T09:00:00.000000Z",
+        "The time at the replica that asks",
+    ),
     ("version", "0.1.1", "The version of the replica that asks"),
     ("until", "2027-05-04T09:30:00Z", "Only before this time"),
 ];

@@ -16,8 +16,8 @@ use crate::error::HttpError;
 use crate::hosting::MAX_WAIT;
 use crate::parameters::{MAX_BODY, Parameters};
 use crate::service::{Asker, Service};
-use althing::Digest;
 use althing::values::label::Label;
+use althing::{Digest, Timestamp};
 use althing_hosting::internal::{Parcel, PeerRequest, StopFeed, Summary};
 
 /// Anyone can send a request, so only a few are verified at a time.
@@ -35,7 +35,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .gives("", "term:integer entries:integer head:string stops:string addresses:string"),
         get("listPendingStops", "/v1/stops", stops, Read)
             .says("The signed statements of the stops that have enough approvals and are not recorded")
-            .takes("version seen wait")
+            .takes("version clock seen wait")
             .gives("", "tag:string statements:array"),
     ]
 }
@@ -79,6 +79,7 @@ async fn news(
 
 async fn stops(asker: Asker, mut parameters: Parameters) -> Result<Json<StopFeed>, HttpError> {
     let version = parameters.take::<Label>("version")?;
+    let clock = parameters.take::<Timestamp>("clock")?;
     let poll = Poll::take(&mut parameters)?;
     parameters.end()?;
     let (service, replica) = (&asker.service, asker.replica());
@@ -86,6 +87,7 @@ async fn stops(asker: Asker, mut parameters: Parameters) -> Result<Json<StopFeed
         service
             .on_node(move |node| {
                 node.note_replica(&replica, Some(version.as_str()), None);
+                clock.into_iter().for_each(|at| node.heard_from_fleet(at));
                 Ok(())
             })
             .await?;

@@ -149,11 +149,11 @@ impl Relay {
         let is_ready =
             |link: &Link| !link.is_exchanging && link.retry_at.is_none_or(|at| at <= now);
         if self.links.is_empty() && is_ready(&self.feed.0) {
-            let seen = self.feed.1;
+            let (seen, time) = (self.feed.1, node.now());
             self.feed.0.retry_at = Some(now + RETRY);
             self.feed.0.is_exchanging = node.upstream(TIMEOUT).is_some_and(|(url, server)| {
                 spawn(&self.node, &self.events, move |node| {
-                    let feed = server.stops(seen).map_err(NodeError::from);
+                    let feed = server.stops(seen, time).map_err(NodeError::from);
                     let node = node.upgrade()?;
                     Some(Event::Fetched(
                         feed.and_then(|feed| node.receive_feed(&url, feed))

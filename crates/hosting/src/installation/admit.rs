@@ -74,7 +74,7 @@ impl Reason {
             }
             Self::Behind => restore::HINT,
             Self::Clock => {
-                "correct the host's clock; if it is right, run `althing status` at another member, or `althing host \
+                "correct the host's clock; if it is right, run `althing status` on a replica, or `althing host \
                  confirm-time` on the host"
             }
             Self::Standing => "other members run `althing host sign URL`",

@@ -26,7 +26,7 @@ pub(crate) struct TrustedClock {
 }
 
 impl TrustedClock {
-    /// `None` for a host that no member has replicated.
+    /// `None` for a host whose clock no replica has confirmed.
     pub(crate) fn load(dir: &Path, state: &State) -> Option<Self> {
         let at = match HOST_CLOCK.load(dir) {
             Ok(Some(clock)) => return Some(clock),

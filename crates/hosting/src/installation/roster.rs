@@ -128,6 +128,18 @@ impl Roster {
         })
     }
 
+    /// Returns whether a member other than the host has a replica.
+    pub(crate) fn has_members(&self, state: &State) -> bool {
+        let mut members = self.current(state).filter_map(|(_, member)| member);
+        members.any(|member| member != state.host.node)
+    }
+
+    /// A member without a replica signs on the host's machine or in its pages, and so with the host's clock. Earlier
+    /// releases kept no roster, so an empty one rules nobody out.
+    pub(crate) fn may_have_own_clock(&self, member: NodeId) -> bool {
+        self.0.is_empty() || self.0.contains_key(&ReplicaId::Member(member).key())
+    }
+
     /// The members that take part in the exchange between peers.
     pub(crate) fn peers(&self, state: &State) -> Vec<NodeId> {
         let reporting = self

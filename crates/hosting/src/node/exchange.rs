@@ -97,7 +97,7 @@ impl Node {
     pub fn stop_feed(&self) -> Result<StopFeed, NodeError> {
         let view = self.ledger.view()?;
         let (statements, mut budget) = (self.complete_stops(&view.state), Budget::new());
-        let upstream = match Book::load(self.dir()).upstream {
+        let upstream = match self.stored_book().upstream.clone() {
             Some((_, upstream)) => Some(upstream),
             None => self.sign_announcement(None, &view.state),
         };
@@ -222,7 +222,7 @@ impl Node {
             .addresses(state)
             .filter(|signed| theirs.is_some() || self.server.is_some() && is_own(signed));
         parcel.addresses = addresses
-            .filter(|signed| is_new(id_of(signed)) && budget.fits(signed))
+            .filter(|signed| is_new(id_of(*signed)) && budget.fits(signed))
             .cloned()
             .collect();
         if let Some(theirs) =

@@ -26,7 +26,7 @@ pub(super) struct Gate {
     start: Option<Start>,
     /// Tells commands in other processes that the kept ballots are in. It is marked while replicas may be ahead.
     serving: Option<Lock>,
-    /// `None` for a host that no member has replicated.
+    /// `None` for a host whose clock no replica has confirmed.
     trusted_at: Option<Timestamp>,
     /// The last verdict on the clock.
     is_trusted: Option<bool>,
@@ -120,7 +120,7 @@ impl Node {
             Reason::Behind => "the host lacks entries that it signed earlier".to_owned(),
             Reason::Clock => {
                 let last = lock(&self.gate).trusted_at.map_or(state.now, |at| at.max(state.now));
-                format!("the host's clock has advanced by more than a day since {last}, and no member has confirmed it")
+                format!("the host's clock has advanced by more than a day since {last}, and no replica has confirmed it")
             }
             Reason::Standing => "the host is standing for re-election and records nothing until that is decided".to_owned(),
             Reason::Starting if is_overdue(state, self.now()) => {
@@ -146,9 +146,11 @@ impl Node {
 
     fn doubt(&self, commands: &[Command], view: &LedgerView) -> Result<Option<Reason>, NodeError> {
         if !self.trusts_clock(view) {
+            let roster = Roster::load(self.dir());
             for (member, at) in commands
                 .iter()
                 .filter_map(|command| guards::signed_time(command, &view.state))
+                .filter(|(member, _)| roster.may_have_own_clock(*member))
             {
                 self.heard_from(member, at, view);
             }
@@ -321,8 +323,24 @@ impl Node {
 
     /// Takes a verified signature of a member, dated `at`, as confirmation of this host's clock.
     pub(super) fn heard_from(&self, member: NodeId, at: Timestamp, view: &LedgerView) {
+        if member != view.state.host.node {
+            self.confirm_clock(at, view);
+        }
+    }
+
+    /// Takes the time at a token replica as confirmation of this host's clock, unless members replicate it.
+    #[doc(hidden)]
+    pub fn heard_from_fleet(&self, at: Timestamp) {
+        if let Some(view) = self.ledger.last_view()
+            && !lock(&self.gate).roster.has_members(&view.state)
+        {
+            self.confirm_clock(at, &view);
+        }
+    }
+
+    fn confirm_clock(&self, at: Timestamp, view: &LedgerView) {
         let now = self.now();
-        if member != view.state.host.node && agree(at, now) && self.is_host() {
+        if agree(at, now) && self.is_host() {
             self.start_hosting(view, true);
             self.trust(&mut lock(&self.gate), now);
             self.ledger.confirm_time();

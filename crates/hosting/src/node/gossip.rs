@@ -13,7 +13,8 @@ use crate::connection::{Connection, HostError};
 use crate::error::CopyError;
 use crate::installation::admit::Reason;
 use crate::peers::{
-    self, Announcement, Book, Parcel, PeerRequest, RequestHeader, StopFeed, Summary, tag_of,
+    self, Announcement, Book, CachedBook, Parcel, PeerRequest, RequestHeader, StopFeed, Summary,
+    tag_of,
 };
 use crate::place::{followed_host, is_same_url};
 use crate::stops::Pool;
@@ -49,6 +50,7 @@ type MachineKeys = Arc<Vec<(NodeId, SigningKey)>>;
 #[derive(Default)]
 pub(super) struct Peers {
     keys: Mutex<Option<MachineKeys>>,
+    book: Mutex<CachedBook>,
     /// Followed addresses that turned out to be another member's server than the host's.
     relays: Mutex<BTreeSet<(NodeId, String)>>,
     has_announced: AtomicBool,
@@ -82,7 +84,9 @@ impl Node {
     #[doc(hidden)]
     pub fn gossip(&self, asks_everyone: bool) {
         if let Some((url, server)) = self.upstream(TIMEOUT) {
-            let _ = server.stops(None).map(|feed| self.receive_feed(&url, feed));
+            let _ = server
+                .stops(None, self.now())
+                .map(|feed| self.receive_feed(&url, feed));
             return;
         }
         let mut asked = BTreeSet::new();
@@ -252,14 +256,17 @@ impl Node {
         lock(&self.peers.answers).insert(peer.clone(), answer.map_err(ToString::to_string));
         if let (Ok(Parcel { summary, .. }), Some(view)) = (&outcome, self.ledger.last_view()) {
             lock(&self.peers.terms).insert(peer.member, summary.term);
-            let _ = Book::update(self.dir(), |book| {
-                if peer.is_followed {
-                    book.note_answer(peer.member, &peer.url, &view.state);
-                }
-                if book.former_hosts().any(|(_, url)| url == peer.url) {
-                    book.acknowledged.insert(peer.url.clone(), summary.term);
-                }
-            });
+            let is_former = |book: &Book| book.former_hosts().any(|(_, url)| url == peer.url);
+            if peer.is_followed || is_former(&self.stored_book()) {
+                let _ = Book::update(self.dir(), |book| {
+                    if peer.is_followed {
+                        book.note_answer(peer.member, &peer.url, &view.state);
+                    }
+                    if is_former(book) {
+                        book.acknowledged.insert(peer.url.clone(), summary.term);
+                    }
+                });
+            }
         }
         outcome
     }
@@ -275,7 +282,7 @@ impl Node {
             })
             .map(|(member, term)| (*member, *term))
             .max_by_key(|(_, term)| *term)?;
-        let is_verified = Book::load(self.dir()).elections.contains_key(&term);
+        let is_verified = self.stored_book().elections.contains_key(&term);
         let detail = format!(
             "{} reports a failover to term {term}, which the members and keys in this ledger don't confirm; if the group has \
              elected a new host, run `althing join` with its address",
@@ -379,8 +386,8 @@ impl Node {
         let stops = Pool::load(self.dir())
             .unwrap_or_default()
             .to_share(&view.state);
-        let summary = self.summary(&view, &stops, &Book::load(self.dir()));
-        let news = (summary, tag_of(self.complete_stops(&view.state)));
+        let summary = self.summary(&view, &stops, &self.stored_book());
+        let news = (summary, tag_of(&self.complete_stops(&view.state)));
         if known.replace(news) != Some(news)
             && let Some(notify) = self
                 .server
@@ -401,7 +408,8 @@ impl Node {
             .as_deref()
             .filter(|url| transport::parse(url).is_ok())?;
         let view = self.ledger.last_view()?;
-        let known = Book::load(self.dir())
+        let known = self
+            .stored_book()
             .address_of(self.own_member(&view.state)?)
             .cloned();
         let is_current = |known: &Signed<Announcement>| {
@@ -446,12 +454,15 @@ impl Node {
     }
 
     /// The book, with the elections that the ledger has.
-    pub(super) fn book(&self, view: &LedgerView) -> Book {
-        let book = Book::load(self.dir());
-        if book.is_outdated(&view.state) && Book::read_elections(self.dir(), view).is_ok() {
-            return Book::load(self.dir());
+    pub(super) fn book(&self, view: &LedgerView) -> Arc<Book> {
+        if self.stored_book().is_outdated(&view.state) {
+            let _ = Book::read_elections(self.dir(), view);
         }
-        book
+        self.stored_book()
+    }
+
+    pub(super) fn stored_book(&self) -> Arc<Book> {
+        lock(&self.peers.book).load(self.dir())
     }
 
     fn sign<T: StatementContent>(

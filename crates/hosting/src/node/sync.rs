@@ -146,7 +146,8 @@ impl Node {
         Ok(warning)
     }
 
-    /// A replica that was told to follow its own server would look healthy and never hear of a revocation.
+    /// A replica that was told to follow its own server would look healthy and never hear of a revocation. It returns to
+    /// the server that it followed before, or to the host.
     fn leave_self(&self, replica: &Replica) -> Result<(), CopyError> {
         let (Some(server), Some(url), Some(view)) = (
             &self.server,
@@ -163,14 +164,10 @@ impl Node {
             *lock(&server.other_url) = answer.map(|_| url);
             return Ok(());
         }
-        if let Some(host) = view
-            .state
-            .host
-            .url
-            .as_ref()
-            .filter(|host| !is_same_url(host.as_str(), &url))
-        {
-            return Ok(change_role(self.dir(), Some(host.as_str()))?);
+        let named = view.state.host.url.as_ref().map(ToString::to_string);
+        let mut earlier = lock(&server.other_url).clone().into_iter().chain(named);
+        if let Some(other) = earlier.find(|other| !is_same_url(other, &url)) {
+            return Ok(change_role(self.dir(), Some(&other))?);
         }
         let detail = "this replica follows its own server";
         self.local()

@@ -150,15 +150,37 @@ impl StopFeed {
     }
 }
 
+/// A signed item that peers offer each other.
+pub(crate) trait Item {
+    /// A hash that identifies it. The signature is left out where possible: it is most of the bytes, and was verified.
+    fn digest(&self) -> Digest;
+}
+
+impl<T: StatementContent> Item for Signed<T> {
+    fn digest(&self) -> Digest {
+        Digest::of(self.statement.as_str().as_bytes())
+    }
+}
+
+impl Item for Command {
+    fn digest(&self) -> Digest {
+        match self {
+            Self::Propose(signed) => signed.digest(),
+            Self::Vote(signed) => signed.digest(),
+            other => Digest::of(&serde_json::to_vec(other).unwrap_or_default()),
+        }
+    }
+}
+
 /// A short name for a signed item.
-pub(crate) fn id_of(item: &impl Serialize) -> String {
-    let mut id = Digest::of(&serde_json::to_vec(item).unwrap_or_default()).to_string();
+pub(crate) fn id_of(item: &impl Item) -> String {
+    let mut id = item.digest().to_string();
     id.truncate(20);
     id
 }
 
-pub(crate) fn tag_of<T: Serialize>(items: impl IntoIterator<Item = T>) -> Digest {
-    let ids: BTreeSet<_> = items.into_iter().map(|item| id_of(&item)).collect();
+pub(crate) fn tag_of<'a, T: Item + 'a>(items: impl IntoIterator<Item = &'a T>) -> Digest {
+    let ids: BTreeSet<_> = items.into_iter().map(id_of).collect();
     Digest::of(String::from_iter(ids).as_bytes())
 }
 

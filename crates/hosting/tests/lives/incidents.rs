@@ -10,8 +10,8 @@ use althing::values::time::Seconds;
 use althing::{Action, Command, Decision, GrantTerms};
 use althing_hosting::{Node, dropped_statements, followed_host, known_checkpoint, sent};
 
-use crate::network::url;
-use crate::world::{DAY, World, copy_dir, draft};
+use crate::network::{Usage, url};
+use crate::world::{DAY, Layout, World, copy_dir, draft};
 
 #[track_caller]
 fn assert_everyone(world: &World, model: &str, expected: &str) {
@@ -425,6 +425,29 @@ fn a_host_whose_clock_jumped_records_nothing() {
     world.settle();
     assert!(world.step(1).unwrap().is_none());
     world.submit(0, &proposal).unwrap();
+}
+
+#[test]
+fn a_fleet_guards_the_clock_of_a_host_on_whose_machine_everybody_signs() {
+    let world = World::of(&Layout {
+        founders: vec![Usage::Announced, Usage::Absent, Usage::Absent],
+        has_newcomer: false,
+        fleet: vec![0],
+        models: &["x"],
+    });
+    let (fleet, head) = (3, world.view(0).head);
+    let submit = || world.submit(0, &world.proposal(1, 0, authorize("y"))?);
+    world.skew(0, 30 * DAY);
+    world.start(0);
+    world.gossip(fleet);
+    assert_eq!(submit().unwrap_err().code(), "clock.unconfirmed");
+    assert_eq!(world.view(0).head, head);
+    // The month has really passed.
+    world.skew(0, 0);
+    world.wait(30 * DAY + 10);
+    assert_eq!(submit().unwrap_err().code(), "clock.unconfirmed");
+    world.gossip(fleet);
+    submit().unwrap();
 }
 
 #[test]

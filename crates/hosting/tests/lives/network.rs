@@ -303,9 +303,13 @@ impl HostConnection for Wire {
         Ok(serde_json::from_str(&reply.to_string()).unwrap())
     }
 
-    fn stops(&self, _: Option<Digest>) -> Result<StopFeed, HostError> {
+    fn stops(&self, _: Option<Digest>, now: Timestamp) -> Result<StopFeed, HostError> {
         self.check_relays()?;
-        self.call(Node::stop_feed)
+        self.call(|node| {
+            node.note_replica(&self.caller(), None, None);
+            node.heard_from_fleet(now);
+            node.stop_feed()
+        })
     }
 
     fn clock_offset(&self) -> Option<i64> {

@@ -432,6 +432,31 @@ fn a_server_that_joins_itself_recovers_and_nobody_stands_at_an_impossible_port()
 }
 
 #[test]
+fn a_token_replica_that_joins_itself_returns_to_a_host_without_an_address() {
+    let group = Year::begin(&["a", "z"]);
+    group.ok("a", "key new a");
+    group.ok("a", "init --name N --founder a");
+    group.decide("authorize-model urn:m:x", &["a"]);
+    group.serve("a");
+    let (host, token) = (group.url("a"), read_token(&group, "a"));
+    group.ok("z", &format!("join {host} --token {token}"));
+    group.serve_with("z", "--access open");
+    // The replica reports its time, which starts the host's clock guard.
+    let clock = group.one("a").home.join("althing-ledger/host-clock.json");
+    eventually(|| clock.exists());
+    group.decide("authorize-model urn:m:y", &["a"]);
+    eventually(|| {
+        group
+            .run("z", "check urn:m:y --offline")
+            .stdout
+            .starts_with("allowed")
+    });
+    group.ok("z", &format!("join {}", group.url("z")));
+    group.decide("revoke-model urn:m:x", &["a"]);
+    eventually(|| group.run("z", CHECK).stdout.contains("denied"));
+}
+
+#[test]
 fn a_kept_delegation_is_not_sent_after_its_agent_was_revoked() {
     let group = group();
     let lead = group.decide("authorize-agent lead", &["a", "b"]);
