@@ -54,7 +54,9 @@ class Call:
         self._record_as: Callable[[Any], object] | None = None
         self._is_pending = False
         # Written now, because the function may change its arguments.
-        self._members = members(timestamp=time.time(), **about)
+        arguments = members(input=about.pop("input")) if "input" in about else ""
+        self._members = ", ".join(filter(None, [members(timestamp=time.time(), **about), arguments]))
+        self._has_input = arguments.startswith('"input":')  # Of a long one, only the hash is sent.
         self._problem: Unreachable | None = None
         self._hashes: list[str | None] = [None]
         _last_request.set(self.request)
@@ -112,7 +114,9 @@ class Call:
 
     def _record(self, outcome: str, error: BaseException | None) -> None:
         what = "prediction" if self._kind == "model" else "action"
-        target = f"/v1/records/{what}?input=input&{self._question.query}"
+        target = f"/v1/records/{what}?{self._question.query}"
+        if self._has_input:  # Naming a field that is missing would mark the record.
+            target += "&input=input"
         if isinstance(self.request, str):  # Otherwise, the server takes an id with spaces for a prompt.
             target += "&request=request"
         line = f"{{{self._members}, {outcome}}}"
