@@ -4,11 +4,13 @@
 //! signature, so a peer can withhold things but can't forge them. Only the host's signature proves freshness.
 
 mod book;
+mod cache;
 mod message;
 
 use std::time::Duration;
 
-pub(crate) use book::{Book, CachedBook};
+pub(crate) use book::Book;
+pub(crate) use cache::{CachedBook, CachedStops, SharedStops};
 pub(crate) use message::{Announcement, Budget, RequestHeader, id_of, tag_of};
 pub use message::{Parcel, PeerRequest, StopFeed, Summary};
 

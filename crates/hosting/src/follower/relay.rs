@@ -33,6 +33,9 @@ const LAG: Duration = Duration::from_millis(400);
 /// Peers that report the same stops are asked one at a time, this far apart.
 const STAGGER: Duration = Duration::from_millis(50);
 
+/// How long an exchange that is under way holds up the next such peer. Without it, a busy machine would start ever more.
+const PATIENCE: Duration = Duration::from_millis(250);
+
 /// The pause after a failure. A starting host waits three seconds for its replicas.
 const RETRY: Duration = Duration::from_secs(2);
 
@@ -52,6 +55,8 @@ struct Link {
     theirs: Option<Parcel>,
     /// Both sides after the last exchange. They differ if one has something that the other refuses.
     settled: Option<(Summary, Summary)>,
+    /// The stops that both sides last had in common.
+    agreed: Option<Digest>,
     differs_since: Option<Instant>,
     is_exchanging: bool,
     is_polling: bool,
@@ -64,8 +69,8 @@ struct Relay {
     links: BTreeMap<Peer, Link>,
     /// For a fleet, which has one server to ask: whether a request is under way, and the last tag.
     feed: (Link, Option<Digest>),
-    /// When the last exchange began with a peer that had each set of stops.
-    asked: BTreeMap<Digest, Instant>,
+    /// When and with whom the last exchange began with a peer that had each set of stops.
+    asked: BTreeMap<Digest, (Instant, Peer)>,
 }
 
 /// Runs until `is_stopped` or the node is dropped.
@@ -145,7 +150,10 @@ impl Relay {
 
     fn start_due(&mut self, node: &Node, mine: Summary) {
         let now = Instant::now();
-        self.asked.retain(|_, at| now - *at < STAGGER);
+        self.asked.retain(|_, (at, peer)| {
+            let is_under_way = self.links.get(peer).is_some_and(|link| link.is_exchanging);
+            now - *at < if is_under_way { PATIENCE } else { STAGGER }
+        });
         let is_ready =
             |link: &Link| !link.is_exchanging && link.retry_at.is_none_or(|at| at <= now);
         if self.links.is_empty() && is_ready(&self.feed.0) {
@@ -164,16 +172,23 @@ impl Relay {
         }
         for (peer, link) in self.links.iter_mut().filter(|(_, link)| is_ready(link)) {
             if let Some(theirs) = link.theirs.as_ref().map(|theirs| theirs.summary) {
+                if theirs.stops == mine.stops {
+                    link.agreed = Some(mine.stops);
+                }
                 if theirs == mine || link.settled == Some((mine, theirs)) {
                     link.differs_since = None;
                     continue;
                 }
-                let is_urgent = (theirs.stops, theirs.term) != (mine.stops, mine.term);
+                // Peers fetch what a server has gained as soon as their poll returns. If every server also pushed
+                // it, each stop would take an exchange between every pair.
+                let will_fetch = link.agreed == Some(theirs.stops) && node.is_announced();
+                let is_urgent =
+                    theirs.term != mine.term || theirs.stops != mine.stops && !will_fetch;
                 let has_waited = now - *link.differs_since.get_or_insert(now) >= LAG;
                 if !(is_urgent || has_waited) || self.asked.contains_key(&theirs.stops) {
                     continue;
                 }
-                self.asked.insert(theirs.stops, now);
+                self.asked.insert(theirs.stops, (now, peer.clone()));
             }
             let (peer, theirs) = (peer.clone(), link.theirs.clone());
             link.is_exchanging = spawn(&self.node, &self.events, move |node| {

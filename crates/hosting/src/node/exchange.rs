@@ -9,10 +9,10 @@ use crate::history::{RestoredEntries, contains, has_entry};
 use crate::installation::admit::Reason;
 use crate::installation::roster::ReplicaId;
 use crate::peers::{
-    Announcement, Book, Budget, Parcel, PeerRequest, StopFeed, Summary, id_of, tag_of,
+    Announcement, Book, Budget, Parcel, PeerRequest, SharedStops, StopFeed, Summary, id_of, tag_of,
 };
 use crate::place::{self, followed_host, is_same_url};
-use crate::stops::{Pool, recorded_statements};
+use crate::stops::recorded_statements;
 use crate::time::seconds;
 use crate::{fate, lock, outbox};
 use althing::authorization::{Fault, Role, host_signature};
@@ -96,17 +96,20 @@ impl Node {
     /// The complete pending stops, for replicas with a token.
     pub fn stop_feed(&self) -> Result<StopFeed, NodeError> {
         let view = self.ledger.view()?;
-        let (statements, mut budget) = (self.complete_stops(&view.state), Budget::new());
+        let (stops, mut budget) = (self.shared_stops(&view), Budget::new());
+        let statements = stops.complete.iter().flat_map(|(hash, pooled)| {
+            // The receiver may not have fetched the recorded part yet.
+            let vote = view.state.proposals.named(hash).into_iter();
+            vote.flat_map(|vote| recorded_statements(vote, &self.files()))
+                .chain(pooled.iter().cloned())
+        });
         let upstream = match self.stored_book().upstream.clone() {
             Some((_, upstream)) => Some(upstream),
             None => self.sign_announcement(None, &view.state),
         };
         Ok(StopFeed {
-            tag: tag_of(&statements),
-            statements: statements
-                .into_iter()
-                .filter(|command| budget.fits(command))
-                .collect(),
+            tag: stops.complete_tag,
+            statements: statements.filter(|command| budget.fits(command)).collect(),
             upstream,
         })
     }
@@ -125,28 +128,12 @@ impl Node {
         ))
     }
 
-    pub(super) fn complete_stops(&self, state: &State) -> Vec<Command> {
-        let pool = Pool::load(self.dir()).unwrap_or_default();
-        let statements = pool.complete(state).into_iter().flat_map(|hash| {
-            // The receiver may not have fetched the recorded part yet.
-            let recorded = state
-                .proposals
-                .named(&hash)
-                .map(|vote| recorded_statements(vote, &self.files()));
-            recorded
-                .unwrap_or_default()
-                .into_iter()
-                .chain(pool.statements(&hash, state))
-        });
-        statements.collect()
-    }
-
-    pub(super) fn summary(&self, view: &LedgerView, stops: &[Command], book: &Book) -> Summary {
+    pub(super) fn summary(&self, view: &LedgerView, stops: &SharedStops, book: &Book) -> Summary {
         Summary {
             term: view.state.term,
             entries: view.head.seq,
             head: view.head.hash,
-            stops: tag_of(stops),
+            stops: stops.tag,
             addresses: tag_of(book.addresses(&view.state)),
         }
     }
@@ -154,7 +141,7 @@ impl Node {
     /// A parcel for the member `to`, whose last one was `theirs`. Without that, it holds only what is urgent.
     pub(super) fn pack(&self, view: &LedgerView, theirs: Option<&Parcel>, to: NodeId) -> Parcel {
         let (state, book, mut budget) = (&view.state, self.book(view), Budget::new());
-        let pooled = Pool::load(self.dir()).unwrap_or_default().to_share(state);
+        let pooled = self.shared_stops(view);
         let mut parcel = Parcel {
             summary: self.summary(view, &pooled, &book),
             has: BTreeSet::new(),
@@ -183,8 +170,9 @@ impl Node {
             return parcel;
         }
         let ids = pooled
+            .ids
             .iter()
-            .map(id_of)
+            .cloned()
             .chain(book.addresses(state).map(id_of));
         parcel.has = ids.take(8_000).filter(|id| budget.fits(id)).collect();
         let is_new = |id: String| theirs.is_none_or(|theirs| !theirs.has.contains(&id));
@@ -204,9 +192,10 @@ impl Node {
             };
             recorded = self.recorded_stops(state, shared);
         }
-        let stops = recorded.into_iter().chain(pooled);
+        let stops = recorded.iter().chain(&pooled.statements);
         parcel.stops = stops
-            .filter(|command| is_new(id_of(command)) && budget.fits(command))
+            .filter(|command| is_new(id_of(*command)) && budget.fits(command))
+            .cloned()
             .collect();
         if to == state.host.node && !self.is_host() {
             let kept = outbox::sent(self.dir())
@@ -281,6 +270,7 @@ impl Node {
         let _ = self.accept_elections(&parcel.elections);
         if let Some(entries) = &parcel.entries {
             let _ = self.accept_entries(entries);
+            self.refresh_stops();
         }
         self.receive_stops(&parcel.stops);
         if let Some(view) = self
@@ -298,10 +288,14 @@ impl Node {
     }
 
     pub(super) fn receive_stops(&self, statements: &[Command]) {
-        if self.pool(statements) {
+        let known = self.ledger.last_view().map(|view| self.shared_stops(&view));
+        let is_new = |command: &Command| {
+            known
+                .as_ref()
+                .is_none_or(|known| !known.ids.contains(&id_of(command)))
+        };
+        if statements.iter().any(is_new) && self.pool(statements) {
             self.peers.mark_received();
-        } else {
-            self.refresh_stops();
         }
     }
 

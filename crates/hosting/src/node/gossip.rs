@@ -13,11 +13,10 @@ use crate::connection::{Connection, HostError};
 use crate::error::CopyError;
 use crate::installation::admit::Reason;
 use crate::peers::{
-    self, Announcement, Book, CachedBook, Parcel, PeerRequest, RequestHeader, StopFeed, Summary,
-    tag_of,
+    self, Announcement, Book, CachedBook, CachedStops, Parcel, PeerRequest, RequestHeader,
+    SharedStops, StopFeed, Summary,
 };
 use crate::place::{followed_host, is_same_url};
-use crate::stops::Pool;
 use crate::{keyring, lock, transport};
 use althing::authorization::Role;
 use althing::ledger::LedgerView;
@@ -51,6 +50,7 @@ type MachineKeys = Arc<Vec<(NodeId, SigningKey)>>;
 pub(super) struct Peers {
     keys: Mutex<Option<MachineKeys>>,
     book: Mutex<CachedBook>,
+    stops: Mutex<CachedStops>,
     /// Followed addresses that turned out to be another member's server than the host's.
     relays: Mutex<BTreeSet<(NodeId, String)>>,
     has_announced: AtomicBool,
@@ -146,6 +146,11 @@ impl Node {
 
     fn followed_url(&self) -> Option<String> {
         followed_host(self.dir()).ok()?
+    }
+
+    /// Returns whether the peers have an address at which to poll this process.
+    pub(crate) fn is_announced(&self) -> bool {
+        self.peers.has_announced.load(SeqCst)
     }
 
     /// The server that a replica without the key of a current member follows.
@@ -383,11 +388,9 @@ impl Node {
         // Under the lock, so that an older summary can't replace a newer one.
         let mut known = lock(&self.peers.news);
         let view = self.ledger.view().ok()?;
-        let stops = Pool::load(self.dir())
-            .unwrap_or_default()
-            .to_share(&view.state);
+        let stops = self.shared_stops(&view);
         let summary = self.summary(&view, &stops, &self.stored_book());
-        let news = (summary, tag_of(&self.complete_stops(&view.state)));
+        let news = (summary, stops.complete_tag);
         if known.replace(news) != Some(news)
             && let Some(notify) = self
                 .server
@@ -459,6 +462,10 @@ impl Node {
             let _ = Book::read_elections(self.dir(), view);
         }
         self.stored_book()
+    }
+
+    pub(super) fn shared_stops(&self, view: &LedgerView) -> Arc<SharedStops> {
+        lock(&self.peers.stops).load(self.dir(), view)
     }
 
     pub(super) fn stored_book(&self) -> Arc<Book> {

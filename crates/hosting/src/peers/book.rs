@@ -1,11 +1,8 @@
 //! The addresses that this installation has learned, and the elections that it has to deliver.
 
 use std::collections::BTreeMap;
-use std::fs::{File, Metadata};
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -16,7 +13,7 @@ use althing::chain::line::Line;
 use althing::ledger::LedgerView;
 use althing::rules::statements::HostElection;
 use althing::side_files::PEERS;
-use althing::storage::{LedgerFiles, files};
+use althing::storage::LedgerFiles;
 use althing::{Entry, Event, Host, NodeId, Signed, State};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -31,31 +28,6 @@ pub(crate) struct Book {
     pub(crate) acknowledged: BTreeMap<String, u64>,
     /// On a replica with a token: the address that it follows, and the member who answers there.
     pub(crate) upstream: Option<(String, Signed<Announcement>)>,
-}
-
-/// The book as it was last read. Every exchange needs it several times, and it has a signature for each member.
-#[derive(Default)]
-pub(crate) struct CachedBook {
-    /// Kept open, so that no later version of the file can get the same inode.
-    file: Option<(File, Metadata)>,
-    book: Arc<Book>,
-}
-
-impl CachedBook {
-    pub(crate) fn load(&mut self, dir: &Path) -> Arc<Book> {
-        let path = PEERS.path(dir);
-        let stamp =
-            |found: &Metadata| (found.ino(), found.len(), found.ctime(), found.ctime_nsec());
-        let current = path.metadata().ok().map(|found| stamp(&found));
-        if current != self.file.as_ref().map(|(_, found)| stamp(found)) {
-            // The file is examined before it is read, so a replacement in between is noticed next time.
-            self.file = files::open(&path)
-                .and_then(|file| file.metadata().map(|found| (file, found)))
-                .ok();
-            self.book = Arc::new(Book::load(dir));
-        }
-        Arc::clone(&self.book)
-    }
 }
 
 impl Book {
