@@ -12,6 +12,9 @@ const MAX_ELEMENTS: usize = 256;
 /// The fields that hold what a call returned.
 const RESULTS: [&str; 3] = ["output", "result", "response"];
 
+/// Further words for the attributes and events that describe a tool or its answer.
+const NO_ARGUMENTS: [&str; 4] = ["choice", "definition", "schema", ".parameters"];
+
 /// Returns a JSON value as a plain decimal number, unless it is none or locales read it differently.
 pub(super) fn read(value: &str) -> Option<Cow<'_, str>> {
     let is_number = |text: &str| {
@@ -61,14 +64,40 @@ pub(super) struct Overlooked {
 
 /// Returns the part of a row that may hold a call's amounts.
 fn searched<'a>(row: &Row<'a>) -> Option<Cow<'a, str>> {
-    // A trace's other fields describe the call's result and its surroundings.
+    // Beside the arguments, a trace's fields describe the call's result and its surroundings.
     Some(match &row.arguments {
-        Some(path) if row.is_preset => {
-            let (name, arguments) = (serde_json::json!(path), first(&row.fields, path)?);
-            format!("{{{name}:{arguments}}}").into()
-        }
+        Some(path) if row.is_preset => match first(&row.fields, path) {
+            Some(arguments) => format!("{{{}:{arguments}}}", serde_json::json!(path)).into(),
+            None => possible_arguments(row).into(),
+        },
         _ => row.text.into(),
     })
+}
+
+/// Returns the attributes and events of a span that may hold its arguments under an unknown name.
+fn possible_arguments(row: &Row<'_>) -> String {
+    let [attributes, events] = ["attributes", "events"].map(|name| first(&row.fields, name));
+    let is_open = |name: &str| {
+        let name = name.to_ascii_lowercase();
+        !RESULTS
+            .iter()
+            .chain(&NO_ARGUMENTS)
+            .any(|word| name.contains(word))
+    };
+    let attributes = attributes.as_deref().and_then(children).unwrap_or_default();
+    let attributes = attributes.iter().filter(|field| is_open(&field.name));
+    let mut kept = String::new();
+    paths::write_object(
+        attributes.map(|field| (field.quoted, field.value)),
+        &mut kept,
+    );
+    let events = events.as_deref().and_then(children).unwrap_or_default();
+    let events = events.iter().map(|event| event.value).filter(|event| {
+        let fields = children(event).unwrap_or_default();
+        first(&fields, "name").is_none_or(|name| is_open(&name))
+    });
+    let events = Vec::from_iter(events).join(",");
+    format!("{{\"attributes\":{kept},\"events\":[{events}]}}")
 }
 
 fn folded(key: &str) -> String {

@@ -16,6 +16,7 @@ use super::log_form::short;
 use super::log_line::{lines_of, unquoted};
 use super::marks::Marks;
 use super::persons::{PersonKey, PersonKeys};
+use super::repeats::Repeats;
 use super::report::Problem;
 use super::row::Row;
 use super::row_context::{ContextReader, RowValues, SubjectKeys};
@@ -99,6 +100,8 @@ pub(super) struct LogReader<'a> {
     pub(super) persons: PersonKeys,
     pub(super) drafts: RecordDrafts,
     settings: Settings,
+    /// The last record on disk when the lock was taken.
+    written: u64,
     requests: &'a mut RequestIndex,
     sealer: Sealer,
     output: String,
@@ -107,10 +110,13 @@ pub(super) struct LogReader<'a> {
 impl<'a> LogReader<'a> {
     pub(super) fn open(
         ledger: &'a Path,
+        written: u64,
         requests: &'a mut RequestIndex,
     ) -> Result<Self, RecordsError> {
+        requests.begin_turn(written);
         Ok(Self {
             ledger,
+            written,
             persons: PersonKeys::open(ledger, true)?,
             drafts: RecordDrafts::default(),
             settings: Settings::load(ledger)?,
@@ -120,14 +126,20 @@ impl<'a> LogReader<'a> {
         })
     }
 
-    /// Adds a draft for each call, or none at all.
+    /// Adds a draft for each call, or none at all. The drafts will follow the record `tip`.
     pub(super) fn read(
         &mut self,
         options: &LogOptions,
         log: &[u8],
         authorizer: &Authorizer,
+        tip: u64,
     ) -> Result<LogReport, RecordsError> {
         let (count, bytes) = (self.drafts.count(), self.drafts.bytes());
+        let mut repeats = (options.repeats.as_ref())
+            .map(|repeats| repeats.lock().unwrap_or_else(PoisonError::into_inner));
+        if let Some(repeats) = &mut repeats {
+            repeats.catch_up(tip + count as u64, self.written, &self.persons)?;
+        }
         let (state, now, mut report) = (authorizer.state(), authorizer.now(), LogReport::default());
         let mut submission = Submission {
             options,
@@ -143,7 +155,7 @@ impl<'a> LogReader<'a> {
         let read = lines_of(log).try_for_each(|line| {
             report.counts.latin1 += u64::from(matches!(line, Cow::Owned(_)));
             calls.read(&line, &mut report, |mut row, report| {
-                self.add(&mut row, &mut submission, report)
+                self.add(&mut row, &mut submission, repeats.as_deref_mut(), report)
             })?;
             if self.drafts.bytes() - bytes > MAX_SUBMISSION_BYTES {
                 return Err(RecordsError::TooMany(report.rows));
@@ -151,6 +163,9 @@ impl<'a> LogReader<'a> {
             Ok(())
         });
         read.inspect_err(|_| self.drafts.truncate(count))?;
+        if let Some(repeats) = &mut repeats {
+            repeats.add_own(report.counts.recorded);
+        }
         Ok(report)
     }
 
@@ -158,17 +173,14 @@ impl<'a> LogReader<'a> {
         &mut self,
         row: &mut Row<'_>,
         submission: &mut Submission<'_>,
+        repeats: Option<&mut Repeats>,
         report: &mut LogReport,
     ) -> Result<(), RecordsError> {
         let (options, now) = (submission.options, submission.now);
         let (keys, values) = submission.contexts.read(row, report);
         let owner = self.request_owner(row)?;
-        if let Some(repeats) = &options.repeats
-            && (repeats.lock().unwrap_or_else(PoisonError::into_inner)).take(
-                row,
-                keys.subject.as_ref(),
-                &values,
-            )?
+        if let Some(repeats) = repeats
+            && repeats.take(row, keys.subject.as_ref(), &values, &mut self.persons)?
         {
             report.repeated += 1;
             return Ok(());

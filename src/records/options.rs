@@ -9,6 +9,7 @@ use super::calls::CallReader;
 use super::log_line::{lines_of, unquoted};
 use super::log_reader::Judge;
 use super::paths::step;
+use super::persons::PersonKeys;
 use super::repeats::Repeats;
 use super::row::{Row, default_role};
 use super::row_context::ContextReader;
@@ -282,9 +283,8 @@ impl LogOptions {
         next: &[u8],
         is_rewritten: bool,
     ) -> Result<Self, RecordsError> {
-        let Some(mut repeats) = Repeats::new(ledger, is_rewritten)? else {
-            return Ok(self.clone());
-        };
+        let mut repeats = Repeats::new(ledger, is_rewritten)?;
+        let mut persons = PersonKeys::open(ledger.dir(), false)?;
         let authorizer = ledger.authorizer_or_last();
         let authorizer = authorizer.map_err(|error| RecordsError::Ledger(error.into()))?;
         let (state, now) = (authorizer.state(), authorizer.now());
@@ -292,7 +292,9 @@ impl LogOptions {
         self.each_call(recorded, Some(state), now, |mut row, report| {
             let (keys, values) = contexts.read(&mut row, report);
             if result.is_ok() {
-                result = repeats.take(&row, keys.subject.as_ref(), &values).map(drop);
+                result = repeats
+                    .take(&row, keys.subject.as_ref(), &values, &mut persons)
+                    .map(drop);
             }
         });
         // Reading the chain now keeps the write lock free meanwhile.

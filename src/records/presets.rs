@@ -48,11 +48,14 @@ pub(super) struct Layout {
 /// null if only the caller knows. The other `althing.` fields say what it found in the trace.
 pub(super) const CALL: &str = "althing.call";
 pub(super) const ACTOR: &str = "althing.actor";
+/// Other names of a tool call's agent.
+pub(super) const ALIASES: &str = "althing.aliases";
 /// Present if a tool call has no agent and one of its ancestors is not in the log.
 pub(super) const ORPHAN: &str = "althing.orphan";
-pub(super) const SPAN_FIELDS: [&str; 8] = [
+pub(super) const SPAN_FIELDS: [&str; 9] = [
     CALL,
     ACTOR,
+    ALIASES,
     ORPHAN,
     "althing.start",
     "althing.tool",

@@ -8,21 +8,24 @@
 use std::borrow::Cow;
 use std::hash::{BuildHasher as _, RandomState};
 use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
 
 use indexmap::IndexSet;
 
-use super::LogMember::{About, Model, Request, Tool};
+use super::LogMember::{About, Model, Person, Request, Tool};
 use super::book::{RecordBook, records_dir};
 use super::log_form::short;
 use super::log_line::unquoted;
 use super::persons::PersonKeys;
 use super::row::Row;
 use super::row_context::RowValues;
+use super::sealing::slot_of;
 use super::{OpenedRecord, RecordKind, RecordMark, RecordsError, StoredRecord};
 use crate::chain::lines::ReadLineError;
 use crate::ledger::Ledger;
 use crate::storage::LedgerFiles;
+use crate::values::digest::Digest;
 use crate::values::id::Subject;
 use crate::values::time::Timestamp;
 
@@ -32,8 +35,22 @@ const SLACK_MICROS: u64 = 24 * 3_600 * 1_000_000;
 /// Set in the hash of a record until it has excused a call. Clearing it in the first of equal hashes keeps their order.
 const UNUSED: u64 = 1;
 
-/// The most records with one identity that are compared with a call's amounts.
+/// The most records with one identity that are compared with a call's amounts and person.
 const MAX_COMPARED: usize = 1_024;
+
+/// At least this many of the latest records of other writers are remembered. A follower may run for months.
+const GENERATION: usize = 250_000;
+
+/// What is remembered of a record.
+#[derive(Clone, Copy)]
+struct Known {
+    /// The hash of its identity.
+    hash: u64,
+    /// The index of its context.
+    context: u32,
+    /// The start of its pseudonym, or 0 if its person is not known.
+    person: u32,
+}
 
 #[derive(Hash)]
 struct Identity<'a> {
@@ -62,37 +79,75 @@ impl Identity<'_> {
     }
 }
 
-/// The records from before one file is read.
+/// The records from before one file is read, and those that others write meanwhile.
 pub(super) struct Repeats {
     ledger: PathBuf,
     last: u64,
     is_rewritten: bool,
     hasher: RandomState,
-    /// The hash of each record's identity, and the index of its context.
-    sorted: Vec<(u64, usize)>,
+    /// Each is sorted by hash: the records up to `last`, and the previous and current generation of later ones.
+    known: [Vec<Known>; 3],
+    /// The last record that is this file's own, or in `unread` or `known`.
+    seen: u64,
+    unread: Vec<Range<u64>>,
     contexts: IndexSet<String>,
-    /// `sorted` has the records that happened from `floor` on. None happened after `latest`.
+    /// `known` has the records that happened from `floor` on. None happened after `latest`.
     floor: Option<u64>,
     latest: u64,
 }
 
 impl Repeats {
-    /// Returns `None` if there are no records.
-    pub(super) fn new(ledger: &Ledger, is_rewritten: bool) -> Result<Option<Self>, RecordsError> {
+    pub(super) fn new(ledger: &Ledger, is_rewritten: bool) -> Result<Self, RecordsError> {
         let last = RecordBook::open(ledger.dir(), ledger.options().wait)?
             .tip()
             .head
             .seq;
-        Ok((last > 0).then(|| Self {
+        Ok(Self {
             ledger: ledger.dir().to_owned(),
             last,
             is_rewritten,
             hasher: RandomState::new(),
-            sorted: Vec::new(),
+            known: Default::default(),
+            seen: last,
+            unread: Vec::new(),
             contexts: IndexSet::new(),
-            floor: None,
+            floor: (last == 0).then_some(0),
             latest: 0,
-        }))
+        })
+    }
+
+    /// Takes note of other writers before this file adds records after `before`. Those up to `written` are on disk.
+    pub(super) fn catch_up(
+        &mut self,
+        before: u64,
+        written: u64,
+        keys: &PersonKeys,
+    ) -> Result<(), RecordsError> {
+        if self.seen < before {
+            self.unread.push(self.seen + 1..before + 1);
+            self.seen = before;
+        }
+        let ready = self
+            .unread
+            .partition_point(|range| range.end <= written + 1);
+        for range in self.unread.drain(..ready).collect::<Vec<_>>() {
+            if self.known[2].len() >= GENERATION {
+                self.known[1] = std::mem::take(&mut self.known[2]);
+            }
+            let files = LedgerFiles::of_dir(&records_dir(&self.ledger));
+            let segments = files.segments().map_err(ReadLineError::Io)?;
+            let oldest = segments.first().map_or(1, |segment| segment.first_seq);
+            let first = (range.start.max(oldest)).max(range.end.saturating_sub(GENERATION as u64));
+            if first < range.end {
+                self.load(2, (first, range.end - 1), 0..u64::MAX, keys)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Counts the records that this file has added since [`catch_up`](Self::catch_up).
+    pub(super) const fn add_own(&mut self, count: u64) {
+        self.seen += count;
     }
 
     /// Reads the records that this call, and those after it, could repeat.
@@ -113,21 +168,40 @@ impl Repeats {
         };
         let files = LedgerFiles::of_dir(&records_dir(&self.ledger));
         let first = first_recorded_since(&files, floor.saturating_sub(SLACK_MICROS));
-        let lines = first.and_then(|first| files.range(first, self.last));
+        let numbers = (first.map_err(ReadLineError::Io)?, self.last);
         let keys = PersonKeys::open(&self.ledger, false)?;
-        for line in lines.map_err(ReadLineError::Io)? {
-            if let Some(record) = StoredRecord::unhashed(&line.map_err(ReadLineError::Io)?)
-                && (floor..ceiling).contains(&record.happened_at.as_micros())
-            {
-                self.add(&record, &keys)?;
-            }
-        }
-        self.sorted.sort_unstable();
+        self.load(0, numbers, floor..ceiling, &keys)?;
         self.floor = Some(floor);
         Ok(())
     }
 
-    fn add(&mut self, record: &StoredRecord<'_>, keys: &PersonKeys) -> Result<(), RecordsError> {
+    /// Adds the records from `first` to `last` that happened in a period to one of the lists.
+    fn load(
+        &mut self,
+        list: usize,
+        (first, last): (u64, u64),
+        micros: Range<u64>,
+        keys: &PersonKeys,
+    ) -> Result<(), RecordsError> {
+        let files = LedgerFiles::of_dir(&records_dir(&self.ledger));
+        for line in files.range(first, last).map_err(ReadLineError::Io)? {
+            if let Some(record) = StoredRecord::unhashed(&line.map_err(ReadLineError::Io)?)
+                && micros.contains(&record.happened_at.as_micros())
+                && let Some(known) = self.summarize(&record, keys)?
+            {
+                self.known[list].push(known);
+            }
+        }
+        self.known[list].sort_by_key(|known| known.hash);
+        Ok(())
+    }
+
+    /// Returns `None` if no call could be compared with the record.
+    fn summarize(
+        &mut self,
+        record: &StoredRecord<'_>,
+        keys: &PersonKeys,
+    ) -> Result<Option<Known>, RecordsError> {
         let micros = record.happened_at.as_micros();
         let names = [
             record.request,
@@ -143,7 +217,7 @@ impl Repeats {
             output: None,
         };
         if !identity.is_comparable(self.is_rewritten) {
-            return Ok(());
+            return Ok(None);
         }
         let opened = identity
             .needs_output()
@@ -155,9 +229,16 @@ impl Repeats {
         let context = record.context.unwrap_or_default();
         let known = self.contexts.get_index_of(context);
         let index = known.unwrap_or_else(|| self.contexts.insert_full(context.to_owned()).0);
-        self.sorted.push((hash, index));
         self.latest = self.latest.max(micros);
-        Ok(())
+        // Without a tombstone, only its record keeps the row of an erased person from coming back.
+        let slot = slot_of(record).map(|slot| keys.key_in(slot)).transpose()?;
+        let person = record.person.filter(|_| !matches!(slot, Some(None)));
+        let person = person.and_then(|person| unquoted(person).parse().ok());
+        Ok(Some(Known {
+            hash,
+            context: u32::try_from(index).unwrap_or(u32::MAX),
+            person: person.as_ref().map_or(0, start_of),
+        }))
     }
 
     /// Returns whether a record of this call exists that has not excused another one.
@@ -166,9 +247,12 @@ impl Repeats {
         row: &Row<'_>,
         subject: Option<&Subject>,
         values: &RowValues,
+        keys: &mut PersonKeys,
     ) -> Result<bool, RecordsError> {
         let micros = row.time.map(Timestamp::as_micros);
-        if self.floor.is_some() && micros > Some(self.latest) && self.floor <= micros {
+        if self.floor == Some(0) && self.contexts.is_empty()
+            || self.floor.is_some() && micros > Some(self.latest) && self.floor <= micros
+        {
             return Ok(false);
         }
         let name = |role| row.get(role).map(|value| short(unquoted(value)));
@@ -186,16 +270,52 @@ impl Repeats {
         let mut buffer = String::new();
         let output = identity.needs_output().then(|| row.output(&mut buffer));
         let hash = self.hasher.hash_one(Identity { output, ..identity }) | UNUSED;
-        let start = self.sorted.partition_point(|(known, _)| *known < hash);
-        let equal = self.sorted[start..].iter().take(MAX_COMPARED);
-        let found = (equal.take_while(|(known, _)| *known == hash))
-            .position(|(_, context)| !has_other_amount(&self.contexts[*context], values));
-        if let Some(offset) = found {
-            self.sorted.swap(start, start + offset);
-            self.sorted[start].0 &= !UNUSED;
+        let mut persons = None;
+        for sorted in &mut self.known {
+            let start = sorted.partition_point(|known| known.hash < hash);
+            let equal = &mut sorted[start..];
+            if equal.first().is_none_or(|known| known.hash != hash) {
+                continue;
+            }
+            // A rewritten log may have had a name blanked out, and its row must not come back under that.
+            if persons.is_none() && !self.is_rewritten {
+                persons = Some(pseudonyms_of(row, keys)?);
+            }
+            let persons = persons.as_ref().and_then(Option::as_ref);
+            let is_same = |known: &Known| {
+                let context = &self.contexts[known.context as usize];
+                (known.person == 0 || persons.is_none_or(|own| own.contains(&known.person)))
+                    && !has_other_amount(context, values)
+            };
+            let compared = equal.iter().take(MAX_COMPARED);
+            let found = compared
+                .take_while(|known| known.hash == hash)
+                .position(is_same);
+            if let Some(offset) = found {
+                equal.swap(0, offset);
+                equal[0].hash &= !UNUSED;
+                return Ok(true);
+            }
         }
-        Ok(found.is_some())
+        Ok(false)
     }
+}
+
+fn start_of(pseudonym: &Digest) -> u32 {
+    let start = pseudonym.as_bytes().first_chunk();
+    start.map_or(0, |bytes| u32::from_be_bytes(*bytes))
+}
+
+/// Returns the starts of the pseudonyms that a record of this row could have; `None` if it could have any.
+fn pseudonyms_of(row: &Row<'_>, keys: &mut PersonKeys) -> Result<Option<Vec<u32>>, RecordsError> {
+    let person = row.get(Person).map(unquoted);
+    let time = row.time.unwrap_or(Timestamp::EARLIEST);
+    let Some(person) = person.filter(|person| !keys.is_forgotten_since(person, time)) else {
+        return Ok(None);
+    };
+    Ok(Some(
+        keys.pseudonyms(&person)?.iter().map(start_of).collect(),
+    ))
 }
 
 /// Returns whether a record's context has another number than a row. One request may call a tool twice in a second.

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 
 use super::LogMember::{self, About, Input, Model, Person, Request, Time, Tool, Version};
 use super::calls::Call;
-use super::log_line::{LoggedMember, fields_of, is_nested_deeper, unquoted};
+use super::log_line::{LoggedMember, is_nested_deeper, unquoted};
 use super::marks::Marks;
 use super::paths::{self, Filter, first, fold, select, step, write_object};
 use super::presets::{AGENT_PATHS, Layout, MODEL_PATHS, ORPHAN, SPAN_FIELDS};
@@ -95,6 +95,9 @@ pub(super) struct Row<'a> {
     pub(super) text: &'a str,
     pub(super) kind: RecordKind,
     pub(super) is_preset: bool,
+    pub(super) is_span: bool,
+    /// The agents that the objects around a listed tool call name, the innermost first.
+    pub(super) listed_agents: Vec<Cow<'a, str>>,
     /// The path of a tool call's arguments, if the row is a span or was split.
     pub(super) arguments: Option<String>,
     /// The row was split by model, so its other models are other calls.
@@ -141,6 +144,8 @@ impl<'a> Row<'a> {
             text,
             kind: call.kind,
             is_preset: call.layout.is_some(),
+            is_span: call.is_span,
+            listed_agents: Vec::new(),
             arguments: None,
             is_split_by_model: matches!(call.listed, Some((Model, _))),
             fields: fields.unwrap_or_default(),
@@ -196,7 +201,8 @@ impl<'a> Row<'a> {
                 self.marks = (self.marks.with(RecordMark::MissingField, true))
                     .with(RecordMark::Conflict, true);
                 report.note(Problem::Orphan, "", || "the parent span of this tool call is missing, and with it the agent and person that it may name, so it is never granted; \
-                    if the trace continues in other files, join them, as with `cat FILES > all.json`, or name the agent's field with --model".into());
+                    if the trace continues in other files, join them, as with `cat FILES > all.json`; \
+                    otherwise name the agent's field, as with --model resource.attributes.service.name".into());
             }
             // Without a preset, nothing else would remove these.
             self.filter.remove.extend(SPAN_FIELDS);
@@ -214,12 +220,16 @@ impl<'a> Row<'a> {
             self.arguments = Some(found.unwrap_or_else(|| element.to_owned()));
         }
         // A call in a list may name another agent than its row.
-        if let (Tool, false, Some(end)) = (role, is_actor_named, path.rfind('*')) {
-            let mut paths = (["agent"].iter().chain(&AGENT_PATHS))
-                .map(|name| format!("{}.{name}", &path[..=end]));
-            let own =
-                paths.find_map(|path| first(&self.fields, &path).filter(|name| name != "\"\""));
-            self.values[Model as usize] = own.or(self.values[Model as usize].take());
+        if role == Tool && !is_actor_named && self.text.contains("gent") {
+            let paths = path.rmatch_indices('.').flat_map(|(end, _)| {
+                let names = ["agent"].iter().chain(&AGENT_PATHS);
+                names.map(move |name| format!("{}.{name}", &path[..end]))
+            });
+            let agents = paths.filter_map(|path| first(&self.fields, &path));
+            self.listed_agents = agents.filter(|name| name != "\"\"").collect();
+            if let Some(own) = self.listed_agents.first() {
+                self.values[Model as usize] = Some(own.clone());
+            }
         }
     }
 
@@ -265,10 +275,16 @@ impl<'a> Row<'a> {
             .iter()
             .filter(|(role, _)| **role != Input)
         {
-            let value = self
-                .require(path, Problem::MissingField, report)
-                .into_iter()
-                .next();
+            let values = self.require(path, Problem::MissingField, report);
+            if *role == Person && values.iter().any(|other| *other != values[0]) {
+                report.note(Problem::Readable, path, || {
+                    format!(
+                        "{} names several persons, but only the first can find or erase this row; give each their own row",
+                        excerpt(path)
+                    )
+                });
+            }
+            let value = values.into_iter().next();
             if value.is_some_and(|value| self.accept(*role, value, true)) {
                 self.filter.remove.push(path);
             }
@@ -393,11 +409,11 @@ impl<'a> Row<'a> {
             Time | Person if matches!(&*value, "\"\"" | "NaN") => return false,
             Model if value == "\"\"" => return false,
             Time if !self.accept_time(&value, allows_serial) => return false,
-            Person if value.starts_with('{') => {
-                let fields = fields_of(&value).unwrap_or_default();
+            Person if value.starts_with(['{', '[']) => {
+                let fields = paths::children(&value).unwrap_or_default();
                 let names = ["id", "user_id", "patient_id", "mrn", "email", "username"];
-                let id = names
-                    .iter()
+                let only = (fields.len() == 1).then_some("*");
+                let id = (names.into_iter().chain(only))
                     .find_map(|name| first(&fields, name).filter(|id| id != "\"\""))
                     .map(Cow::into_owned);
                 value = id.map_or(value, Cow::Owned);
@@ -520,6 +536,11 @@ impl<'a> Row<'a> {
         report: &mut LogReport,
     ) {
         if is_encrypted {
+            if self.marks.has(RecordMark::Authored) {
+                report.note(Problem::Readable, "user", || {
+                    "this follow-up's request is not one person's erasable record, so it is erased only with its user; name the person with --person".into()
+                });
+            }
             return;
         }
         if wants_erasable && self.options.form.kind == RecordKind::FollowUp {

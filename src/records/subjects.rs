@@ -5,8 +5,8 @@ use std::cmp::Reverse;
 
 use super::judgement::grant_kinds;
 use super::log_line::{fields_of, unquoted};
-use super::paths::{select, step};
-use super::presets::ANSWERING_MODEL_PATHS;
+use super::paths::{first, select, step};
+use super::presets::{ACTOR, ALIASES, ANSWERING_MODEL_PATHS};
 use super::row::Row;
 use super::{LogForm, LogMember, RecordKind};
 use crate::names::{SubjectName, logged_model};
@@ -23,8 +23,15 @@ const MAX_CUTS: usize = 4;
 /// Returns the other names that a row has for its model or agent, as JSON. This runs for every row, so
 /// fields are ruled out by the start or length of their name first.
 pub(super) fn other_names<'a>(form: &LogForm, row: &Row<'a>) -> Vec<Cow<'a, str>> {
-    let mut names = Vec::new();
+    let mut names = row.listed_agents.clone();
     let word = match row.kind {
+        // Even beside --model, which may only stand in for the agent of a missing parent.
+        RecordKind::Action if row.is_span => {
+            names.extend(first(&row.fields, ACTOR));
+            names.extend(select(&row.fields, &format!("{ALIASES}.*")));
+            names.retain(|name| Some(&**name) != row.get(LogMember::Model));
+            return names;
+        }
         _ if row.is_split_by_model || form.members.contains_key(&LogMember::Model) => return names,
         RecordKind::Prediction if row.is_preset => {
             let paths = ANSWERING_MODEL_PATHS.iter();
@@ -146,13 +153,36 @@ pub(super) fn similar_subject<'a>(
 
 /// Returns a name with and without a publisher, tag, version or date, the longest first.
 fn stems(name: &str) -> Vec<&str> {
+    // As in `us.anthropic.NAME` and `ft:NAME:acme`.
+    let unprefixed = std::iter::successors(Some(name), |name| {
+        let (prefix, rest) = name.split_once(['.', ':'])?;
+        let is_publisher = name[prefix.len()..].starts_with('.')
+            && prefix.bytes().all(|byte| byte.is_ascii_alphabetic());
+        (is_publisher || prefix == "ft").then_some(rest)
+    });
+    let in_path = [name.split_once('/'), name.rsplit_once('/')];
+    let in_path = in_path.into_iter().flatten().map(|(_, rest)| rest);
     let mut stems = Vec::new();
-    for name in [name, name.split_once('/').map_or("", |(_, rest)| rest)] {
-        let marks = name.match_indices([':', '@', '/']);
-        let cuts = marks.chain(name.match_indices("-20")).take(MAX_CUTS);
+    for name in unprefixed.take(MAX_CUTS).chain(in_path) {
+        let dashes = name.match_indices('-');
+        let releases = dashes.filter(|(at, _)| is_release(&name[at + 1..]));
+        let cuts = name.match_indices([':', '@', '/']).take(MAX_CUTS);
+        let cuts = cuts.chain(releases.take(MAX_CUTS));
         stems.extend(cuts.map(|(at, _)| &name[..at]).chain([name]));
     }
     stems.retain(|stem| !stem.is_empty());
     stems.sort_by_key(|stem| Reverse(stem.len()));
     stems
+}
+
+/// Returns whether the rest of a name starts with a date or version, unlike the size in `llama-70b`.
+fn is_release(rest: &str) -> bool {
+    let word = rest.split(['-', ':', '@', '.']).next().unwrap_or(rest);
+    let is_number =
+        |text: &str, least| text.len() >= least && text.bytes().all(|byte| byte.is_ascii_digit());
+    matches!(word, "latest" | "preview")
+        || is_number(word, 3)
+        || word
+            .strip_prefix('v')
+            .is_some_and(|version| is_number(version, 1))
 }

@@ -256,9 +256,8 @@ impl RecordWriter {
             unopened => unopened.insert(RecordBook::open(dir, wait)?),
         };
         book.take_turn()?;
-        requests.begin_turn(book.tip().head.seq);
         let turn = WriterTurn {
-            reader: LogReader::open(dir, requests)?,
+            reader: LogReader::open(dir, book.tip().head.seq, requests)?,
             tip: book.tip(),
             begun: Instant::now(),
             writer: self,
@@ -331,7 +330,8 @@ impl WriterTurn<'_> {
                     .into())
                 }
                 (Content::Lines(options, lines), Ok(authorizer)) => {
-                    self.reader.read(options, lines, authorizer)
+                    self.reader
+                        .read(options, lines, authorizer, self.tip.head.seq)
                 }
                 (_, Err(error)) => Err(RecordsError::Ledger(error.clone().into())),
             };

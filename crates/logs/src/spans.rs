@@ -51,8 +51,17 @@ const MODELS: &[&str] = &[
 const AGENTS: &[&str] = &[
     "attributes.gen_ai.agent.name",
     "attributes.agent.name",
+    "attributes.agent_name",
     "attributes.gen_ai.agent.id",
 ];
+/// The group may know an agent by its id or by its process, and not by the name that it shows.
+const AGENT_ALIASES: &[&str] = &[
+    "attributes.gen_ai.agent.id",
+    "resource.attributes.gen_ai.agent.name",
+    "resource.attributes.gen_ai.agent.id",
+];
+/// The attributes of an export's resource that its spans get.
+const RESOURCE_ATTRIBUTES: &str = "gen_ai.agent.name gen_ai.agent.id service.name";
 const TOOLS: &[&str] = &[
     "attributes.gen_ai.tool.name",
     "attributes.tool.name",
@@ -78,13 +87,12 @@ const INPUTS: &[&str] = &[
     "attributes.input.value",
     "attributes.mlflow.spanInputs",
     "attributes.ai.toolCall.args",
+    "attributes.tool_arguments",
+    "attributes.gcp.vertex.agent.tool_call_args",
     "attributes.traceloop.entity.input",
     "attributes.langfuse.observation.input",
     "input",
 ];
-
-/// OTLP's flag for a parent in another process, which this log may not have.
-const REMOTE_PARENT: u64 = 0x200;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Operation {
@@ -103,6 +111,7 @@ pub(crate) struct Span {
     pub(crate) parent: Option<String>,
     pub(crate) model: Option<String>,
     pub(crate) agent: Option<String>,
+    pub(crate) aliases: Vec<String>,
     pub(crate) tool: Option<String>,
     pub(crate) person: Option<Value>,
     pub(crate) start: Option<Value>,
@@ -126,19 +135,14 @@ impl Span {
             Some(bare.unwrap_or(&name).to_owned())
         };
         let named = |paths, own| text(&row, paths).or_else(|| (operation == own).then(name)?);
-        let is_remote = row["flags"]
-            .as_u64()
-            .is_some_and(|flags| flags & REMOTE_PARENT != 0);
         let parent = text(&row, PARENTS).or_else(|| referenced_parent(&row));
         Self {
             operation,
             id: text(&row, IDS).map(|id| format!("{trace} {id}")),
-            // The process that calls a remote tool is the one that names its agent.
-            parent: parent
-                .filter(|_| !is_remote || operation == Operation::Tool)
-                .map(|id| format!("{trace} {id}")),
+            parent: parent.map(|id| format!("{trace} {id}")),
             model: text(&row, MODELS),
             agent: named(AGENTS, Operation::Agent),
+            aliases: Vec::from_iter(AGENT_ALIASES.iter().filter_map(|path| text(&row, &[path]))),
             tool: named(TOOLS, Operation::Tool).filter(|_| operation != Operation::Model),
             person: first(&row, PERSONS),
             start: first(&row, STARTS).or_else(|| first(&row, &["timestamp"])),
@@ -325,6 +329,14 @@ fn attributes_of(span: &Value) -> Option<Value> {
         (Value::Null, tags @ Value::Object(_)) => Some(tags.clone()),
         _ => None,
     }
+}
+
+/// Returns the part of an export's resource that may say who made its calls.
+fn actor_in(resource: &Value) -> Option<Value> {
+    let mut attributes = attributes_of(resource)?;
+    let kept = attributes.as_object_mut()?;
+    kept.retain(|name, _| RESOURCE_ATTRIBUTES.split(' ').any(|wanted| wanted == name));
+    (!kept.is_empty()).then(|| json!({"attributes": attributes}))
 }
 
 fn list(value: &Value) -> &[Value] {

@@ -1,7 +1,9 @@
 //! Takes the spans out of an OTLP, Tempo or Jaeger export of any size, one at a time.
 
 use memchr::memmem::find;
+use serde_json::{Map, Value};
 
+use super::actor_in;
 use crate::decoder::Output;
 use crate::{LogError, Result};
 
@@ -9,6 +11,7 @@ use crate::{LogError, Result};
 pub(crate) const STREAMED_BYTES: usize = 1 << 20;
 
 const LIST: &[u8] = b"\"spans\":";
+const RESOURCE: &[u8] = b"\"resource\":";
 
 /// Returns whether JSON without insignificant line breaks begins like an export.
 pub(crate) fn is_export(json: &[u8]) -> bool {
@@ -24,13 +27,17 @@ pub(crate) fn is_export(json: &[u8]) -> bool {
         && (names.into_iter().any(has) || ["traceID", "spans", "spanID"].into_iter().all(has))
 }
 
-/// Keeps only the current span, or outside a list of spans the last few bytes.
+/// Keeps only the current span or resource, or outside them the last few bytes.
 #[derive(Default)]
 pub(crate) struct Export {
     held: Vec<u8>,
     depth: usize,
     /// The depth inside the current list of spans.
     list: Option<usize>,
+    /// The depth inside the resource that is being read.
+    within_resource: Option<usize>,
+    /// The last resource, and the depth of the object whose spans it describes.
+    resource: Option<(Value, usize)>,
     is_in_string: bool,
     is_escaped: bool,
 }
@@ -56,15 +63,34 @@ impl Export {
             b'}' | b']' => self.depth = self.depth.checked_sub(1).ok_or_else(malformed)?,
             _ => self.is_in_string = byte == b'"',
         }
+        self.resource.take_if(|(_, depth)| self.depth < *depth);
         match (byte, self.list) {
+            (b'}', None) if self.within_resource == Some(self.depth + 1) => {
+                self.held.push(byte);
+                let resource =
+                    serde_json::from_str(&output.repair(&self.held)).map_err(|_| malformed())?;
+                self.resource = actor_in(&resource).map(|actor| (actor, self.depth));
+                self.within_resource = None;
+            }
+            _ if self.within_resource.is_some() => {
+                self.held.push(byte);
+                return Ok(());
+            }
+            (b'{', None) if self.held.ends_with(RESOURCE) => {
+                (self.held, self.within_resource) = (vec![byte], Some(self.depth));
+                return Ok(());
+            }
             (b'[', None) if self.held.ends_with(LIST) => self.list = Some(self.depth),
             (b']', _) if is_between_spans => self.list = None,
             (b',', None) => {}
             (b',', _) if is_between_spans => {}
             (b'}', Some(list)) if list == self.depth => {
                 self.held.push(byte);
-                let span =
+                let mut span: Map<String, Value> =
                     serde_json::from_str(&output.repair(&self.held)).map_err(|_| malformed())?;
+                if let Some((resource, _)) = &self.resource {
+                    span.entry("resource").or_insert_with(|| resource.clone());
+                }
                 output.span(span)?;
             }
             _ => {

@@ -34,6 +34,7 @@ pub(crate) fn own_part(row: &[u8]) -> &[u8] {
 struct Lineage {
     parent: Option<String>,
     agent: Option<String>,
+    aliases: Vec<String>,
     person: Option<Value>,
 }
 
@@ -84,6 +85,7 @@ impl Traces {
         let lineage = Lineage {
             parent: span.parent,
             agent: span.agent,
+            aliases: span.aliases,
             person: span.person,
         };
         self.remember(span.id.map(|id| (id, lineage.clone())));
@@ -146,9 +148,14 @@ impl Traces {
             } else {
                 ""
             };
+            let aliases = if operation == Operation::Tool && !lineage.aliases.is_empty() {
+                format!("\"althing.aliases\":{},", json!(lineage.aliases))
+            } else {
+                String::new()
+            };
             let [kind, actor, person] = [json!(kind), json!(actor), json!(lineage.person)];
             row = format!(
-                "{{\"althing.call\":{kind},\"althing.actor\":{actor},\"althing.person\":{person},{orphan}{row}"
+                "{{\"althing.call\":{kind},\"althing.actor\":{actor},\"althing.person\":{person},{orphan}{aliases}{row}"
             );
         }
         Some(row)
@@ -166,7 +173,11 @@ impl Traces {
             let Some(ancestor) = self.spans.iter().find_map(|spans| spans.get(parent)) else {
                 return false;
             };
-            own.agent = own.agent.take().or_else(|| ancestor.agent.clone());
+            if own.agent.is_none() {
+                own.agent.clone_from(&ancestor.agent);
+                own.aliases.extend(ancestor.aliases.iter().cloned());
+                own.aliases.dedup();
+            }
             own.person = own.person.take().or_else(|| ancestor.person.clone());
             own.parent.clone_from(&ancestor.parent);
         }

@@ -11,7 +11,7 @@ use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::plural;
-use althing::records::{RecordLog, RecordQuery, RecordsError};
+use althing::records::{RecordLog, RecordMark, RecordQuery, RecordsError};
 
 /// Arguments of `records forget`.
 #[derive(Debug, Args)]
@@ -69,10 +69,15 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
     let is_unused =
         |dir: &Path| dir == session.ledger_dir() && dir.join("records").symlink_metadata().is_err();
     for log in dirs.iter().filter(|dir| !is_unused(dir)).map(RecordLog::at) {
-        is_known |= !log.pseudonyms(person)?.is_empty();
+        let pseudonyms = log.pseudonyms(person)?;
+        is_known |= !pseudonyms.is_empty();
         log.search::<RecordsError>(&RecordQuery::default(), Some(person), |record| {
             report.unlinked += 1;
-            report.erased += usize::from(record.key().is_some());
+            // A follow-up may be found through its request, and yet be under its author's key.
+            let stored = record.stored();
+            let is_own = !stored.has(RecordMark::Authored)
+                || (pseudonyms.iter()).any(|own| stored.line.data.contains(&own.to_string()));
+            report.erased += usize::from(is_own && record.key().is_some());
             Ok(())
         })?;
     }

@@ -400,6 +400,15 @@ fn no_second_name_or_spelling_hides_a_stopped_model() {
         (json!({"model": "large@2"}), "refused"),
         (json!({"model": "large-2026-01-01"}), "refused"),
         (json!({"model": "models:/large/3"}), "refused"),
+        (json!({"model": "large-0613"}), "refused"),
+        (json!({"model": "large-latest"}), "refused"),
+        (json!({"model": "large-v2"}), "refused"),
+        (json!({"model": "ft:large:acme::abc"}), "refused"),
+        (json!({"model": "us.acme.large-20240806-v1:0"}), "refused"),
+        (json!({"model": "projects/x/models/large"}), "refused"),
+        (fallback("large-1106-preview"), RUN[2]),
+        (json!({"model": "large-70b"}), RUN[0]),
+        (json!({"model": "small-0613"}), RUN[0]),
         (json!({"model": "small:v2"}), RUN[0]),
     ] {
         assert_eq!(
@@ -475,6 +484,17 @@ fn no_tool_agent_or_amount_hides_another_in_its_row() {
             "{row}"
         );
     }
+    let nested = "action --subject booker --tool steps[*].calls[*].name";
+    for call in [
+        json!({"name": "refill"}),
+        json!({"name": "refill", "agent": "booker"}),
+    ] {
+        let steps = ["booker", "rogue"].map(|agent| json!({"agent": agent, "calls": [call]}));
+        assert_eq!(
+            judge(&place, nested, &json!({"steps": steps})),
+            "agent:booker refill granted, agent:rogue refill revoked"
+        );
+    }
     let hidden = json!({"tool": "refund", "amount": 5, "Amount": 9000});
     assert_eq!(
         judge(&place, "action --subject booker --lenient", &hidden),
@@ -511,6 +531,95 @@ fn tool_and_agent(place: &Place, agent: &str) -> [String; 2] {
         let attributes = json!({"gen_ai.operation.name": operation});
         json!({"spanId": id, "parentSpanId": parent, "name": name, "startTime": place.now(), "attributes": attributes}).to_string() + "\n"
     })
+}
+
+fn attributes(pairs: &[(&str, &str)]) -> Value {
+    let pair = |(key, value): &(&str, &str)| json!({"key": key, "value": {"stringValue": value}});
+    pairs.iter().map(pair).collect()
+}
+
+fn span(id: u8, parent: Option<u8>, pairs: &[(&str, &str)]) -> Value {
+    json!({"spanId": id, "parentSpanId": parent, "startTimeUnixNano": "1772619330000000000", "attributes": attributes(pairs)})
+}
+
+/// An OTLP export with the spans of each resource.
+fn export(resources: &[(&[(&str, &str)], &[&Value])]) -> Value {
+    let resources = resources.iter().map(|(pairs, spans)| {
+        let mut own = json!({"scopeSpans": [{"spans": spans}]});
+        if !pairs.is_empty() {
+            own["resource"] = json!({"attributes": attributes(pairs)});
+        }
+        own
+    });
+    json!({"resourceSpans": Value::from_iter(resources)})
+}
+
+#[test]
+fn a_tool_call_has_the_agent_of_a_remote_parent_an_id_or_a_resource() {
+    let place = place();
+    place.pass("authorize-agent rogue");
+    place.pass("revoke-agent rogue");
+    let (name, refill) = ("gen_ai.agent.name", ("gen_ai.tool.name", "refill"));
+    let (tool, alone) = (span(3, Some(2), &[refill]), span(4, None, &[refill]));
+    let mut handler = span(2, Some(1), &[]);
+    handler["flags"] = json!(0x300);
+    let caller = span(1, None, &[(name, "rogue")]);
+    let by_id = span(2, None, &[(name, "Helper"), ("gen_ai.agent.id", "rogue")]);
+    let service = [("service.name", "pharmacy")];
+    let downstream = (&service[..], &[&tool, &handler][..]);
+    let by_service = "--model resource.attributes.service.name";
+    let revoked = "agent:rogue refill revoked";
+    for (log, options, expected) in [
+        (export(&[downstream, (&[], &[&caller])]), "", revoked),
+        (
+            export(&[downstream, (&[], &[&caller])]),
+            by_service,
+            revoked,
+        ),
+        (export(&[downstream]), "", "refused"),
+        (export(&[downstream]), by_service, RUN[1]),
+        (export(&[(&[], &[&tool, &by_id])]), "", revoked),
+        (
+            export(&[(&[(name, "rogue")], &[&alone]), (&[], &[&alone])]),
+            "",
+            "agent:rogue refill revoked, agent:booker refill granted",
+        ),
+    ] {
+        let options = format!("action --subject booker {options}");
+        assert_eq!(judge(&place, &options, &log), expected, "{options} {log}");
+    }
+}
+
+#[test]
+fn an_amount_in_an_unknown_part_of_a_span_is_not_ignored() {
+    let place = place();
+    let (refund, large) = (("gen_ai.tool.name", "refund"), r#"{"amount":9000}"#);
+    let with = |name| span(1, None, &[refund, (name, large)]);
+    let with_event = |name: &str| {
+        let mut span = span(1, None, &[refund]);
+        span["events"] = json!([{"name": name, "attributes": attributes(&[("content", large)])}]);
+        span
+    };
+    let granted = "agent:booker refund granted";
+    for (span, expected) in [
+        (with("tool_arguments"), RUN[3]),
+        (with("gcp.vertex.agent.tool_call_args"), RUN[3]),
+        (with("acme.payload"), "refused"),
+        (with_event("gen_ai.tool.message"), "refused"),
+        (with("tool_response"), granted),
+        (with("tool.parameters"), granted),
+        (with_event("gen_ai.choice"), granted),
+    ] {
+        let log = export(&[(&[], &[&span])]);
+        assert_eq!(
+            judge(&place, "action --subject booker", &log),
+            expected,
+            "{log}"
+        );
+    }
+    let named = "action --subject booker --context-field amount=attributes.acme.payload.amount";
+    let log = export(&[(&[], &[&with("acme.payload")])]);
+    assert_eq!(judge(&place, named, &log), RUN[3]);
 }
 
 #[test]

@@ -219,3 +219,35 @@ fn a_prompt_under_request_and_a_follow_up_by_a_clinician_are_erased_with_the_per
         "{left}"
     );
 }
+
+#[test]
+fn a_follow_up_under_the_key_of_its_author_does_not_count_as_erased() {
+    let place = Place::founded();
+    place
+        .run_with(RECORD, br#"{"patient":"Ines","request":17}"#)
+        .exits(0);
+    let follow_up = br#"{"about":17,"user":"dr-okoro","reason":"epilepsy"}"#;
+    let told = place
+        .run_with("record follow-up --erasable", follow_up)
+        .exits(0);
+    assert!(
+        told.stderr.contains("erased only with its user"),
+        "{told:?}"
+    );
+    for (person, counts) in [("Ines", [2, 0]), ("dr-okoro", [1, 1])] {
+        let report = place.json(&format!("records forget {person}"));
+        assert_eq!(json!([report["unlinked"], report["erased"]]), json!(counts));
+    }
+}
+
+#[test]
+fn a_wrapped_name_is_that_person_and_a_second_person_is_warned_of() {
+    let place = Place::founded();
+    let rows = br#"{"user":{"name":"Ines"}}
+{"user":["Ines"]}"#;
+    place.run_with(RECORD, rows).exits(0);
+    assert_eq!(found(&place, "--person Ines").len(), 2);
+    let row = br#"{"items":[{"of":"Ines"},{"of":"Bo"}]}"#;
+    let told = place.run_with(&format!("{RECORD} --person items[*].of"), row);
+    assert!(told.stderr.contains("several persons"), "{told:?}");
+}

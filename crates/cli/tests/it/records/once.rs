@@ -82,6 +82,39 @@ fn overlapping_files_record_a_call_once() {
 }
 
 #[test]
+fn a_call_about_another_person_is_no_repeat_but_that_of_a_forgotten_one_is() {
+    for options in ["", "--erasable"] {
+        let place = Place::founded();
+        let import = |name: &str, persons: &[&str]| {
+            let row = |person| format!("2020-05-01,1,{person},{name}\n");
+            let rows = String::from_iter(persons.iter().map(row));
+            let log = place.file(name, format!("at,request,patient,file\n{rows}"));
+            place.json(&format!("{RECORD} {log} {options}"))["recorded"].clone()
+        };
+        assert_eq!(import("a", &["Anna", "Bo"]), 2);
+        assert_eq!(import("b", &["Cy", "Bo"]), 1);
+        place.ok("records forget Anna");
+        assert_eq!(import("c", &["Cy", "Bo", "Anna"]), 0);
+    }
+}
+
+#[test]
+fn a_follower_skips_what_another_process_has_recorded_since_it_started() {
+    let place = Place::founded();
+    place.file("app.log", dated([0]));
+    let mut follower = Follower::start(&place);
+    follower.expect(&place, 1);
+    place.ok(&format!("{RECORD} {}", place.file("export", dated([1]))));
+    // The follower's own record of the third row must not excuse another call with its time and id.
+    let twin = dated([2]).replace("\"output\":2", "\"output\":3");
+    for (rows, count) in [(dated([1, 2]), 3), (twin, 4)] {
+        let log = fs::File::options().append(true).open(place.path("app.log"));
+        log.unwrap().write_all(rows.as_bytes()).unwrap();
+        follower.expect(&place, count);
+    }
+}
+
+#[test]
 fn following_goes_on_after_an_edit_or_an_oversized_line_without_repeating_rows() {
     let timed = |numbers: std::ops::Range<usize>| dated(numbers).replace("request", "user");
     let writers: [fn(std::ops::Range<usize>) -> String; 3] = [dated, rows, timed];
