@@ -455,7 +455,7 @@ impl Authorizer {
         let Some((error, head)) = &self.local.rollback else {
             return Ok(());
         };
-        let hint = "fetch the missing entries from another member; after a deliberate rollback, run `althing verify --forget` and restart the server";
+        let hint = "fetch the missing entries from another member; after a deliberate rollback, run `althing verify --forget`";
         let mut unavailable = Unavailable::new(error.code(), error.to_string(), hint);
         unavailable.cause = head.map(|head| LedgerError::OtherHistory(head).into());
         Err(unavailable)

@@ -12,6 +12,8 @@ pub(crate) struct Pins {
     heads: PinnedHeads,
     /// Verifying only once keeps a head that another process pinned a moment ago from looking like a rollback.
     is_verified: bool,
+    /// The open ledger was told of a head that it lacks. It has to be told when that head is forgotten, too.
+    has_seen_rollback: bool,
     pinned: Option<Head>,
 }
 
@@ -20,6 +22,7 @@ impl Pins {
         Self {
             heads,
             is_verified: false,
+            has_seen_rollback: false,
             pinned: None,
         }
     }
@@ -36,6 +39,7 @@ impl Pins {
                 // Another process may have appended and pinned more since the view was taken.
                 Err(_) if last.replace(view.head) != Some(view.head) => {}
                 Err(error) if error.is_rollback() => {
+                    self.has_seen_rollback = true;
                     return ledger.pin(&self.heads).and(Err(error));
                 }
                 Err(error) => return Err(error),
@@ -47,6 +51,10 @@ impl Pins {
     /// Pins the current head of a verified ledger.
     pub(crate) fn advance(&mut self, ledger: &Ledger, dir: &Path) -> Result<(), HeadError> {
         self.verify(ledger, dir)?;
+        if self.has_seen_rollback && self.is_verified {
+            ledger.pin(&self.heads)?;
+            self.has_seen_rollback = false;
+        }
         if let Some(view) = ledger
             .last_view()
             .filter(|view| self.is_verified && self.pinned != Some(view.head))

@@ -9,11 +9,12 @@ use std::net::{TcpListener, TcpStream};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use althing::authorization::{PinnedHeads, Question};
 use althing::{Context, GrantKind, KeyStore};
 use althing_hosting::{Follower, Node};
 
 use super::{Year, read_request};
-use crate::harness::{copy_dir, ran};
+use crate::harness::{Place, copy_dir, ran};
 
 const CHECK: &str = "check urn:m:x --kind model";
 
@@ -339,6 +340,35 @@ fn a_host_recovers_from_a_backup_and_from_a_member() {
     eventually(|| !home.join("althing-ledger/host.json").exists());
     group.ok("a", "propose authorize-model urn:m:y --title T");
     assert!(group.ok("c", "status").stdout.contains("urn:m:y"));
+}
+
+#[test]
+fn an_open_node_notices_that_its_pinned_head_was_forgotten() {
+    let place = Place::founded();
+    let (dir, backup) = (place.path("althing-ledger"), place.path("backup"));
+    let heads = PinnedHeads::new(place.path("pins"));
+    let open = || {
+        Node::builder(&dir)
+            .pinned_heads(heads.clone())
+            .open()
+            .unwrap()
+    };
+    place.pass("authorize-model urn:m:x");
+    copy_dir(&dir, &backup);
+    place.pass("authorize-model urn:m:y");
+    open().pin().unwrap();
+    fs::remove_dir_all(&dir).unwrap();
+    fs::rename(backup, &dir).unwrap();
+
+    let (node, subject, context) = (open(), "urn:m:x".parse().unwrap(), Context::default());
+    let is_available = || {
+        let question = Question::new(GrantKind::Model, &subject, &context);
+        node.pin().is_ok() && node.authorizer().unwrap().authorize(question).is_ok()
+    };
+    assert!(!is_available());
+    let ledger = node.ledger().view().unwrap().state.ledger;
+    heads.forget(&dir, Some(ledger)).unwrap();
+    assert!(is_available());
 }
 
 #[test]
