@@ -28,7 +28,7 @@ impl Workbook {
     /// The largest file, in bytes.
     pub const MAX_BYTES: usize = 16 << 20;
 
-    /// Reads a file. Formulas give the values that were saved with them, and dates read `2027-03-31`.
+    /// Reads a file. Formulas give the values that were saved with them, or `#CALC!`. Dates read `2027-03-31`.
     ///
     /// # Errors
     /// [`LogError`] for other or damaged files, and beyond 16 MiB, 64 MiB unpacked or a million cells.
@@ -181,13 +181,17 @@ fn read_xlsx(bytes: &[u8]) -> Result<Vec<(String, Rows)>> {
                 .map_err(unreadable)?,
             Vec::new(),
         );
-        while let Some(cell) = reader.next_cell().map_err(unreadable)? {
-            let (row, column) = cell.get_position();
-            budget.put(
-                &mut rows,
-                (u64::from(row) + 1, column as usize),
-                &text_of(cell.get_value()),
-            )?;
+        while let Some(cell) = reader
+            .next_cell_with_formula_metadata()
+            .map_err(unreadable)?
+        {
+            let text = match cell.value {
+                // Libraries save a formula without its value, which is then unknown and not empty.
+                DataRef::Empty if cell.formula.is_some() => "#CALC!".to_owned(),
+                value => text_of(&value),
+            };
+            let (row, column) = cell.pos;
+            budget.put(&mut rows, (u64::from(row) + 1, column as usize), &text)?;
         }
         drop(reader);
         for merged in workbook

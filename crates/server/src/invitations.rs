@@ -2,6 +2,7 @@
 //!
 //! A link only lets its holder offer a key. Joining still takes a confirmed fingerprint and a vote.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
@@ -13,8 +14,12 @@ use althing::ledger::signing::ClaimedKey;
 use althing::rules::statements::MemberKeys;
 use althing::values::label::Name;
 use althing::values::slug::Slug;
-use althing::{Digest, MlDsaVerifier, NodeId, State, Timestamp};
+use althing::{
+    Action, Command, Decision, Digest, MlDsaVerifier, NodeId, ProposalId, State, Timestamp,
+};
+use althing_views::board::hazards::Hazard;
 use althing_views::board::names::{Names, PersonName};
+use althing_views::board::progress::offered_key;
 use althing_views::forms::ProposalForm;
 
 #[derive(Debug, thiserror::Error)]
@@ -126,6 +131,9 @@ impl Invitation {
 #[derive(Default, Serialize, Deserialize)]
 struct Content {
     invitations: Vec<Invitation>,
+    /// The keys of cancelled invitations. Only its proposer can withdraw a vote to admit one.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    cancelled_keys: BTreeSet<Digest>,
 }
 
 /// The invitations of one installation, at one time.
@@ -147,24 +155,65 @@ impl<'a> Invitations<'a> {
 
     /// Accepted invitations never expire: they also say which members belong to this server.
     pub(crate) fn list(&self) -> Result<Vec<Invitation>, InvitationError> {
-        let Content { mut invitations } = self.file.read()?.unwrap_or_default();
-        invitations
+        Ok(self.content()?.invitations)
+    }
+
+    fn content(&self) -> Result<Content, InvitationError> {
+        let mut content: Content = self.file.read()?.unwrap_or_default();
+        (content.invitations)
             .retain(|invitation| invitation.keys.is_some() || self.now < invitation.expires_at);
-        Ok(invitations)
+        Ok(content)
     }
 
     /// The group's names, with those under which its founders were invited. A damaged file only loses the latter.
     pub fn names(&self) -> Names<'a> {
-        let admitted = self
-            .list()
-            .unwrap_or_default()
-            .into_iter()
-            .filter(|invitation| {
-                invitation.replaces.is_none() && invitation.is_admitted(self.state)
-            });
-        Names::of(self.state).with_people(admitted.filter_map(|invitation| {
+        let content = self.content().unwrap_or_default();
+        let admitted = content.invitations.into_iter().filter(|invitation| {
+            invitation.replaces.is_none() && invitation.is_admitted(self.state)
+        });
+        let people = admitted.filter_map(|invitation| {
             Some((invitation.keys?.node, invitation.display_name?.to_string()))
+        });
+        (Names::of(self.state).with_people(people)).with_cancelled_keys(content.cancelled_keys)
+    }
+
+    /// The open vote on the key that was offered for a name. Inviting that name again cancels the key.
+    pub fn open_vote(&self, name: &Slug) -> Result<Option<ProposalId>, InvitationError> {
+        let mut all = self.list()?.into_iter();
+        let pending = all.find(|invitation| invitation.is_pending_for(name, self.state));
+        Ok(pending.and_then(|invitation| {
+            let key = invitation.keys?.voting_key;
+            let mut open = self.state.proposals.open();
+            Some(
+                open.find(|vote| offered_key(&vote.content.action) == Some(&key))?
+                    .id,
+            )
         }))
+    }
+
+    /// As [`Hazard::check`], and refuses to propose or approve a key whose invitation was cancelled.
+    pub fn check(&self, command: &Command) -> Result<(), Hazard> {
+        Hazard::check(self.state, command)?;
+        match command {
+            Command::Propose(signed) => self.check_key(&signed.content().action),
+            Command::Vote(signed) if signed.content().decision == Decision::Approve => {
+                let vote = self.state.proposals.named(&signed.content().proposal);
+                vote.map_or(Ok(()), |vote| self.check_key(&vote.content.action))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Refuses an action that admits a key whose invitation was cancelled.
+    pub fn check_key(&self, action: &Action) -> Result<(), Hazard> {
+        let is_cancelled = offered_key(action).is_some_and(|key| {
+            let cancelled = self.content().unwrap_or_default().cancelled_keys;
+            cancelled.contains(&key.fingerprint()) && !self.state.members.knows_key(key)
+        });
+        if is_cancelled {
+            return Err(Hazard::cancelled_invitation());
+        }
+        Ok(())
     }
 
     /// As [`invite`](Self::invite), without a display name.
@@ -297,8 +346,13 @@ impl<'a> Invitations<'a> {
         change: impl FnOnce(&mut Vec<Invitation>) -> Result<(), InvitationError>,
     ) -> Result<(), InvitationError> {
         let _lock = self.file.lock()?;
-        let mut invitations = self.list()?;
-        change(&mut invitations)?;
-        Ok(self.file.write(&Content { invitations })?)
+        let mut content = self.content()?;
+        let offered = content.invitations.iter().filter_map(Invitation::key);
+        content.cancelled_keys.extend(offered);
+        change(&mut content.invitations)?;
+        for key in content.invitations.iter().filter_map(Invitation::key) {
+            content.cancelled_keys.remove(&key);
+        }
+        Ok(self.file.write(&content)?)
     }
 }

@@ -8,6 +8,7 @@ use tokio::task::block_in_place;
 
 use crate::error::HttpError;
 use crate::group::{Answer, find_proposal};
+use crate::invitations::Invitations;
 use crate::parameters::RequestBody;
 use crate::service::Asker;
 use crate::signing_log;
@@ -17,7 +18,6 @@ use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
 use althing::{Command, Decision, Entry, ProposalId, State, Timestamp};
 use althing_hosting::Node;
-use althing_views::board::hazards::Hazard;
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::ProposalView;
 use althing_views::summary::EventSummary;
@@ -83,9 +83,10 @@ async fn record(asker: &Asker, commands: Vec<Command>) -> Answer {
     about.sort_unstable();
     about.dedup();
     if let Some(view) = asker.service.ledger.last_view() {
+        let invitations = Invitations::new(&asker.service.dir, &view.state, view.time());
         let checked = commands
             .iter()
-            .try_for_each(|command| Hazard::check(&view.state, command));
+            .try_for_each(|command| invitations.check(command));
         checked
             .map_err(|refusal| HttpError::conflict(refusal.code, &refusal).hint(refusal.hint))?;
     }

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::SettledState;
 use super::authorizations::{FreezeView, GrantView};
-use super::board::progress::{OUTGROWN, freeze_status, is_outgrown};
+use super::board::progress::{OUTGROWN, can_be_proposed_again, freeze_status, is_outgrown};
 use super::board::register::{NOTICE, Review};
 use super::evidence::{EvidenceList, EvidenceSummary};
 use super::forms::ProposalForm;
@@ -273,8 +273,13 @@ impl StatusView {
         for item in sections.iter_mut().flat_map(|section| &mut section.items) {
             if let StatusSubject::Proposal(id) = item.subject
                 && let Some(proposal) = state.proposals.get(id)
-                && let Some(status) = freeze_status(state, proposal).or_else(|| {
-                    is_outgrown(state, proposal).then(|| format!("{OUTGROWN} Propose it again."))
+                && let Some(status) = freeze_status(state, proposal, self.at).or_else(|| {
+                    is_outgrown(state, proposal).then(|| {
+                        match can_be_proposed_again(state, proposal) {
+                            true => format!("{OUTGROWN} Propose it again."),
+                            false => OUTGROWN.to_owned(),
+                        }
+                    })
                 })
             {
                 item.remark = status;

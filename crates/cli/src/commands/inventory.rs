@@ -48,7 +48,7 @@ pub struct InventoryImportArgs {
     /// Your heading for name, owner, purpose, risk, status, review-date, kind or subject; empty to read none
     #[arg(long = "column", value_name = "FIELD=HEADING", value_parser = parse_column)]
     columns: Vec<(Field, Option<String>)>,
-    /// The sheet to read [default: the longest with a column of names]
+    /// The sheet to read [default: the longest with a column of names, unless it is called retired or planned]
     #[arg(long, value_name = "NAME")]
     sheet: Option<String>,
     /// A status that means "in use"; can be repeated

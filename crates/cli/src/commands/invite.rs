@@ -93,11 +93,16 @@ pub fn run(
     }
     let (state, now) = (session.view()?.state, session.now());
     let expires_at = now.saturating_add(invite.valid_for);
-    let path = Invitations::new(session.dir()?, &state, now).invite(
-        &invite.person,
-        invite.replace_key,
-        expires_at,
-    )?;
+    let invitations = Invitations::new(session.dir()?, &state, now);
+    let earlier = invitations.open_vote(&invite.person.name)?;
+    let path = invitations.invite(&invite.person, invite.replace_key, expires_at)?;
+    if let Some(vote) = earlier {
+        session.warn(&format!(
+            "vote {} on the earlier key is still open, but this server no longer accepts approvals of it: \
+             have it rejected or withdrawn",
+            vote.short()
+        ));
+    }
     if !invite.url.starts_with("https://") {
         session.warn("on other computers, passkeys need https and a domain name: give that address with --url");
     }

@@ -11,7 +11,7 @@ use crate::session::{CliSession, PastArgs};
 use crate::style::{TextGrid, bold, dim, escaped, escaped_lines, fields};
 use althing::rules::kind::Decision;
 use althing::rules::state::ProposalStatus;
-use althing_views::board::facts::{Citation, SystemFacts};
+use althing_views::board::facts::{Citation, SystemFacts, member_name};
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::{ProposalEnd, ProposalList, ProposalView};
 use althing_views::{View, text};
@@ -108,6 +108,7 @@ pub fn facts(parameters: &serde_json::Map<String, serde_json::Value>) -> String 
         )
     });
     stated
+        .chain(member_name(parameters).map(|name| format!("Shown as: {name}")))
         .chain(cited)
         .map(|line| format!("  {}\n", escaped(&line)))
         .collect()

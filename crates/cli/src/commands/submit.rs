@@ -12,7 +12,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file;
 use crate::style::plural;
-use althing_views::board::hazards::Hazard;
+use althing_server::invitations::Invitations;
 
 /// Arguments of `submit`.
 #[derive(Debug, Args)]
@@ -50,7 +50,8 @@ pub fn run(
     let node = session.writable_node()?;
     let mut results = Vec::new();
     for (index, command) in commands.iter().enumerate() {
-        Hazard::check(&session.view()?.state, command)
+        Invitations::new(session.ledger_dir(), &session.view()?.state, session.now())
+            .check(command)
             .map_err(|hazard| stopped_behind(hazard.into(), &results))?;
         let submitted = match node.submit(std::slice::from_ref(command)) {
             // What follows a kept statement is kept too.

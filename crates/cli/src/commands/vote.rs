@@ -14,6 +14,7 @@ use althing::rules::state::{ProposalState, ProposalStatus};
 use althing::rules::{Command, Refusal};
 use althing::values::label::Prose;
 use althing::values::time::Timestamp;
+use althing_server::invitations::Invitations;
 use althing_views::board::hazards::Hazard;
 
 /// Arguments of `vote`.
@@ -68,6 +69,8 @@ pub fn run(
         check_time(proposal, now)?;
         if vote.decision == Decision::Approve {
             Hazard::check_approval(state, proposal)?;
+            Invitations::new(session.ledger_dir(), state, now)
+                .check_key(&proposal.content.action)?;
         }
         let action = &proposal.content.action;
         let question = format!("You {} this:", vote.decision);

@@ -99,10 +99,18 @@ def a_thousand_systems(site):
     file.write_text("\n".join(rows[:1001]))
     for days in range(13, 0, -1):
         site.run("inventory", "import", file, "--approve", *days_ago(days))
-    file.write_text("\n".join(rows))
-    site.run("inventory", "import", file)
 
     page = open_board(site)
+    for name, text in {"changed": "\n".join(rows).replace(",high,", " at night,high,"), "new": "\n".join(rows)}.items():
+        file.write_text(text)
+        page.goto(site.url + "/inventory/import")
+        with page.expect_navigation() as preview:
+            page.set_input_files(".upload [type=file]", file)
+        says(page, "80 new proposals", "#plan")
+        size = len(preview.value.body())
+        check(size <= PAGE_BYTES, f"the preview of {name} rows has {size} bytes")
+    site.run("inventory", "import", file)
+
     for path, text in {
         "/": "Waiting for your vote — 80",
         "/authorizations": "1080 systems",

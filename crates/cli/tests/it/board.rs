@@ -1,8 +1,9 @@
 //! The board's commands: inventory imports, reports and invitations.
 
 use althing::ledger::signing::claim;
+use althing::testing::TestGroup;
 use althing::values::id::LedgerId;
-use althing::{KeyAlgorithm, SigningKey};
+use althing::{Command, KeyAlgorithm, SigningKey};
 use serde_json::json;
 
 use super::harness::Place;
@@ -122,6 +123,21 @@ fn admitting_members_without_a_replica_warns_past_a_third_and_at_half() {
 }
 
 #[test]
+fn a_voter_sees_the_display_name_that_is_signed() {
+    let (place, mut group) = (Place::empty(), TestGroup::default());
+    let admission = group.add(1);
+    let mut draft = group.draft(0, admission);
+    let member = json!({"display_name": "Chen Wei"});
+    draft.parameters.insert("member".to_owned(), member);
+    let signed = group.signers[0].sign(draft);
+    group.submit(&Command::Propose(signed)).unwrap();
+    drop(group.writer_in(&place.path("althing-ledger")));
+    let id = group.state.proposals.iter().next_back().unwrap().id;
+    let shown = place.ok(&format!("proposal show {id}")).stdout;
+    assert!(shown.contains("Shown as: Chen Wei"), "{shown}");
+}
+
+#[test]
 fn an_invitation_expires() {
     let place = Place::founded();
     place.run("invite ada").exits(3);
@@ -236,6 +252,12 @@ fn a_doubtful_status_is_never_taken_for_in_use() {
         ),
         ("Name,Retired\na,Yes\nb,No", "b"),
         ("Name,In use?\na,No\nb,Yes", "b"),
+        ("Name,Active\na,0\nb,1", "b"),
+        ("Name,Date retired\na,2024-01-01\nb,N/A", "b"),
+        (
+            "Name,Status,Approval status\na,In use,Rejected\nb,In use,Given",
+            "b",
+        ),
         ("Name,Notes\n#REF!,\na,Planned to grow", "a"),
     ] {
         place.file("list.csv", sheet);
@@ -247,6 +269,34 @@ fn a_doubtful_status_is_never_taken_for_in_use() {
     assert_eq!(
         imported(&place, "merged.xlsx --dry-run"),
         "new Current, skipped row 4, skipped row 2, skipped row 3"
+    );
+}
+
+#[test]
+fn a_sheet_of_retired_systems_and_a_formula_without_a_value_are_not_in_use() {
+    let place = Place::founded();
+    place.file("sheets.xlsx", include_bytes!("sheets.xlsx"));
+    let import = |more: &str| imported(&place, &format!("sheets.xlsx --dry-run {more}"));
+    assert_eq!(import(""), "new Current, skipped row 3");
+    assert_eq!(
+        import("--sheet Retired"),
+        "skipped row 2, skipped row 3, skipped row 4"
+    );
+}
+
+#[test]
+fn one_row_neither_stops_an_import_nor_revokes_its_namesake() {
+    let place = Place::founded();
+    place.pass("authorize-model short --duration 3d");
+    place.pass("authorize-model chat");
+    place.file("list.csv", "name,owner,status,review date\nshort,Ward,,\nnext,'=ICU,,\nchat,,,sometime\nchat,,retired,\n");
+    assert_eq!(
+        imported(&place, "list.csv --skip-invalid"),
+        "new next, skipped row 2, skipped row 5, invalid row 4"
+    );
+    assert_eq!(
+        place.json("proposal show urn:model:next")["parameters"]["system"]["owner"],
+        "=ICU"
     );
 }
 

@@ -50,7 +50,7 @@ pub(super) fn part<'a, T>(
 
 pub(super) fn today(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let member = source.member.or(source.signer.map(|signer| signer.node));
-    let status = source.asker.status(&source.state, member, None);
+    let status = source.asker.status(&source.state, member, Some(u64::MAX));
     let twin = links::query("/v1/status", member.map(|it| ("node", it.to_string())));
     let today = Today {
         state: &source.state,

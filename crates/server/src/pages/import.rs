@@ -1,14 +1,20 @@
 //! Importing a spreadsheet of systems: its columns, a preview, and the signatures.
 
+use axum::Json;
 use axum::response::Response;
 use maud::{Markup, html};
+use serde_json::json;
 
 use super::{Content, PageContent, PageSource, login, proposing, uploads};
 use crate::error::HttpError;
+use crate::group::Answer;
 use crate::parameters::{Parameters, Posted};
 use crate::service::Asker;
 use crate::submit::VoteRequest;
+use althing::authorization::Authorizer;
+use althing::{Digest, NodeId};
 use althing_logs::Workbook;
+use althing_views::SettledState;
 use althing_views::board::columns::{Field, Mapping, Register};
 use althing_views::board::import::{ImportPlan, PlannedRow};
 use althing_views::board::words::shortened;
@@ -52,7 +58,20 @@ impl Choice {
         Register::find(workbook.into_sheets(), &self.mapping).map_err(unreadable)
     }
 
-    fn link(&self) -> String {
+    /// The rows that are still as they were previewed. Nothing else may be signed, even if the day has changed.
+    fn previewed(
+        &self,
+        authorizer: &Authorizer,
+        member: NodeId,
+        tokens: &[String],
+    ) -> Result<Vec<PlannedRow>, HttpError> {
+        let (state, now) = (authorizer.state(), authorizer.now());
+        let mut rows = ImportPlan::new(state, (member, now), &self.register()?).today;
+        rows.retain(|row| tokens.contains(&token(row)));
+        Ok(rows)
+    }
+
+    fn link<'a>(&'a self, path: &str, more: &'a [(&'a str, String)]) -> String {
         let Mapping {
             sheet,
             columns,
@@ -66,10 +85,11 @@ impl Choice {
             ("sheet", sheet.as_deref().unwrap_or_default()),
         ];
         links::query(
-            "/inventory/import",
+            path,
             file.into_iter()
                 .chain(columns)
-                .chain(in_use.iter().map(|value| ("in-use", value.as_str()))),
+                .chain(in_use.iter().map(|value| ("in-use", value.as_str())))
+                .chain(more.iter().map(|(name, value)| (*name, value.as_str()))),
         )
     }
 }
@@ -88,7 +108,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
                     @let plan = register.check(&choice.mapping).map(|()| ImportPlan::new(&source.state, (member, source.state.at), &register));
                     @if plan.is_err() { p.notice.open role="alert" { "Choose the column that has the systems' names." } }
                     (columns(choice, &register, plan.as_ref().ok()))
-                    @if let Ok(plan) = &plan { (preview(source, choice, plan)) }
+                    @if let Ok(plan) = &plan { (preview(source, choice, member, plan)) }
                 }
             }
         }
@@ -152,11 +172,11 @@ fn columns(choice: &Choice, register: &Register, plan: Option<&ImportPlan>) -> M
     }
 }
 
-fn preview(source: &PageSource<'_>, choice: &Choice, plan: &ImportPlan) -> Markup {
+fn preview(source: &PageSource<'_>, choice: &Choice, member: NodeId, plan: &ImportPlan) -> Markup {
     let mut signing = Signing::new(&source.state, source.signer);
-    for row in &plan.today {
-        signing.propose(&row.draft);
-    }
+    let mut wanted = vec![("member", member.to_string())];
+    wanted.extend(plan.today.iter().map(|row| ("row", token(row))));
+    signing.proposals_from = Some(choice.link("/inventory/proposals", &wanted));
     let rows = html! {
         @for row in &plan.today {
             @let facts = &row.facts;
@@ -168,7 +188,6 @@ fn preview(source: &PageSource<'_>, choice: &Choice, plan: &ImportPlan) -> Marku
         }
     };
     let fields = html! {
-        // The server must not sign rows that were not previewed, even if the day changes meanwhile.
         @if source.signer.is_some() { @for row in &plan.today { input type="hidden" name="row" value=(token(row)); } }
         p { label { input type="checkbox" name="approve" checked; " Also vote for them" } }
     };
@@ -187,14 +206,38 @@ fn preview(source: &PageSource<'_>, choice: &Choice, plan: &ImportPlan) -> Marku
             @if !plan.today.is_empty() {
                 (parts::table("Proposals", &["Name", "Change", "Owner", "Purpose", "Risk class", "Review date"], &rows))
                 p.notice.open { (plan.notice()) }
-                (signing.form(&choice.link(), &fields, "propose"))
+                (signing.form(&choice.link("/inventory/import", &[]), &fields, "propose"))
             }
         }
     }
 }
 
 fn token(row: &PlannedRow) -> String {
-    format!("{} {}", row.change.name(), row.subject)
+    let terms = json!([row.draft.action, row.draft.parameters]);
+    Digest::of(terms.to_string().as_bytes()).to_string()[..16].to_owned()
+}
+
+/// The previewed rows for a browser to sign. Their full texts would make the page too large.
+pub(super) async fn proposals(asker: Asker, mut parameters: Parameters) -> Answer {
+    let (choice, tokens) = (Choice::take(&mut parameters)?, parameters.all("row"));
+    let member = parameters.require("member")?;
+    let authorizer = asker.service.authorizer().await?;
+    let found = asker.read(move || {
+        let rows = choice.previewed(&authorizer, member, &tokens)?;
+        if rows.is_empty() {
+            let problem = "these rows have been proposed or have changed since the preview";
+            return Err(HttpError::conflict("inventory.rows", problem).hint("reload the page"));
+        }
+        let state = SettledState::at_hand(
+            &authorizer.view().state,
+            authorizer.state(),
+            authorizer.now(),
+        );
+        let mut signing = Signing::new(&state, None);
+        rows.iter().for_each(|row| signing.propose(&row.draft));
+        Ok(json!(signing))
+    });
+    Ok(Json(found.await?))
 }
 
 /// Has the server sign the previewed rows.
@@ -202,7 +245,7 @@ pub(super) async fn sign(
     asker: Asker,
     Posted(mut parameters): Posted,
 ) -> Result<Response, HttpError> {
-    let (choice, previewed) = (Choice::take(&mut parameters)?, parameters.all("row"));
+    let (choice, tokens) = (Choice::take(&mut parameters)?, parameters.all("row"));
     let approves = parameters.flag("approve");
     let authorizer = asker.service.authorizer().await?;
     let member = asker
@@ -211,17 +254,9 @@ pub(super) async fn sign(
         .lock()
         .await
         .member(authorizer.state())?;
-    let planned = move || {
-        Ok(ImportPlan::new(
-            authorizer.state(),
-            (member, authorizer.now()),
-            &choice.register()?,
-        ))
-    };
-    for row in asker.read(planned).await?.today {
-        if previewed.contains(&token(&row)) {
-            proposing::open(&asker, row.draft, approves.then(VoteRequest::approval)).await?;
-        }
+    let previewed = move || choice.previewed(&authorizer, member, &tokens);
+    for row in asker.read(previewed).await? {
+        proposing::open(&asker, row.draft, approves.then(VoteRequest::approval)).await?;
     }
     Ok(login::see("/proposals"))
 }

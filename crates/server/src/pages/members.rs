@@ -136,6 +136,7 @@ pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
         parameters.require::<PersonName>("name")?,
         source.state.at.saturating_add(Seconds::days(7)),
     );
+    let earlier = invitations(source).open_vote(&person.name)?;
     let path = invitations(source).invite(&person, parameters.flag("replace"), end)?;
     let name = person
         .display_name
@@ -145,6 +146,12 @@ pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
         div.card.slim {
             p { "Send this link to " (name) ". It is shown only now, works once, and expires on " (parts::utc(end)) "." }
             (parts::share(&link, "Invitation link"))
+            @if let Some(vote) = earlier {
+                p.notice.open {
+                    a href=(LinkStyle::Paths.proposal(vote)) { "The vote on their earlier key" }
+                    " is still open, but this server no longer accepts approvals of it. Ask the members to reject it."
+                }
+            }
             p { "When they have accepted, check their fingerprint under " a href="/nodes" { "Members" } "." }
         }
     };

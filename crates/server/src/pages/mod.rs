@@ -208,6 +208,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             "/inventory/import",
             page(import::page).merge(sign(post(import::sign))),
         )
+        .route("/inventory/proposals", read(post(import::proposals)))
         .route("/inventory/upload", read(post(uploads::receive)))
         .route("/report", page(report::page))
         .route("/report.html", read(get(report::download)))

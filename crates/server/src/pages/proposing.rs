@@ -76,7 +76,7 @@ pub(super) async fn sign(
     Ok(login::see(&open(&asker, draft, approval).await?))
 }
 
-/// Has the server propose an outgrown admission again.
+/// Has the server propose an outgrown vote again.
 pub(super) async fn sign_again(
     asker: Asker,
     Path(id): Path<String>,

@@ -16,7 +16,6 @@ use crate::service::Asker;
 use crate::submit::{self, VoteRequest};
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
-use althing::values::label::Prose;
 use althing::{Action, Decision, NodeId, ProposalKind, State, Subject};
 use althing_hosting::Node;
 use althing_hosting::internal::{StopProgress, StopState, open_stop};
@@ -99,7 +98,7 @@ pub(super) fn notices(source: &PageSource<'_>, subject: &Subject) -> Markup {
         @if let Some(open) = open {
             p.notice.bad {
                 a href=(LinkStyle::Paths.proposal(open.id)) {
-                    (progress::named_freeze_status(state, open, &|node| source.names.person(node)).unwrap_or_default())
+                    (progress::named_freeze_status(state, open, state.at, &|node| source.names.person(node)).unwrap_or_default())
                 }
             }
         }
@@ -310,7 +309,7 @@ pub(super) async fn sign(
                 &subject,
                 true,
                 &operator,
-                reason(&vote.rationale),
+                reason(vote.rationale.as_str()),
             )
         })
     });
@@ -344,8 +343,8 @@ pub(super) async fn sign(
     }
 }
 
-fn reason(typed: &Prose) -> &str {
-    match typed.as_str() {
+fn reason(typed: &str) -> &str {
+    match typed {
         "" => "Stop button",
         typed => typed,
     }
@@ -357,7 +356,8 @@ pub(super) async fn block(
     Posted(mut parameters): Posted,
 ) -> Result<Response, HttpError> {
     let subject: Subject = parameters.require("subject")?;
-    let typed: Prose = parameters.take("reason")?.unwrap_or_default();
+    // Any text will do, because a block must not fail for its reason.
+    let typed: String = parameters.take("reason")?.unwrap_or_default();
     block_in_place(|| {
         blocks::change(
             &asker.service,

@@ -51,7 +51,9 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     let extras = Extras {
         notices: notices(source, proposal, true),
         changes,
-        ballot: match progress::can_be_proposed_again(state, proposal) {
+        ballot: match progress::can_be_proposed_again(state, proposal)
+            && !source.names.is_cancelled(&proposal.content.action)
+        {
             true => propose_again(source, proposal),
             false => form.as_ref().map(ballot::form).unwrap_or_default(),
         },
@@ -98,7 +100,8 @@ fn propose_again(source: &PageSource<'_>, proposal: &ProposalState) -> Markup {
     let fields = html! { input type="hidden" name="approve" value="on"; };
     html! {
         section.ballot aria-label="Propose again" {
-            p { "Propose it again to all of today's members, and approve it. The same key is used, so no new invitation is needed." }
+            p { "Propose it again to all of today's members, and approve it." }
+            @if progress::offered_key(&proposal.content.action).is_some() { p { "The same key is used, so no new invitation is needed." } }
             (signing.form(&format!("/proposals/{}/again", proposal.id), &fields, "propose again"))
         }
     }
@@ -115,12 +118,16 @@ fn notices(source: &PageSource<'_>, proposal: &ProposalState, with_status: bool)
         @if let Action::EmergencyFreeze { target, .. } = action {
             @if let Some(freeze) = FreezeView::all(state, None).iter().find(|freeze| freeze.target == *target) {
                 p.notice.lead { strong { (escaped(&names.plain(&freeze.sentence))) } }
-            } @else if let Some(status) = progress::named_freeze_status(state, proposal, &|node| names.person(node)).filter(|_| with_status && unrecorded.is_none()) {
+            } @else if let Some(status) = progress::named_freeze_status(state, proposal, state.at, &|node| names.person(node)).filter(|_| with_status && unrecorded.is_none()) {
                 p.notice.bad.lead { strong { (status) } }
             }
             @if let FreezeTarget::Subject(subject) = target { (stop::block_notice(source, subject)) }
         }
-        @if with_status && progress::is_outgrown(state, proposal) { p.notice.bad { (progress::OUTGROWN) } }
+        @if with_status {
+            @if proposal.ended.is_none() && names.is_cancelled(action) { p.notice.bad { (progress::CANCELLED) } }
+            @if progress::is_outgrown(state, proposal) { p.notice.bad { (progress::OUTGROWN) } }
+            @for objection in card::earlier_objections(state, names, proposal) { p.notice.bad { (objection) } }
+        }
         @if let Some(warning) = warning { p.notice.open { (escaped(&names.plain(&warning))) } }
     }
 }

@@ -98,6 +98,55 @@ fn an_invitation_works_once_and_opens_nothing_before_the_vote() {
 }
 
 #[test]
+fn the_key_of_a_cancelled_invitation_is_not_approved() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "");
+    let (name, dir) = ("ethics".parse().unwrap(), group.dir.join("ledger"));
+    let state = |group: &Group| group.ledger.view().unwrap().state.clone();
+    let invite = |group: &Group| {
+        let state = state(group);
+        let invitations = Invitations::new(&dir, &state, system_time());
+        let earlier = invitations.open_vote(&name).unwrap();
+        (
+            earlier,
+            invitations.create(&name, false, Timestamp::MAX).unwrap(),
+        )
+    };
+    let key = new_key();
+    let keys = claim(&key, None, key.node_id(), state(&group).ledger).unwrap();
+    post(&server, &invite(&group).1, &json!(keys)).is(200);
+    let admission = Action::AddNode(Box::new(NewMember {
+        domain: None,
+        keys: keys.clone(),
+        name: name.clone(),
+        roles: [].into(),
+        weight: Weight::ONE,
+    }));
+    let vote = group.open(admission.clone());
+    let pages = || {
+        ["/".to_owned(), format!("/proposals/{vote}")].map(|path| {
+            let page = server.ask("GET", &path, &[], "").is(200).text();
+            page.contains("Its invitation was cancelled")
+        })
+    };
+    assert_eq!(pages(), [false; 2]);
+
+    let (earlier, link) = invite(&group);
+    assert_eq!((earlier, pages()), (Some(vote), [true; 2]));
+    let approval = group.ballot(1, vote, althing::Decision::Approve);
+    for command in [&approval, &group.proposal(admission)] {
+        assert_eq!(server.submit(command).outcome().1, "invitation.cancelled");
+    }
+    server
+        .submit(&group.ballot(2, vote, althing::Decision::Reject))
+        .is(200);
+
+    // The invitee may offer the same key again.
+    post(&server, &link, &json!(keys)).is(200);
+    server.submit(&approval).is(200);
+}
+
+#[test]
 fn a_key_login_is_fresh_limited_and_ends_with_the_membership() {
     let mut group = Group::new();
     let server = Server::start(&group, "tokens signs");
@@ -193,6 +242,17 @@ fn a_proxy_identity_counts_only_when_configured_and_with_the_secret() {
     stop("/stop/block", &[OWN_PAGE, secret, ops]).is(200);
     assert!(today().contains("Blocked on this server"));
     assert!(inventory().contains(",blocked here,"));
+
+    for (path, field) in [("/stop/block", "reason"), ("/stop", "rationale")] {
+        stop("/stop/unblock", &[OWN_PAGE, secret, ops]).is(303);
+        let form = format!("subject=urn:model:triage&{field}=Wrong+side+in+{field}");
+        server.ask("POST", path, &[OWN_PAGE, secret, ops, board], &form);
+        let blocks = server.ask("GET", "/v1/blocks", &[secret, ops], "").json();
+        assert_eq!(
+            blocks["blocks"][0]["reason"],
+            format!("Wrong side in {field}")
+        );
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::facts::{Citation, FactChange, SystemFacts};
 use super::names::Names;
-use super::progress::{self, OUTGROWN};
+use super::progress::{self, CANCELLED, OUTGROWN};
 use super::register::approved_facts;
 use super::words::{self, shortened};
 use crate::SettledState;
@@ -13,9 +13,9 @@ use crate::pages::{LinkStyle, decision, parts};
 use crate::proposals::ProposalView;
 use crate::text::{distance, escaped, escaped_lines, plural};
 use althing::rules::action::{FreezeTarget, Matter};
-use althing::rules::state::{CastVote, ProposalState};
+use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{Action, Decision, NodeId, ProposalKind, Timestamp};
+use althing::{Action, Decision, NodeId, ProposalKind, State, Timestamp};
 
 /// What a card in a list shows of the reasons. The proposal's page has all of them.
 const BRIEF_REASONS: usize = 4;
@@ -26,11 +26,20 @@ pub const NOT_ENFORCED: &str =
 
 /// An objection, or a vote with a reason.
 struct Reason {
+    member: NodeId,
     who: String,
     decision: Decision,
     text: String,
-    is_late: bool,
+    occasion: Occasion,
     entry: u64,
+}
+
+#[derive(Clone, Copy)]
+enum Occasion {
+    InTime,
+    Late,
+    /// In a vote on the same terms that had too few voters.
+    Earlier,
 }
 
 impl Reason {
@@ -47,13 +56,14 @@ impl Reason {
     }
 
     fn verb(&self) -> &'static str {
-        match (self.decision, self.is_late) {
-            (Decision::Approve, false) => "approves",
-            (Decision::Reject, false) => "rejects",
-            (Decision::Abstain, false) => "abstains",
-            (Decision::Approve, true) => "approved after the decision",
-            (Decision::Reject, true) => "objected after the decision",
-            (Decision::Abstain, true) => "abstained after the decision",
+        match (self.decision, self.occasion) {
+            (Decision::Approve, Occasion::InTime) => "approves",
+            (Decision::Reject, Occasion::InTime) => "rejects",
+            (Decision::Abstain, Occasion::InTime) => "abstains",
+            (Decision::Approve, Occasion::Late) => "approved after the decision",
+            (Decision::Reject, Occasion::Late) => "objected after the decision",
+            (Decision::Abstain, Occasion::Late) => "abstained after the decision",
+            (_, Occasion::Earlier) => "rejected it in an earlier vote",
         }
     }
 }
@@ -103,6 +113,9 @@ impl Card {
             before.replaced_by(&SystemFacts::of(&proposal.content.parameters))
         });
         let (needed, decisive) = progress::thresholds(state, proposal, view.summary.total_weight);
+        let is_cancelled = proposal.ended.is_none() && names.is_cancelled(action);
+        let mut all_reasons = earlier_rejections(state, names, proposal);
+        all_reasons.extend(reasons(names, proposal));
         Self {
             heading: match action.subject().filter(|_| is_about_system) {
                 Some(id) => names.system(&id),
@@ -112,9 +125,12 @@ impl Card {
             changes: changes.unwrap_or_default(),
             needed,
             decisive,
-            status: progress::named_freeze_status(state, proposal, &|node| names.person(node))
-                .or_else(|| progress::is_outgrown(state, proposal).then(|| OUTGROWN.to_owned())),
-            reasons: reasons(names, proposal),
+            status: progress::named_freeze_status(state, proposal, state.at, &|node| {
+                names.person(node)
+            })
+            .or_else(|| is_cancelled.then(|| CANCELLED.to_owned()))
+            .or_else(|| progress::is_outgrown(state, proposal).then(|| OUTGROWN.to_owned())),
+            reasons: all_reasons,
             now: state.at,
             link: LinkStyle::Paths.proposal(proposal.id),
             view,
@@ -363,13 +379,53 @@ pub fn objections_after(names: &Names<'_>, proposal: &ProposalState, entry: u64)
         .collect()
 }
 
+/// The objections that proposing it again would otherwise hide, in words.
+pub fn earlier_objections(
+    state: &State,
+    names: &Names<'_>,
+    proposal: &ProposalState,
+) -> Vec<String> {
+    let all = earlier_rejections(state, names, proposal).into_iter();
+    all.map(|reason| escaped_lines(&reason.line()).join(" "))
+        .collect()
+}
+
+/// The rejections in earlier votes on the same terms that had too few voters, by members who have not voted since.
+fn earlier_rejections(state: &State, names: &Names<'_>, proposal: &ProposalState) -> Vec<Reason> {
+    let earlier = state.proposals.iter().rev().filter(|earlier| {
+        earlier.entry < proposal.entry
+            && earlier.content.action == proposal.content.action
+            && progress::lacks_voters(state, earlier)
+    });
+    let voters = |vote: &ProposalState| {
+        let electorate = vote.electorate.iter();
+        Vec::from_iter(
+            electorate.filter_map(|(node, elector)| elector.vote.as_ref().map(|_| *node)),
+        )
+    };
+    let (mut heard, mut found) = (voters(proposal), Vec::new());
+    for vote in earlier {
+        let rejections = reasons(names, vote).into_iter().filter(|reason| {
+            reason.decision == Decision::Reject && !heard.contains(&reason.member)
+        });
+        found.extend(rejections.map(|reason| Reason {
+            occasion: Occasion::Earlier,
+            ..reason
+        }));
+        heard.extend(voters(vote));
+    }
+    found
+}
+
 /// Objections first.
 fn reasons(names: &Names<'_>, proposal: &ProposalState) -> Vec<Reason> {
     let mut reasons = Vec::new();
     for (node, elector) in &proposal.electorate {
-        let votes: [(&Option<CastVote>, bool); 2] =
-            [(&elector.vote, false), (&elector.late_vote, true)];
-        for (vote, is_late) in votes {
+        let votes = [
+            (&elector.vote, Occasion::InTime),
+            (&elector.late_vote, Occasion::Late),
+        ];
+        for (vote, occasion) in votes {
             let Some(vote) = vote else { continue };
             let ballot = vote.ballot.content();
             let decision = if vote.is_contradicted {
@@ -380,10 +436,11 @@ fn reasons(names: &Names<'_>, proposal: &ProposalState) -> Vec<Reason> {
             let text = ballot.rationale.as_str().trim().to_owned();
             if decision == Decision::Reject || !text.is_empty() {
                 reasons.push(Reason {
+                    member: *node,
                     who: names.person(*node),
                     decision,
                     text,
-                    is_late,
+                    occasion,
                     entry: vote.entry,
                 });
             }

@@ -175,7 +175,7 @@ pub struct Register {
 }
 
 impl Register {
-    /// Takes the chosen sheet, or else the longest that has a column of names.
+    /// Takes the chosen sheet, or else the longest that has a column of names and is not called retired or planned.
     ///
     /// # Errors
     /// A message if there is no such sheet, or it is empty.
@@ -187,6 +187,7 @@ impl Register {
         let found = registers.min_by_key(|register| {
             (
                 !register.positions.contains_key(&Field::Name),
+                register.is_sheet_out_of_use(),
                 Reverse(register.rows.len()),
             )
         });
@@ -265,28 +266,36 @@ impl Register {
         cell.map_or("", String::as_str)
     }
 
-    /// A row's stage, and what its status says. A cell that no field reads still counts if it says "retired".
-    pub(super) fn stage<'a>(&self, cells: &'a [String]) -> (Stage, &'a str) {
+    fn is_sheet_out_of_use(&self) -> bool {
+        let stage = Stage::of(&self.sheet, &self.in_use);
+        matches!(stage, Stage::Retired | Stage::Planned)
+    }
+
+    /// A row's stage, and what says so. The sheet's name and cells that no field reads can speak against "in use".
+    pub(super) fn stage<'a>(&'a self, cells: &'a [String]) -> (Stage, &'a str) {
         let status = self.cell(cells, Field::Status);
         let stage = Stage::of(status, &self.in_use);
-        let mut unread = cells
+        if stage != Stage::InUse {
+            return (stage, status);
+        }
+        let columns = self
+            .header
             .iter()
-            .enumerate()
-            .filter(|(column, _)| !self.positions.values().any(|read| read == column));
-        let mut answers = unread.clone().filter(|_| stage == Stage::InUse);
-        if let Some(answered) =
-            answers.find_map(|(column, cell)| Stage::answered(self.header.get(column)?, cell))
-        {
-            return answered;
-        }
-        let says_retired = |cell: &str| {
-            Stage::named(cell) == Some(Stage::Retired)
-                && Stage::of(cell, &self.in_use) != Stage::InUse
-        };
-        match unread.find(|(_, cell)| stage == Stage::InUse && says_retired(cell)) {
-            Some((_, cell)) => (Stage::Unknown, cell),
-            None => (stage, status),
-        }
+            .map(String::as_str)
+            .chain(std::iter::repeat(""));
+        let unread = (columns.zip(cells).enumerate())
+            .filter(|(column, _)| !self.positions.values().any(|read| read == column))
+            .map(|(_, (heading, cell))| (heading, cell.as_str()));
+        let answered = (unread.clone()).find_map(|(heading, cell)| Stage::answered(heading, cell));
+        let mut doubts = unread
+            .filter_map(|(heading, cell)| Stage::doubt(heading, cell))
+            .chain(
+                (status.is_empty() && self.is_sheet_out_of_use()).then_some(self.sheet.as_str()),
+            );
+        let doubt = doubts.find(|said| Stage::of(said, &self.in_use) != Stage::InUse);
+        answered
+            .or(doubt.map(|said| (Stage::Unknown, said)))
+            .unwrap_or((stage, status))
     }
 
     /// Where the user finds a system in their spreadsheet: "row 12" or "column AB".
@@ -357,6 +366,7 @@ impl Stage {
         out of use|archived|cancelled|canceled|buiten gebruik|außer betrieb";
     const PLANNED: &str = "planned|planning|pre deployment|in development|development|under development|initiated|\
         acquisition|implementation and assessment|proposed|idea|in ontwikkeling|geplant|in entwicklung";
+    const REFUSED: &str = "rejected|denied|refused|not approved|revoked|withdrawn|suspended";
     const IN_USE: &str = "in use|active|deployed|live|production|in production|operational|in operation|\
         operation and maintenance|running|pilot|approved|pending|in gebruik|in betrieb";
 
@@ -377,8 +387,8 @@ impl Stage {
     /// The stage, and its name, that a yes or no under a heading such as "Retired" or "In use?" gives.
     fn answered(heading: &str, cell: &str) -> Option<(Self, &'static str)> {
         let is_yes = match cell.trim().to_lowercase().as_str() {
-            "yes" | "y" | "true" | "x" | "ja" => true,
-            "no" | "n" | "false" | "nee" | "nein" => false,
+            "yes" | "y" | "true" | "x" | "1" | "ja" => true,
+            "no" | "n" | "false" | "0" | "nee" | "nein" => false,
             _ => return None,
         };
         let heading = words(&heading.replace('?', ""));
@@ -389,6 +399,22 @@ impl Stage {
             (_, false) if asks_use => Some((Self::Retired, "not in use")),
             _ => None,
         }
+    }
+
+    /// The cell or heading, if it suggests that a system is not in use.
+    fn doubt<'a>(heading: &'a str, cell: &'a str) -> Option<&'a str> {
+        let has_any = |wanted: &[&str]| {
+            let heading = plain(heading);
+            wanted.iter().any(|word| heading.contains(word))
+        };
+        let is_refusal = || Self::REFUSED.split('|').any(|phrase| phrase == words(cell));
+        if Self::named(cell) == Some(Self::Retired)
+            || cell.len() < 20 && is_refusal() && has_any(&["status", "approv", "decision"])
+        {
+            return Some(cell);
+        }
+        let is_date = cell.len() < 30 && cell.bytes().filter(u8::is_ascii_digit).count() >= 4;
+        (is_date && has_any(&["retired", "decommissioned", "discontinued"])).then_some(heading)
     }
 
     /// The stage whose name is all that a cell says.

@@ -125,7 +125,7 @@ pub(super) fn system_name(parameters: &Map<String, Value>) -> Option<&str> {
 }
 
 /// The display name that a proposal about a member gives them.
-pub(super) fn member_name(parameters: &Map<String, Value>) -> Option<Name> {
+pub fn member_name(parameters: &Map<String, Value>) -> Option<Name> {
     parameters
         .get(MEMBER)?
         .get("display_name")?

@@ -5,6 +5,7 @@
 use serde_json::{Map, Value};
 
 use super::facts::SystemFacts;
+use super::progress::is_outgrown;
 use super::register::same_again;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::hash_of;
@@ -20,6 +21,15 @@ pub struct Hazard {
 }
 
 impl Hazard {
+    /// The admission of a key whose invitation was cancelled.
+    pub fn cancelled_invitation() -> Self {
+        Self {
+            code: "invitation.cancelled",
+            message: "the invitation for this key was cancelled, so the key may be lost or someone else's".to_owned(),
+            hint: "reject this admission, and propose the key from the newest invitation",
+        }
+    }
+
     /// # Errors
     /// If the command opens or approves a hazardous proposal.
     pub fn check(state: &State, command: &Command) -> Result<(), Self> {
@@ -78,6 +88,7 @@ impl Hazard {
                 .grants()
                 .is_some_and(|(_, other)| !other.replaces.is_disjoint(&terms.replaces))
                 && (restates || restated(state, action, parameters).is_some())
+                && !is_outgrown(state, open)
         });
         rival.map_or(Ok(()), |rival| Err(Self {
             code: "grant.contested",

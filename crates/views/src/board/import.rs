@@ -115,7 +115,8 @@ impl ImportPlan {
             .members
             .present(member)
             .map_or(0, |member| member.statements_left(now));
-        let (history, mut seen) = (History::of(state, now), BTreeMap::new());
+        let history = History::of(state, now);
+        let mut seen = BTreeMap::<String, (String, Option<SystemFacts>)>::new();
         let mut plan = Self {
             reading: reading(register),
             ..Self::default()
@@ -126,12 +127,19 @@ impl ImportPlan {
                 .iter()
                 .map(|(number, cells)| (register.stage(cells), register.place(*number), cells)),
         );
-        // A retired row must not revoke a system that another row lists as in use.
+        // A retired row must not revoke a system that another row lists as in use, even an unreadable one.
+        let mut unreadable = BTreeMap::new();
         rows.sort_by_key(|((stage, _), ..)| *stage == Stage::Retired);
         for ((stage, said), place, cells) in rows {
             let status = shortened(said, 40);
             let row = Row::read(register, cells, day_first)
                 .map(|row| history.drop_outdated_review(history.identify(register, row)));
+            let names =
+                [Field::Name, Field::Subject].map(|field| slug(register.cell(cells, field)));
+            let mut names = names.into_iter().filter(|name| !name.is_empty());
+            if row.is_err() && stage != Stage::Retired {
+                unreadable.extend(names.clone().map(|name| (name, place.clone())));
+            }
             let mut row = match (row, stage) {
                 (Ok(row), Stage::InUse | Stage::Retired) => row,
                 (Err(problem), Stage::InUse) => {
@@ -151,11 +159,17 @@ impl ImportPlan {
                     continue;
                 }
             };
-            let outcome = match (seen.get(&row.key()), stage) {
-                (Some((first, _)), Stage::Retired) => Some(Outcome::Skip(format!(
-                    "its status is “{status}”, but {first} has the same name"
-                ))),
-                (None, Stage::Retired) => history.retire(&row),
+            let earlier = seen.get(&row.key());
+            let outcome = match (earlier, stage) {
+                (_, Stage::Retired) => {
+                    let first = earlier.map(|(first, _)| first);
+                    match first.or_else(|| names.find_map(|name| unreadable.get(&name))) {
+                        Some(first) => Some(Outcome::Skip(format!(
+                            "its status is “{status}”, but {first} has the same name"
+                        ))),
+                        None => history.retire(&row),
+                    }
+                }
                 (Some((first, Some(facts))), _) => {
                     if *facts != row.facts {
                         plan.problems.push(format!(
@@ -286,6 +300,16 @@ fn one_line(text: &str) -> String {
     Vec::from_iter(visible.split_whitespace()).join(" ")
 }
 
+/// Without the apostrophes that an export puts before anything like a formula.
+fn unguarded(line: &str) -> String {
+    let words = line.split_inclusive([' ', ';']).map(|word| {
+        let rest = word.strip_prefix('\'');
+        rest.filter(|rest| rest.starts_with(['=', '+', '-', '@']) && !rest.contains('\''))
+            .unwrap_or(word)
+    });
+    words.collect()
+}
+
 impl Row {
     fn read(
         register: &Register,
@@ -294,7 +318,7 @@ impl Row {
     ) -> Result<Self, String> {
         let cell = |field| match register.cell(cells, field) {
             failed if FORMULA_ERRORS.contains(&failed) => String::new(),
-            text => shortened(&one_line(text), MAX_CELL_CHARS),
+            text => shortened(&unguarded(&one_line(text)), MAX_CELL_CHARS),
         };
         let facts = SystemFacts {
             name: cell(Field::Name),
@@ -440,6 +464,17 @@ impl<'a> History<'a> {
         row
     }
 
+    /// The rules refuse a grant that would end before its vote does.
+    fn outlasts_vote(&self, action: &Action) -> bool {
+        let rules = self.state.constitution.rules(&self.state.policy, action);
+        let end = action.grants().and_then(|(_, terms)| terms.expires_at);
+        end.is_none_or(|end| {
+            rules
+                .iter()
+                .all(|rule| end > self.now.saturating_add(rule.voting))
+        })
+    }
+
     fn retire(&self, row: &Row) -> Option<Outcome> {
         current_grant(self.state, row.kind, &row.subject, self.now)?;
         let latest = self.latest.get(&row.subject)?;
@@ -493,6 +528,10 @@ impl<'a> History<'a> {
                 changes => {
                     let action = same_again(id, grant);
                     match Hazard::check_draft(self.state, &action, &parameters(&row.facts, &[])) {
+                        Ok(()) if !self.outlasts_vote(&action) => Outcome::Skip(
+                            "it changed, but its approval ends before a vote would; renew it first"
+                                .to_owned(),
+                        ),
                         Ok(()) => Outcome::Propose(Change::Facts, action, changes),
                         Err(hazard) => {
                             Outcome::Skip(format!("{hazard}; import it again afterwards"))
@@ -502,13 +541,10 @@ impl<'a> History<'a> {
             };
         }
         let action = &latest.content.action;
-        let has_time_left = action
-            .grants()
-            .is_some_and(|(_, terms)| terms.expires_at.is_none_or(|end| end > self.now));
         let was_approved = !self.state.grants.of(row.kind, &row.subject).is_empty();
         if latest.status == ProposalStatus::Rejected
             && !is_voted_down(latest)
-            && has_time_left
+            && self.outlasts_vote(action)
             && !was_approved
         {
             return Outcome::Propose(Change::Again, action.clone(), Vec::new());

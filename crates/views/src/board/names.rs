@@ -1,6 +1,6 @@
 //! What people call systems and each other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 use unicode_normalization::UnicodeNormalization as _;
@@ -8,6 +8,7 @@ use unicode_normalization::char::is_combining_mark;
 
 use super::facts::{member_name, system_name};
 use super::inventory::short_name;
+use super::progress::offered_key;
 use super::subjects::subject_for;
 use super::words;
 use crate::input;
@@ -50,6 +51,8 @@ pub struct Names<'a> {
     /// How many systems have each name, in lower case.
     namesakes: BTreeMap<String, usize>,
     people: BTreeMap<NodeId, String>,
+    /// The fingerprints of keys that no longer stand for the person who was invited.
+    cancelled_keys: BTreeSet<Digest>,
 }
 
 impl<'a> Names<'a> {
@@ -89,6 +92,7 @@ impl<'a> Names<'a> {
             systems: proposed,
             namesakes,
             people,
+            cancelled_keys: BTreeSet::new(),
         }
     }
 
@@ -98,6 +102,19 @@ impl<'a> Names<'a> {
             self.people.entry(node).or_insert(name);
         }
         self
+    }
+
+    /// Adds the keys whose invitations this installation has cancelled.
+    pub fn with_cancelled_keys(self, cancelled_keys: BTreeSet<Digest>) -> Self {
+        Self {
+            cancelled_keys,
+            ..self
+        }
+    }
+
+    /// Whether an action would admit a key whose invitation was cancelled.
+    pub fn is_cancelled(&self, action: &Action) -> bool {
+        offered_key(action).is_some_and(|key| self.cancelled_keys.contains(&key.fingerprint()))
     }
 
     /// Adds the name of a system that is only drafted so far.

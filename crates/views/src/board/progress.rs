@@ -5,13 +5,15 @@ use std::collections::BTreeSet;
 
 use crate::text::plural;
 use crate::uses::date;
+use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::preview::percent;
 use althing::rules::state::ProposalState;
 use althing::rules::tally::OtherVotes;
 use althing::values::share::Share;
 use althing::{
-    Action, Decision, GrantKind, Member, NodeId, ProposalKind, ProposalStatus, State, Timestamp,
+    Action, Decision, GrantKind, Member, NodeId, ProposalKind, ProposalStatus, PublicKey, State,
+    Timestamp,
 };
 
 /// The least weight out of `total` that meets a share.
@@ -78,19 +80,73 @@ fn fewest(missing: u64, mut members: Vec<(NodeId, u64)>) -> Option<(usize, Vec<N
 }
 
 /// For an open freeze: "Not frozen yet: 1 more approval needed, from …".
-pub fn freeze_status(state: &State, proposal: &ProposalState) -> Option<String> {
-    named_freeze_status(state, proposal, &|node| state.members.name_of(node))
+pub fn freeze_status(state: &State, proposal: &ProposalState, at: Timestamp) -> Option<String> {
+    named_freeze_status(state, proposal, at, &|node| state.members.name_of(node))
 }
 
 /// As [`freeze_status`], with other names for the members.
 pub fn named_freeze_status(
     state: &State,
     proposal: &ProposalState,
+    at: Timestamp,
     name_of: &dyn Fn(NodeId) -> String,
 ) -> Option<String> {
-    if proposal.ended.is_some() || proposal.content.action.kind() != ProposalKind::EmergencyFreeze {
-        return None;
+    let target = frozen_target(proposal).filter(|_| proposal.ended.is_none())?;
+    let mut in_force = state.grants.freezes(at);
+    let is_frozen =
+        in_force.any(|(frozen, _)| frozen == target || *frozen == FreezeTarget::Everything);
+    if is_frozen {
+        return Some("Frozen already by another vote. This one could only extend that.".to_owned());
     }
+    let needed = approvals_needed(state, proposal, name_of)?;
+    let twins = state.proposals.open();
+    let twins = twins.filter(|twin| twin.id != proposal.id && frozen_target(twin) == Some(target));
+    let notes = BTreeSet::from_iter(twins.filter_map(|twin| split_note(proposal, twin, name_of)));
+    Some(
+        notes
+            .into_iter()
+            .fold(needed, |status, note| format!("{status} {note}")),
+    )
+}
+
+fn frozen_target(proposal: &ProposalState) -> Option<&FreezeTarget> {
+    match &proposal.content.action {
+        Action::EmergencyFreeze { target, .. } => Some(target),
+        _ => None,
+    }
+}
+
+/// A member who joined after a freeze was proposed has to open another, and the approvals of the two don't add up.
+fn split_note(
+    proposal: &ProposalState,
+    twin: &ProposalState,
+    name_of: &dyn Fn(NodeId) -> String,
+) -> Option<String> {
+    let approves = |vote: &ProposalState, node: &NodeId| {
+        let cast = vote
+            .electorate
+            .get(node)
+            .and_then(|elector| elector.vote.as_ref());
+        cast.is_some_and(|cast| cast.ballot.content().decision == Decision::Approve)
+    };
+    let mut elsewhere = twin.electorate.keys().filter(|node| approves(twin, node));
+    if twin.entry > proposal.entry {
+        return elsewhere
+            .any(|node| !proposal.electorate.contains_key(node))
+            .then(|| "A new member has opened another freeze of it: sign Stop again.".to_owned());
+    }
+    let missing = elsewhere
+        .filter(|node| proposal.electorate.contains_key(*node) && !approves(proposal, node));
+    let names = Vec::from_iter(missing.map(|node| name_of(*node))).join(", ");
+    (!names.is_empty())
+        .then(|| format!("Ask {names}, who approved an earlier freeze of it, to sign Stop again."))
+}
+
+fn approvals_needed(
+    state: &State,
+    proposal: &ProposalState,
+    name_of: &dyn Fn(NodeId) -> String,
+) -> Option<String> {
     let tally = state.tally(proposal);
     let (mut approving, mut everyone, mut rested) = (0, Vec::new(), Vec::new());
     for (node, elector) in &proposal.electorate {
@@ -140,12 +196,16 @@ pub fn named_freeze_status(
     ))
 }
 
+pub const CANCELLED: &str =
+    "Its invitation was cancelled, so this key may be lost or someone else's. Reject it.";
+
 pub const OUTGROWN: &str =
     "It can no longer pass, because the members admitted since it opened can't vote on it.";
 
-/// Whether a vote on an admission can't pass, or could not, although nobody objected: others were admitted first.
-pub fn is_outgrown(state: &State, proposal: &ProposalState) -> bool {
-    if proposal.content.action.kind() != ProposalKind::AddNode {
+/// Whether those who may vote on a proposal are too few to pass it, or were at its end: others were admitted first.
+pub(super) fn lacks_voters(state: &State, proposal: &ProposalState) -> bool {
+    // A freeze has a status of its own, and the Stop page opens a new one.
+    if proposal.content.action.kind() == ProposalKind::EmergencyFreeze {
         return false;
     }
     let electorate = proposal
@@ -160,25 +220,45 @@ pub fn is_outgrown(state: &State, proposal: &ProposalState) -> bool {
         }
         Some(end) => end.decision.as_ref().is_some_and(|count| {
             proposal.status == ProposalStatus::Rejected
-                && count.reject == 0
-                && count.total >= 2 * electorate
+                && thresholds(state, proposal, count.total).0 > electorate
         }),
     }
 }
 
-/// Whether an [outgrown](is_outgrown) admission still has to be proposed again. Its key claim stays valid.
+/// Whether a vote can't pass because others were admitted first, or could not although nobody objected.
+pub fn is_outgrown(state: &State, proposal: &ProposalState) -> bool {
+    let count = proposal
+        .ended
+        .as_ref()
+        .and_then(|end| end.decision.as_ref());
+    count.is_none_or(|count| count.reject == 0) && lacks_voters(state, proposal)
+}
+
+/// Whether an [outgrown](is_outgrown) vote still has to be proposed again. An admission's key claim stays valid.
 pub fn can_be_proposed_again(state: &State, proposal: &ProposalState) -> bool {
-    let Action::AddNode(new) = &proposal.content.action else {
-        return false;
+    let action = &proposal.content.action;
+    let takes_its_place = |later: &ProposalState| {
+        let other = &later.content.action;
+        let is_alike = || other.kind() == action.kind() && other.subject() == action.subject();
+        match later.status {
+            ProposalStatus::Passed => is_alike() || other.overtakes(action),
+            _ => other == action || action.kind() == ProposalKind::AddNode && is_alike(),
+        }
     };
-    let mut later = state
-        .proposals
-        .iter()
-        .rev()
-        .take_while(|later| later.entry > proposal.entry);
+    let newest_first = state.proposals.iter().rev();
+    let mut later = newest_first.take_while(|later| later.entry > proposal.entry);
     is_outgrown(state, proposal)
-        && !state.members.knows_key(&new.keys.voting_key)
-        && !later.any(|later| matches!(&later.content.action, Action::AddNode(again) if again.keys.node == new.keys.node))
+        && offered_key(action).is_none_or(|key| !state.members.knows_key(key))
+        && !later.any(takes_its_place)
+}
+
+/// The voting key that a proposal would admit.
+pub fn offered_key(action: &Action) -> Option<&PublicKey> {
+    match action {
+        Action::AddNode(new) => Some(&new.keys.voting_key),
+        Action::ReplaceKey { keys } => Some(&keys.voting_key),
+        _ => None,
+    }
 }
 
 /// What to know before signing, beyond the preview of the action itself.

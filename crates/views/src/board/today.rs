@@ -1,5 +1,7 @@
 //! *Today* on a server: what waits for the reader, and for everyone.
 
+use std::cmp::Reverse;
+
 use maud::{Markup, html};
 
 use super::card::Card;
@@ -13,6 +15,7 @@ use crate::pages::{LinkStyle, parts, uses};
 use crate::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusView};
 use crate::text::{distance, escaped, plural};
 use althing::rules::action::FreezeTarget;
+use althing::rules::state::{ProposalState, VoteEnd};
 use althing::values::time::Seconds;
 use althing::{NodeId, ProposalId, ProposalKind, Timestamp};
 
@@ -20,7 +23,8 @@ const LINKS: LinkStyle = LinkStyle::Paths;
 /// The rows of one list. A link leads to the rest.
 const MOST: usize = 6;
 
-/// The page. `status` is for the reader, if that is a member.
+/// The page. `status` is for the reader, if that is a member. Its ended votes are not used, because the page shows
+/// only a few of them, and describing a thousand is most of the work.
 pub struct Today<'a> {
     pub state: &'a SettledState<'a>,
     pub names: &'a Names<'a>,
@@ -48,13 +52,8 @@ impl Today<'_> {
             };
             list.push(vote.proposal.proposal_id);
         }
-        let decided = Vec::from_iter(
-            status
-                .ended
-                .iter()
-                .rev()
-                .map(|vote| vote.proposal.proposal_id),
-        );
+        let ended = self.ended();
+        let decided = Vec::from_iter(ended.iter().map(|(proposal, _)| proposal.id));
         let alerts = self.alerts();
         html! {
             (alerts)
@@ -73,10 +72,23 @@ impl Today<'_> {
                         a.stop href="/stop" { "Stop a system" }
                     }
                     (self.unauthorized())
-                    (self.figures())
+                    (figures(&ended))
                 }
             }
         }
+    }
+
+    /// The votes that ended in the last 30 days, the latest first.
+    fn ended(&self) -> Vec<(&ProposalState, &VoteEnd)> {
+        let proposals = self.state.proposals.iter();
+        let ended = proposals.filter_map(|proposal| Some((proposal, proposal.ended.as_ref()?)));
+        let mut recent = Vec::from_iter(ended.filter(|(_, end)| self.is_recent(end.at)));
+        recent.sort_by_key(|(_, end)| Reverse(end.entry));
+        recent
+    }
+
+    fn is_recent(&self, at: Timestamp) -> bool {
+        self.state.at < at.saturating_add(Seconds::days(30))
     }
 
     fn card(&self, id: ProposalId) -> Option<Card> {
@@ -125,19 +137,20 @@ impl Today<'_> {
         list(title, &Vec::from_iter(rows), ids.len(), rest)
     }
 
-    /// Admissions that must be proposed again, grants that end soon, and reviews: the first of them, and their number.
+    /// Votes that must be proposed again, grants that end soon, and reviews: the first of them, and their number.
     fn tasks(&self) -> (Vec<Markup>, usize) {
         let (state, now) = (self.state, self.state.at);
-        let is_recent = |deadline: Timestamp| now < deadline.saturating_add(Seconds::days(30));
-        let lost = state.proposals.iter().filter(|proposal| {
-            is_recent(proposal.deadline) && can_be_proposed_again(state, proposal)
-        });
-        let mut tasks = Vec::from_iter(lost.map(|proposal| {
+        let lost = Vec::from_iter(state.proposals.iter().filter(|proposal| {
+            self.is_recent(proposal.deadline)
+                && can_be_proposed_again(state, proposal)
+                && !self.names.is_cancelled(&proposal.content.action)
+        }));
+        let mut tasks = Vec::from_iter(lost.iter().take(MOST).map(|proposal| {
             Card::of(state, self.names, proposal)
                 .brief(&button(&LINKS.proposal(proposal.id), "Propose again"))
         }));
         let reviews = Review::all(state, now, now.saturating_add(NOTICE));
-        let count = tasks.len() + self.status.ending.len() + reviews.len();
+        let count = lost.len() + self.status.ending.len() + reviews.len();
         for grant in self.status.ending.iter().take(MOST) {
             let (name, end) = (
                 self.names.system(grant.terms.subject.as_str()),
@@ -199,29 +212,23 @@ impl Today<'_> {
             }
         }
     }
+}
 
-    fn figures(&self) -> Markup {
-        let ended = self.status.ended.iter();
-        let mut hours = Vec::from_iter(ended.map(|vote| {
-            vote.ended
-                .at
-                .as_micros()
-                .saturating_sub(vote.proposal.opened_at.as_micros())
-                / 3_600_000_000
-                + 1
-        }));
-        hours.sort_unstable();
-        html! {
-            div.card {
-                h3.label { "Decisions" }
-                p.spread { span.soft { "In the last 30 days" } strong { (hours.len()) } }
-                @if let Some(median) = hours.get(hours.len().saturating_sub(1) / 2) {
-                    p.spread { span.soft { "Half took less than" } strong { (plural(usize::try_from(*median).unwrap_or(usize::MAX), "hour")) } }
-                }
-                p.spread { span.soft { "Follow them" } span { a href="/calendar.ics" { "Calendar" } " · " a href="/feed.atom" { "Feed" } } }
+fn figures(ended: &[(&ProposalState, &VoteEnd)]) -> Markup {
+    let mut hours = Vec::from_iter(ended.iter().map(|(proposal, end)| {
+        (end.at.as_micros()).saturating_sub(proposal.opened_at.as_micros()) / 3_600_000_000 + 1
+    }));
+    hours.sort_unstable();
+    html! {
+        div.card {
+            h3.label { "Decisions" }
+            p.spread { span.soft { "In the last 30 days" } strong { (hours.len()) } }
+            @if let Some(median) = hours.get(hours.len().saturating_sub(1) / 2) {
+                p.spread { span.soft { "Half took less than" } strong { (plural(usize::try_from(*median).unwrap_or(usize::MAX), "hour")) } }
             }
-            p { small { a href="/verify" { "Verify the ledger in this browser" } } }
+            p.spread { span.soft { "Follow them" } span { a href="/calendar.ics" { "Calendar" } " · " a href="/feed.atom" { "Feed" } } }
         }
+        p { small { a href="/verify" { "Verify the ledger in this browser" } } }
     }
 }
 

@@ -157,7 +157,7 @@ fn open(view: &ProposalView, early: Option<u64>) -> Markup {
         p {
             "If nobody else votes, it " @if view.shortfalls.is_empty() { "passes" } @else { "is rejected" }
             " on " (parts::utc(summary.deadline)) "."
-            @if let Some(early) = early.filter(|early| *early > summary.approve_weight) {
+            @if let Some(early) = early.filter(|early| view.can_pass && *early > summary.approve_weight) {
                 " It can pass sooner with " (early) " of " (summary.total_weight) " votes."
             }
         }

@@ -30,6 +30,8 @@ pub struct Signing {
     members: BTreeMap<Digest, NodeId>,
     /// Proposals without their proposer and time.
     proposals: Vec<Value>,
+    /// The path that has the proposals instead, if they are too long for a page.
+    pub proposals_from: Option<String>,
     /// A subject to block on this server as well.
     pub block: Option<Subject>,
     /// The entries that the page knows.
@@ -49,6 +51,7 @@ impl Signing {
                 .filter_map(|(node, member)| Some((member.voting_key()?.fingerprint(), node)))
                 .collect(),
             proposals: Vec::new(),
+            proposals_from: None,
             block: None,
             entries: state.recorded.entries,
             server: signer.map(|signer| (signer, state.members.name_of(signer.node))),

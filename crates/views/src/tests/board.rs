@@ -21,7 +21,7 @@ fn a_freeze_names_only_those_whose_approval_would_decide_it() {
     let mut group = TestGroup::of(&[1, 1, 1, 1, 1]);
     group.pass(&[0, 1], actions::freeze("first", 1));
     let freeze = group.propose(2, actions::freeze("second", 1));
-    let status = |group: &TestGroup| freeze_status(&group.state, group.proposal(freeze));
+    let status = |group: &TestGroup| freeze_status(&group.state, group.proposal(freeze), group.now);
     approve(&mut group, &[2], freeze);
     assert_eq!(
         status(&group).unwrap(),
@@ -41,6 +41,23 @@ fn a_freeze_names_only_those_whose_approval_would_decide_it() {
         rule.contains("used by member-0 (until") && !rule.contains("member-2"),
         "{rule}"
     );
+}
+
+#[test]
+fn a_freeze_tells_of_a_new_members_twin_and_of_one_that_is_in_force() {
+    let mut group = TestGroup::of(&[1; 6]);
+    let first = group.propose(0, actions::freeze("triage", 1));
+    approve(&mut group, &[0], first);
+    let admission = group.add(1);
+    group.pass(&[0, 1, 2, 3, 4, 5], admission);
+    let second = group.propose(6, actions::freeze("triage", 1));
+    approve(&mut group, &[6, 1], second);
+    let status =
+        |group: &TestGroup, id| freeze_status(&group.state, group.proposal(id), group.now).unwrap();
+    assert!(status(&group, first).ends_with("another freeze of it: sign Stop again."));
+    assert!(status(&group, second).contains("Ask member-0, who approved an earlier"));
+    approve(&mut group, &[0], second);
+    assert!(status(&group, first).starts_with("Frozen already"));
 }
 
 #[test]

@@ -245,6 +245,28 @@ fn an_admission_that_others_have_outgrown_says_so_and_passes_when_proposed_again
 }
 
 #[test]
+fn any_outgrown_vote_can_be_proposed_again_and_keeps_its_objections() {
+    let mut group = TestGroup::of(&[1, 1]);
+    let first = group.propose(0, actions::authorize("scribe"));
+    vote(&mut group, 1, first, Decision::Reject, "Untested.");
+    let admissions = [(); 2].map(|()| group.add(1));
+    for id in admissions.map(|action| group.propose(0, action)) {
+        assert!(!can_be_proposed_again(&group.state, group.proposal(first)));
+        approve(&mut group, &[0, 1], id);
+    }
+    assert!(card(&group, first).text().contains("It can no longer pass"));
+    assert!(today(&group).contains("Propose again"));
+
+    let again = group.propose(2, actions::authorize("scribe"));
+    assert!(!today(&group).contains("Propose again"));
+    let objection = "member-1 rejected it in an earlier vote: Untested.";
+    assert!(card(&group, again).text().contains(objection));
+    assert!(!card(&group, again).allows_bulk_approval());
+    vote(&mut group, 1, again, Decision::Approve, "");
+    assert!(!card(&group, again).text().contains("Untested"));
+}
+
+#[test]
 fn the_host_can_not_be_voted_off_while_nobody_could_replace_it() {
     let mut group = TestGroup::of(&[1, 1, 1]);
     assert!(Hazard::check_draft(&group.state, &group.remove(1), &Map::new()).is_ok());

@@ -38,12 +38,12 @@ const notice = (tone, text) =>
   Object.assign(document.createElement("p"), { className: `notice ${tone}`, textContent: text });
 
 /**
- * Posts JSON to this server. A refusal becomes an error with a message for the user.
+ * Posts JSON or a form's fields to this server, which answers in JSON. A refusal becomes an error with a message for the user.
  * @param {string} path
- * @param {string} body
+ * @param {string | URLSearchParams} body
  */
 async function postJson(path, body) {
-  const headers = { "content-type": "application/json" };
+  const headers = typeof body === "string" ? { "content-type": "application/json" } : undefined;
   const response = await fetch(home + path, { method: "POST", headers, body }).catch(() => {
     throw new Error("The server did not answer. Check your connection, then try again.");
   });

@@ -6,8 +6,8 @@
   const panel = form?.closest(".signing");
   if (!(form instanceof HTMLFormElement) || !panel) return;
 
-  /** @type {{ledger: string, now: number, members: Record<string, string>, proposals: object[], block: string | null}} */
-  const { ledger, now, members, proposals, block } = JSON.parse(form.dataset.signing ?? "");
+  /** @type {{ledger: string, now: number, members: Record<string, string>, proposals: object[], proposals_from: string | null, block: string | null}} */
+  const { ledger, now, members, proposals, proposals_from: source, block } = JSON.parse(form.dataset.signing ?? "");
   // Keeps each request well below the 1 MiB that the server and nginx accept.
   const PER_REQUEST = 20;
   const loaded = Date.now();
@@ -116,14 +116,14 @@
 
   /** @param {string} subject */
   const blockHere = async (subject) => {
-    await postJson(`/stop/block?${new URLSearchParams({ subject })}`, "{}");
+    await postJson("/stop/block", new URLSearchParams({ subject, reason: inputIn(form, "[name=rationale]")?.value ?? "" }));
     document.getElementById("signing-result")?.append(notice("plain", "It is now blocked on this server."));
   };
 
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     whileBusy(panel, async () => {
-      if (!proposals.length && !chosenBallots().length) throw new Error("Choose a vote for at least one proposal.");
+      if (!source && !proposals.length && !chosenBallots().length) throw new Error("Choose a vote for at least one proposal.");
       // Neither the block nor the freeze waits for the other, or fails with it.
       const blocking = block && blockHere(block).catch((error) => {
         sessionStorage.setItem("failed", `It was not blocked on this server. ${error.message}`);
@@ -138,6 +138,7 @@
           return request();
         });
         await loggedIn(() => refuseUnseenObjections(panel));
+        if (source && !proposals.length) proposals.push(...(await loggedIn(() => postJson(source, "{}"))).proposals);
         const open = await loggedIn(() => openFreeze(key));
         const bodies = await (open ? signAll(key, [], [open.ballot]) : signAll(key, proposals, chosenBallots()));
         await blocking;
