@@ -38,11 +38,13 @@ Examples:
   althing propose authorize-model triage --scope environment=prod --duration 90d \\
       --title 'Triage 1.2' --approve --as ada
   althing vote triage approve --as bea
-  althing check triage --kind model --context environment=prod
+  althing check triage --context environment=prod
 
-  # Renew it, or revoke it. Each is another vote.
+  # Renew it. That is another vote.
   althing propose renew triage --approve --as ada
-  althing propose revoke-model triage --title 'Unsafe' --approve --as ada
+
+  # Stop it. Members run this until it has stopped. Without --revoke, it is frozen for three days.
+  althing stop triage --revoke --reason 'Unsafe' --as ada
 
 Common options:
   --ledger DIR   The ledger's directory [default: ./althing-ledger]

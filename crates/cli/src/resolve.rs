@@ -60,9 +60,13 @@ fn unique<T>(
     let (code, message) = match matching.pop() {
         Some(only) if found == 1 && !text.is_empty() => return Ok(only),
         Some(last) => {
-            let last = describe(&last);
-            let message = format!("{found} {what}s start with \"{text}\", including {last}");
-            ("ambiguous", message)
+            let some = matching.iter().chain([&last]).take(5).map(describe);
+            let more = if found > 5 { ", …" } else { "" };
+            let ids = Vec::from_iter(some).join(", ");
+            (
+                "ambiguous",
+                format!("{found} {what}s match \"{text}\": {ids}{more}"),
+            )
         }
         None => {
             let message = format!("no {what} has the name, id or id prefix \"{text}\"");
