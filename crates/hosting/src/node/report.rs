@@ -155,9 +155,8 @@ impl Node {
     fn reach(&self, state: &State) -> Option<Reach> {
         let host = state.host.node;
         let is_shared = self.role() == Role::Replica || REPLICAS.exists(self.dir());
-        let own = self
-            .own_member(state)
-            .filter(|_| is_shared && !self.options.is_offline)?;
+        // Finding the member means reading its keys, which a lone host can do without.
+        let own = (is_shared && !self.options.is_offline).then(|| self.own_member(state))??;
         let (mut reached, mut problems) = (BTreeSet::from([own]), Vec::new());
         if self.server.is_some() && !self.is_host() {
             reached.extend(lock(&self.gate).roster.peers(state));

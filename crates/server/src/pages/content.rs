@@ -6,6 +6,7 @@ use super::{Content, PageContent, PageSource, hosting, stop};
 use crate::error::HttpError;
 use crate::group::find_evidence;
 use crate::history::{HistoryCursor, HistoryQuery};
+use crate::invitations::Invitations;
 use crate::parameters::{Parameters, bad};
 use althing::{Digest, ProposalStatus};
 use althing_views::board::names::Names;
@@ -51,10 +52,12 @@ pub(super) fn part<'a, T>(
 pub(super) fn today(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let member = source.member.or(source.signer.map(|signer| signer.node));
     let status = source.asker.status(&source.state, member, Some(u64::MAX));
+    let dir = &source.asker.service.dir;
     let twin = links::query("/v1/status", member.map(|it| ("node", it.to_string())));
     let today = Today {
         state: &source.state,
-        names: &source.names,
+        // The source's names outlive `status`, and their lifetime can't be shortened.
+        names: &Invitations::new(dir, source.authorizer.state(), source.authorizer.now()).names(),
         status: &status,
         notices: html! { (stop::pending_notices(source, None)) (stop::block_list(source)) },
         unrecorded: &|proposal| source.unrecorded(proposal),

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
+use std::sync::OnceLock;
 
 use unicode_normalization::UnicodeNormalization as _;
 use unicode_normalization::char::is_combining_mark;
@@ -47,53 +48,68 @@ impl FromStr for PersonName {
 /// The display names of a group's systems and members.
 pub struct Names<'a> {
     state: &'a State,
-    systems: BTreeMap<&'a str, &'a str>,
-    /// How many systems have each name, in lower case.
-    namesakes: BTreeMap<String, usize>,
+    /// Collected on first use, since many pages name no system.
+    systems: OnceLock<Systems<'a>>,
     people: BTreeMap<NodeId, String>,
     /// The fingerprints of keys that no longer stand for the person who was invited.
     cancelled_keys: BTreeSet<Digest>,
 }
 
-impl<'a> Names<'a> {
-    /// Names from signed proposals. A mere proposal can't rename a system that the group has approved.
-    pub fn of(state: &'a State) -> Self {
-        let (mut approved, mut proposed) = (BTreeMap::new(), BTreeMap::new());
-        let mut people = BTreeMap::new();
+struct Systems<'a> {
+    names: BTreeMap<&'a str, &'a str>,
+    /// How many systems have each name, in lower case.
+    namesakes: BTreeMap<String, usize>,
+}
+
+impl<'a> Systems<'a> {
+    /// A mere proposal can't rename a system that the group has approved.
+    fn of(state: &'a State) -> Self {
+        let (mut approved, mut names) = (BTreeMap::new(), BTreeMap::new());
         for proposal in state.proposals.iter() {
-            let (action, parameters) = (&proposal.content.action, &proposal.content.parameters);
-            let has_passed = proposal.status == ProposalStatus::Passed;
-            if let Some((_, terms)) = action.grants() {
-                let names = if has_passed {
-                    &mut approved
-                } else {
-                    &mut proposed
+            if let Some((_, terms)) = proposal.content.action.grants() {
+                let known = match proposal.status {
+                    ProposalStatus::Passed => &mut approved,
+                    _ => &mut names,
                 };
-                let name = names.entry(terms.subject.as_str()).or_insert("");
-                *name = system_name(parameters).unwrap_or(name);
+                let name = known.entry(terms.subject.as_str()).or_insert("");
+                *name = system_name(&proposal.content.parameters).unwrap_or(name);
             }
-            let node = match action {
-                Action::AddNode(new) if has_passed => new.keys.node,
-                Action::ChangeNode(change) if has_passed => change.node,
-                _ => continue,
-            };
-            people.extend(member_name(parameters).map(|name| (node, name.to_string())));
         }
-        proposed.extend(approved);
+        names.extend(approved);
         let mut namesakes = BTreeMap::new();
-        for (id, name) in &mut proposed {
+        for (id, name) in &mut names {
             if name.is_empty() {
                 *name = short_name(id);
             }
             *namesakes.entry(name.to_lowercase()).or_default() += 1;
         }
+        Self { names, namesakes }
+    }
+}
+
+impl<'a> Names<'a> {
+    /// Names from signed proposals.
+    pub fn of(state: &'a State) -> Self {
+        let proposals = state.proposals.iter();
+        let passed = proposals.filter(|proposal| proposal.status == ProposalStatus::Passed);
+        let people = passed.filter_map(|proposal| {
+            let node = match &proposal.content.action {
+                Action::AddNode(new) => new.keys.node,
+                Action::ChangeNode(change) => change.node,
+                _ => return None,
+            };
+            Some((node, member_name(&proposal.content.parameters)?.to_string()))
+        });
         Self {
             state,
-            systems: proposed,
-            namesakes,
-            people,
+            systems: OnceLock::new(),
+            people: people.collect(),
             cancelled_keys: BTreeSet::new(),
         }
+    }
+
+    fn systems(&self) -> &Systems<'a> {
+        self.systems.get_or_init(|| Systems::of(self.state))
     }
 
     /// Adds names that only this installation knows, because the founding statement has no room for them.
@@ -119,10 +135,13 @@ impl<'a> Names<'a> {
 
     /// Adds the name of a system that is only drafted so far.
     pub fn propose(&mut self, id: &'a str, name: &'a str) {
-        if !name.is_empty() && !self.systems.contains_key(id) {
-            self.systems.insert(id, name);
-            *self.namesakes.entry(name.to_lowercase()).or_default() += 1;
+        let systems = self.systems.take();
+        let mut systems = systems.unwrap_or_else(|| Systems::of(self.state));
+        if !name.is_empty() && !systems.names.contains_key(id) {
+            systems.names.insert(id, name);
+            *systems.namesakes.entry(name.to_lowercase()).or_default() += 1;
         }
+        self.systems = systems.into();
     }
 
     /// A member's display name. If another member goes by it too, the unique name follows.
@@ -148,10 +167,10 @@ impl<'a> Names<'a> {
     /// A system's name. Its identifier follows unless the name spells it, so that a name can't hide what is meant.
     pub fn system(&self, id: &str) -> String {
         let short = short_name(id);
-        let Some(name) = self.systems.get(id) else {
+        let Some(name) = self.systems().names.get(id) else {
             return short.to_owned();
         };
-        let is_shared = self.namesakes.get(&name.to_lowercase()) > Some(&1);
+        let is_shared = self.systems().namesakes.get(&name.to_lowercase()) > Some(&1);
         let kind = if id.starts_with("urn:agent:") {
             GrantKind::Agent
         } else {
@@ -170,12 +189,12 @@ impl<'a> Names<'a> {
     /// A sentence of the library, with names for identifiers and dates for timestamps.
     pub fn plain(&self, sentence: &str) -> String {
         let reworded = sentence.split(' ').map(|word| {
-            let core = match self.systems.contains_key(word) {
+            let core = match self.systems().names.contains_key(word) {
                 true => word,
                 false => word.strip_suffix([',', '.', ':']).unwrap_or(word),
             };
             let end = &word[core.len()..];
-            if self.systems.contains_key(core) || short_name(core) != core {
+            if self.systems().names.contains_key(core) || short_name(core) != core {
                 self.system(core) + end
             } else if let Ok(at) = core.parse::<Timestamp>() {
                 words::moment(at) + end
