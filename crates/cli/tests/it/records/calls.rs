@@ -542,8 +542,10 @@ fn span(id: u8, parent: Option<u8>, pairs: &[(&str, &str)]) -> Value {
     json!({"spanId": id, "parentSpanId": parent, "startTimeUnixNano": "1772619330000000000", "attributes": attributes(pairs)})
 }
 
+type Attributes<'a> = &'a [(&'a str, &'a str)];
+
 /// An OTLP export with the spans of each resource.
-fn export(resources: &[(&[(&str, &str)], &[&Value])]) -> Value {
+fn export(resources: &[(Attributes<'_>, &[&Value])]) -> Value {
     let resources = resources.iter().map(|(pairs, spans)| {
         let mut own = json!({"scopeSpans": [{"spans": spans}]});
         if !pairs.is_empty() {
