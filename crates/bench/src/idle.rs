@@ -9,12 +9,22 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::thread;
 use std::time::Duration;
 
+use althing::testing::TestGroup;
+use althing::{Decision, ProposalStatus};
+
 use crate::members::{Server, free_address, group};
 use crate::{Outcome, new_dir};
 
-/// The time for which the limit of 1 kB for each peer is stated.
+/// The most bytes for each peer in a period.
+const LIMIT: usize = 1_000;
 const PERIOD: Duration = Duration::from_secs(30);
 const PERIODS: u32 = 3;
+
+/// How often the benchmark looks for the end of the first exchanges.
+const SETTLING: usize = 60;
+
+/// A founding has at most this many members.
+const FOUNDERS: usize = 64;
 
 static BYTES: AtomicUsize = AtomicUsize::new(0);
 static CONNECTIONS: AtomicUsize = AtomicUsize::new(0);
@@ -27,7 +37,7 @@ pub fn traffic() -> Outcome {
 fn measure(members: usize) -> Outcome {
     let root = new_dir()?;
     let dir = |member: usize| root.path().join(member.to_string());
-    drop(group(members).writer_in(&dir(0)));
+    drop(grown_group(members)?.writer_in(&dir(0)));
     let start = |member, host| {
         let address = free_address();
         let url = if member == 1 {
@@ -40,20 +50,41 @@ fn measure(members: usize) -> Outcome {
     let host = start(0, None)?;
     let replicas = (1..members).map(|member| start(member, Some(&host)));
     let _replicas = replicas.collect::<Outcome<Vec<_>>>()?;
+    let peers = members - 1;
     // Addresses are still spreading at first.
-    thread::sleep(PERIOD);
-    BYTES.store(0, Relaxed);
+    let has_settled = (0..SETTLING).any(|_| {
+        BYTES.store(0, Relaxed);
+        thread::sleep(PERIOD / 3);
+        CONNECTIONS.load(Relaxed) >= peers && BYTES.swap(0, Relaxed) <= 2 * LIMIT * peers
+    });
+    if !has_settled {
+        return Err("the peers never became idle".into());
+    }
     thread::sleep(PERIOD * PERIODS);
-    let (peers, connections) = (members - 1, CONNECTIONS.load(Relaxed));
+    let connections = CONNECTIONS.load(Relaxed);
     if connections < peers {
         return Err(format!("only {connections} of {peers} peers are polling").into());
     }
     let bytes = BYTES.load(Relaxed) as f64 / peers as f64 / f64::from(PERIODS);
     println!(
         "| idle traffic of each of {peers} peers, on {connections} connections | the limit of 1 kB in 30 s | {:.2} × |",
-        bytes / 1_000.0
+        bytes / LIMIT as f64
     );
     Ok(())
+}
+
+fn grown_group(members: usize) -> Outcome<TestGroup> {
+    let mut group = group(members.min(FOUNDERS));
+    for present in FOUNDERS..members {
+        let admission = group.add(1);
+        let proposal = group.propose(0, admission);
+        for voter in 0..present {
+            if group.status(proposal) == ProposalStatus::Open {
+                group.vote(voter, proposal, Decision::Approve)?;
+            }
+        }
+    }
+    Ok(group)
 }
 
 /// Starts a proxy for `server`, and returns its address.
