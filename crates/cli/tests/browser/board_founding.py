@@ -53,6 +53,11 @@ def found(site):
         check(not (site.dir / "ledger/ledger").exists(), "there is no group until all have signed")
         page.click("#sign-founding")  # Step 3
         page.wait_for_selector("#sign-founding", state="detached")
+        if page is people[0]:
+            page.evaluate("window.isSamePage = true")
+        if page is people[1]:
+            people[0].wait_for_selector(".mine li:nth-child(2):has-text('signed')")
+            check(people[0].evaluate("window.isSamePage"), "a reload could meet the server's restart")
     for page, name in zip(people, FOUNDERS, strict=True):
         page.click("#login-passkey")  # Step 4
         says(page, name, ".reader")

@@ -79,7 +79,6 @@
   onUse("founder-file", (data) => withOwnKey(data, remember, "#founder-file"));
   onUse("sign-founding", (data, { statement = "" }) => withOwnKey(data, async (key) => {
     await postJson(`/join/${data.secret}/signature`, JSON.stringify(await key.sign("founding", statement)));
-    // The last signature restarts the server, so the page waits instead of reloading.
     document.getElementById("sign-founding")?.replaceWith(notice("good", "You have signed. This page continues when everyone has."));
     reloadWithout('id="sign-founding"');
   }, ".current-key"));
@@ -186,13 +185,28 @@
     token.form.action += location.hash;
   }
 
+  /** The security policy forbids parsing HTML from text, but allows requesting a document. */
+  function updateFounders() {
+    const request = new XMLHttpRequest();
+    request.open("GET", location.href);
+    request.responseType = "document";
+    request.addEventListener("load", () => {
+      const founders = request.responseXML?.querySelector(".mine ul");
+      if (founders) document.querySelector(".mine ul")?.replaceWith(founders);
+    });
+    request.send();
+  }
+
   /** @param {string} marker Text that the page has until something has happened. */
   function reloadWithout(marker) {
     const timer = setInterval(async () => {
       const response = document.hidden ? null : await fetch(location.href).catch(() => null);
       // An expired login has nothing new to show, unless the link has led on to the founded group.
       if (response?.status === 401 && !response.redirected) clearInterval(timer);
-      if (!(response?.ok || response?.redirected) || (await response.text()).includes(marker) || document.querySelector("[aria-busy]")) return;
+      const text = response?.ok || response?.redirected ? await response.text() : marker;
+      if (text.includes(marker) || document.querySelector("[aria-busy]")) return;
+      // The last signature restarts the server, so a founder who has signed could reload into a proxy's error page.
+      if (text.includes("data-founding") && text.includes('class="fingerprint"') && !text.includes('id="sign-founding"')) return updateFounders();
       clearInterval(timer);
       location.reload();
     }, 3000);
