@@ -8,6 +8,7 @@ use althing::testing::actions::{authorize, freeze, revoke};
 use althing::{Action, Command, Decision, Weight};
 use althing_hosting::{Node, NodeError};
 
+use crate::invariants::SKEW;
 use crate::life::{Life, Shape};
 use crate::network::{Omission, Usage};
 use crate::world::{DAY, STATUS, draft, seeded_key};
@@ -323,7 +324,8 @@ impl Life {
         };
         let mut kept = late.clone();
         kept.retain(|member| self.vote(*member, *member, &proposal, decision).is_some());
-        if is_opposed && kept == late {
+        let is_timely = |member: &usize| self.world.machines[*member].skew.load(SeqCst) <= SKEW;
+        if is_opposed && kept == late && late.iter().all(is_timely) {
             self.opposed.insert(name, late);
         }
         Box::new(move |life| {

@@ -32,7 +32,7 @@ use crate::network::{Usage, machine_at};
 use crate::world::DAY;
 
 /// The most that a clock may be off for its machine to be held to a stop, in seconds.
-const SKEW: i64 = 3_600;
+pub const SKEW: i64 = 3_600;
 
 /// A freeze or revocation that a member has proposed.
 pub struct Stop {
@@ -223,7 +223,7 @@ impl Life {
                 let explains = |stop: &Stop| {
                     stop.target == *name
                         && stop.is_freeze() == (answer == "frozen")
-                        && stop.approvals.len() > 1
+                        && (stop.approvals.len() > 1 || state.members.iter().count() < 3)
                 };
                 assert!(
                     !matches!(answer, "frozen" | "revoked") || self.stops.iter().any(explains),

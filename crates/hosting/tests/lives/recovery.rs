@@ -19,6 +19,10 @@ impl Life {
                 self.world.start(machine);
             }
         }
+        if !self.opposed.is_empty() {
+            // A running server retries every two seconds, so its ballots arrive within the host's minute.
+            self.round();
+        }
         let mut difference = "nothing was decided".to_owned();
         for round in 0..24 {
             let advises_failover = self.follow_advice(round > 0);
