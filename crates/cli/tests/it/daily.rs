@@ -30,12 +30,14 @@ fn the_first_help_is_short_and_its_examples_do_the_whole_job() {
         .lines()
         .filter_map(|line| line.strip_prefix("  althing "));
     for line in lines.map(|line| line.split(" #").next().unwrap()) {
+        if line.starts_with("stop") {
+            place.run(line).exits(3);
+            place.ok(&line.replace("--as ada", "--as bea"));
+            continue;
+        }
         place.ok(line);
         if line.contains("renew") {
             place.ok("vote triage approve --as bea");
-        }
-        if line.starts_with("stop") {
-            place.ok(&line.replace("--as ada", "--as bea"));
         }
     }
     let grants = place.ok("grants").stdout;
