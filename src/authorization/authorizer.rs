@@ -30,6 +30,10 @@ pub struct Authorizer {
     pub(super) unreadable: Option<Box<Unavailable>>,
 }
 
+// It never changes, so a panic can't leave it inconsistent. Only the error that it may hold hides that from the compiler.
+impl std::panic::UnwindSafe for Authorizer {}
+impl std::panic::RefUnwindSafe for Authorizer {}
+
 /// The times that a question may be about. They differ only while the time is in doubt, and then a grant has to hold
 /// throughout.
 #[derive(Debug, Clone, Copy)]
