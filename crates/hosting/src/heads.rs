@@ -4,6 +4,7 @@ mod leaves;
 
 use std::cell::RefCell;
 use std::cmp::Reverse;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::place;
@@ -90,6 +91,12 @@ impl SignedHeads {
         let present = self.present(view, now)?;
         let all = merge(present.head(), Some(&present), &[given], &view.state, now)?;
         Ok(self.keep(all, now))
+    }
+
+    /// Replaces the stored checkpoint with one that this host signed before it was restored.
+    pub(crate) fn return_to(&mut self, checkpoint: &Checkpoint) -> io::Result<()> {
+        (self.last, self.stored) = (None, None);
+        CHECKPOINT.write(&self.dir, &checkpoint.to_string())
     }
 
     fn keep(&mut self, checkpoint: Checkpoint, now: Timestamp) -> Checkpoint {

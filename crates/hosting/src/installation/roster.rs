@@ -6,6 +6,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::peers::VERSION;
+use crate::time::seconds;
 use althing::side_files::REPLICAS;
 use althing::{NodeId, Seconds, State, Timestamp};
 
@@ -87,11 +88,23 @@ impl Roster {
         self.store(dir);
     }
 
+    /// Discounts the time since the last replica was heard. An outage of this server says nothing about its replicas.
+    pub(crate) fn skip_outage(&mut self, dir: &Path, now: Timestamp) {
+        let latest = self.0.values().map(|seen| seen.at).max().unwrap_or(now);
+        let outage = Seconds::new(seconds(now).saturating_sub(seconds(latest)));
+        if let Some(outage) = outage.filter(|outage| *outage > Seconds::HOUR) {
+            for seen in self.0.values_mut() {
+                seen.at = seen.at.saturating_add(outage);
+            }
+            self.store(dir);
+        }
+    }
+
     /// Forgets those that have been silent for a week of this server's running time.
     pub(crate) fn forget_silent(&mut self, dir: &Path, started_at: Timestamp, now: Timestamp) {
         let before = self.0.len();
         let latest = self.0.values().map(|seen| seen.at).max().unwrap_or(now);
-        // An outage of this server says nothing about its replicas.
+        // Until then, a wrong clock could make all of them look silent.
         let reference = if now >= started_at.saturating_add(MEMORY) {
             now
         } else {

@@ -33,6 +33,10 @@ impl Node {
     /// Stands for host at `url`, with the signatures of every member whose machine key is here.
     pub fn stand(&self, url: Label, key: &mut JournaledKey) -> Result<Election, NodeError> {
         check_address(url.as_str())?;
+        if self.is_host() {
+            // Members who join to sign need a signed head, and a candidate's key signs none.
+            let _ = self.checkpoint(None);
+        }
         let (view, dir, now) = (self.ledger.view()?, self.dir(), self.ledger.now());
         let mut election = Candidacy::stand(dir, &view, url, key)?;
         for member in view.state.head_signers() {

@@ -39,6 +39,7 @@ impl Node {
     pub(super) fn start_serving(&self) -> Result<(), NodeError> {
         let (view, now) = (self.ledger.view()?, self.now());
         let mut roster = Roster::load(self.dir());
+        roster.skip_outage(self.dir(), now);
         roster.forget_silent(self.dir(), now, now);
         lock(&self.gate).roster = roster;
         self.announce();

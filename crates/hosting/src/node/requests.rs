@@ -110,6 +110,10 @@ impl Node {
             Err(error) if matches!(error.reason(), Some(Reason::Behind | Reason::Starting)) => {
                 known_checkpoint(self.dir()).ok_or(error)
             }
+            // A candidate's key signs no more heads of this term, but members have to join in order to elect it.
+            Err(error) if matches!(self.candidacy(), Ok(Some(_))) => {
+                known_checkpoint(self.dir()).ok_or(error)
+            }
             signed => signed,
         }
     }
@@ -207,6 +211,10 @@ impl Node {
             self.with(&mut replica, |replica| {
                 Ok(replica.copy.store(view.head, lines)?)
             })?;
+            // What it signed since the restore is void, and its date would rule out the ballots from an outage.
+            if self.ledger.view()?.tree_head() == *shown.head() {
+                lock(&self.heads).return_to(&shown)?;
+            }
         }
         Ok(self.ledger.view()?.head.seq)
     }

@@ -113,6 +113,7 @@ fn a_stop_from_a_peer_denies_during_the_wait_and_is_recorded_after_it() {
 /// The host is down an hour before a grant's deadline. It has three approvals, and two members keep an objection.
 fn objected_during_outage() -> World {
     let world = World::with_addresses(5, 1);
+    world.back_up(0);
     let proposal = world.proposal(0, 0, authorize("y")).unwrap();
     world.submit(0, &proposal).unwrap();
     let vote = |member, at, decision| {
@@ -170,4 +171,35 @@ fn objections_count_if_the_deadline_passes_while_the_host_takes_no_writes() {
         statuses(&world, 1, &authorize("y")),
         [ProposalStatus::Rejected]
     );
+}
+
+#[test]
+fn objections_count_after_a_restore_from_before_the_vote_and_another_restart() {
+    let world = objected_during_outage();
+    world.wait(8 * DAY);
+    world.restore_files(0, true);
+    for _ in 0..2 {
+        world.start(0);
+        let _ = world.step(1);
+        world.gossip(1);
+        world.wait(5);
+    }
+    world.settle();
+    world.settle();
+    assert_eq!(
+        statuses(&world, 1, &authorize("y")),
+        [ProposalStatus::Rejected]
+    );
+}
+
+#[test]
+fn members_can_join_a_host_that_stands_for_re_election() {
+    let world = World::with_usage(&[Usage::Announced, Usage::Absent, Usage::Absent], &[]);
+    world.stand(0).unwrap();
+    world.wait(60);
+    world.join(1, 0, false).unwrap();
+    world.set_usage(1, Usage::Closed);
+    world.start(1);
+    world.support(1, 0).unwrap();
+    assert_eq!(world.view(0).state.term, 1);
 }
