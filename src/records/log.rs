@@ -200,8 +200,9 @@ impl RecordLog {
         wait: LockTimeout,
         now: Timestamp,
     ) -> Result<bool, RecordsError> {
+        let until = super::persons::erased_until(&self.ledger, person, now);
         let mut book = RecordBook::open(&self.ledger, wait)?;
-        let was_known = PersonKeys::open(&self.ledger, true)?.destroy(person, now)?;
+        let was_known = PersonKeys::open(&self.ledger, true)?.destroy(person, until)?;
         if was_known {
             RecordEvent::new(EventKind::Erased, now).write(&mut book, now)?;
             let settings = Settings {

@@ -20,13 +20,13 @@ use zeroize::Zeroizing;
 
 use super::book::{RecordBook, records_dir};
 use super::tombstones::{Tag, Tombstone, Tombstones};
-use super::{RecordsError, spelling};
+use super::{RecordQuery, RecordsError, spelling};
 use crate::keys::private_files;
 use crate::keys::secret::{self, SecretBytes, SecretError};
 use crate::ledger::clock::system_time;
 use crate::storage::{LockTimeout, files};
 use crate::values::digest::Digest;
-use crate::values::time::Timestamp;
+use crate::values::time::{Seconds, Timestamp};
 
 /// Bytes of a slot. It lies within one sector, so that a crash leaves all of it or nothing.
 const SLOT: usize = 64;
@@ -60,9 +60,31 @@ pub fn pseudonym(ledger: &Path, person: &str) -> Result<Option<Digest>, RecordsE
 /// # Errors
 /// [`RecordsError`] where the keys can't be written, or another program keeps its turn for longer than `wait`.
 pub fn forget(ledger: &Path, person: &str, wait: LockTimeout) -> Result<(), RecordsError> {
+    let until = erased_until(ledger, person, system_time());
     let _turn = RecordBook::open(ledger, wait)?;
-    PersonKeys::open(ledger, true)?.destroy(person, system_time())?;
+    PersonKeys::open(ledger, true)?.destroy(person, until)?;
     Ok(())
+}
+
+/// Returns the time that an erasure at `now` has to cover. A source whose clock or time zone is ahead can have dated a
+/// person's rows later than that, though not by more than a day.
+pub(super) fn erased_until(ledger: &Path, person: &str, now: Timestamp) -> Timestamp {
+    let query = RecordQuery {
+        since: Some(now),
+        until: Some(now.saturating_add(Seconds::DAY)),
+        ..RecordQuery::default()
+    };
+    let mut latest = now;
+    let pseudonyms =
+        PersonKeys::open(ledger, false).and_then(|mut keys| Ok(keys.pseudonyms(person)?));
+    if let Some(pseudonyms) = pseudonyms.ok().filter(|found| !found.is_empty()) {
+        // Damaged records must not prevent an erasure.
+        let _ = query.search_fields::<RecordsError>(ledger, &pseudonyms, |record| {
+            latest = latest.max(record.happened_at);
+            Ok(())
+        });
+    }
+    latest
 }
 
 /// A person's key and its offset in the file. Slots are never reused.

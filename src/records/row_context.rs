@@ -11,7 +11,7 @@ use super::log_line::unquoted;
 use super::paths::select;
 use super::report::{Problem, excerpt};
 use super::row::Row;
-use super::subjects::{known_subject, meant_subject, other_names, similar_subject};
+use super::subjects::{StrayNames, known_subject, meant_subject, other_names, similar_subject};
 use super::{LogMember, LogOptions, LogReport, RecordKind, RecordMark};
 use crate::authorization::Authorizer;
 use crate::rules::grants::CheckReason;
@@ -71,6 +71,7 @@ pub(super) struct ContextReader<'a> {
     authorizer: Option<&'a Authorizer>,
     /// By the name in the log: of models, and of agents.
     subjects: [IndexMap<String, SubjectKeys>; 2],
+    strays: StrayNames,
 }
 
 impl<'a> ContextReader<'a> {
@@ -80,6 +81,7 @@ impl<'a> ContextReader<'a> {
             state,
             authorizer: None,
             subjects: Default::default(),
+            strays: StrayNames::default(),
         }
     }
 
@@ -105,15 +107,14 @@ impl<'a> ContextReader<'a> {
 
     /// Returns the index of the keys that a row is judged by. Of several subjects, such as the
     /// requested model and a fallback that answered, the one with the worst verdict counts.
-    fn choose(&mut self, row: &Row<'_>, report: &mut LogReport) -> usize {
+    fn choose(&mut self, row: &Row<'_>, others: &[Cow<'_, str>], report: &mut LogReport) -> usize {
         let (form, name) = (&self.options.form, row.get(LogMember::Model));
         let own = self.index_of(row.kind, name.unwrap_or_default());
-        let others = other_names(form, row);
         if others.is_empty() {
             return own;
         }
         let (mut indexes, mut near) = (Vec::new(), Vec::new());
-        for name in &others {
+        for name in others {
             let index = self.index_of(row.kind, name);
             let keys = &self.subjects[usize::from(row.kind == RecordKind::Action)][index];
             if keys.is_known {
@@ -162,10 +163,22 @@ impl<'a> ContextReader<'a> {
         row: &mut Row<'_>,
         report: &mut LogReport,
     ) -> (&SubjectKeys, RowValues) {
-        let (index, form) = (self.choose(row, report), &self.options.form);
+        let form = &self.options.form;
+        let others = other_names(form, row);
+        let index = self.choose(row, &others, report);
         let subjects = &self.subjects[usize::from(row.kind == RecordKind::Action)];
         let (keys, mut values) = (&subjects[index], Vec::new());
         keys.check_subject(self.options, row, report);
+        if form.subject.is_some()
+            && keys.subject == form.subject
+            && let Some((path, other)) = self.strays.find(self.options, self.state, row, &others)
+        {
+            row.marks = row.marks.with(RecordMark::Conflict, true);
+            report.note(Problem::Conflict, "subject", || {
+                let path = excerpt(&path);
+                format!("the field {path} names {other} rather than the --subject; pass --model {path} if that was called, and otherwise --drop {path}")
+            });
+        }
         for (key, source) in &keys.sources {
             let may_be_elsewhere = source.is_limit && form.context.get(key).is_none();
             let value = source.read(row, report);

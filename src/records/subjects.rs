@@ -2,13 +2,14 @@
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use super::judgement::grant_kinds;
-use super::log_line::{fields_of, unquoted};
-use super::paths::{first, select, step};
+use super::log_line::{LoggedMember, fields_of, unquoted};
+use super::paths::{children, first, select, step};
 use super::presets::{ACTOR, ALIASES, ANSWERING_MODEL_PATHS};
 use super::row::Row;
-use super::{LogForm, LogMember, RecordKind};
+use super::{LogForm, LogMember, LogOptions, RecordKind};
 use crate::names::{SubjectName, logged_model};
 use crate::rules::kind::GrantKind;
 use crate::rules::state::State;
@@ -19,6 +20,29 @@ const CONTAINERS: [&str; 5] = ["request", "body", "response", "metadata", "param
 
 /// The most parts that are cut from one name to find a similar one.
 const MAX_CUTS: usize = 4;
+
+/// The endings of files with a model's weights.
+const WEIGHT_FILES: [&str; 12] = [
+    "bin",
+    "ckpt",
+    "gguf",
+    "h5",
+    "joblib",
+    "keras",
+    "onnx",
+    "pkl",
+    "pt",
+    "pth",
+    "safetensors",
+    "tflite",
+];
+
+/// How deep in a row a subject's name is looked for, and how long it can be.
+const MAX_DEPTH: usize = 4;
+const MAX_NAME_BYTES: usize = 256;
+
+/// The most values that are remembered to name no subject.
+const MAX_CLEARED: usize = 4_096;
 
 /// Returns the other names that a row has for its model or agent, as JSON. This runs for every row, so
 /// fields are ruled out by the start or length of their name first.
@@ -57,7 +81,9 @@ pub(super) fn other_names<'a>(form: &LogForm, row: &Row<'a>) -> Vec<Cow<'a, str>
             {
                 names.push(value.into());
             }
-        } else if name == "response_model" && row.kind == RecordKind::Prediction {
+        } else if row.kind == RecordKind::Prediction
+            && (name == "response_model" || name.ends_with("response.model"))
+        {
             names.push(value.into());
         } else if name == "subject"
             && ["\"did:", "\"urn:"]
@@ -78,6 +104,91 @@ pub(super) fn other_names<'a>(form: &LogForm, row: &Row<'a>) -> Vec<Cow<'a, str>
         }
     }
     names
+}
+
+/// Finds subjects in fields that are not read as a row's model or agent. `--subject` must not stand in for them.
+#[derive(Default)]
+pub(super) struct StrayNames {
+    /// By kind, the values that name no other subject. Looking one up can take a pass over all grants.
+    cleared: [BTreeSet<String>; 2],
+}
+
+impl StrayNames {
+    /// Returns the path of a field that names a subject other than the log's, and that subject. `judged` are the
+    /// names that the row's verdict has taken into account.
+    pub(super) fn find(
+        &mut self,
+        options: &LogOptions,
+        state: &State,
+        row: &Row<'_>,
+        judged: &[Cow<'_, str>],
+    ) -> Option<(String, Subject)> {
+        let (form, is_action) = (&options.form, row.kind == RecordKind::Action);
+        if row.is_preset || !row.kind.is_judged() || form.members.contains_key(&LogMember::Model) {
+            return None;
+        }
+        let words: &[&str] = if is_action {
+            &["agent"]
+        } else {
+            &["model", "engine", "deployment"]
+        };
+        let cleared = &mut self.cleared[usize::from(is_action)];
+        let mut found = None;
+        visit_names(&row.fields, words, "", false, &mut |path, name, value| {
+            let roles = [LogMember::Model, LogMember::Version];
+            if found.is_some()
+                || roles.iter().any(|role| row.get(*role) == Some(value))
+                || judged.iter().any(|judged| judged == value)
+                || cleared.contains(value)
+            {
+                return;
+            }
+            let (text, given) = (unquoted(value), form.subject.as_ref());
+            let subject = known_subject(form, state, row.kind, &text)
+                .or_else(|| similar_subject(state, row.kind, &text, given).cloned());
+            match subject.filter(|subject| Some(subject) != given) {
+                Some(subject) => {
+                    let path = format!("{path}{name}");
+                    let is_dropped = |dropped: &String| step(&path, dropped).is_some();
+                    if !options.dropped.iter().any(is_dropped) {
+                        found = Some((path, subject));
+                    }
+                }
+                None if cleared.len() < MAX_CLEARED => drop(cleared.insert(value.to_owned())),
+                None => {}
+            }
+        });
+        found
+    }
+}
+
+/// Shows the parent's path, the name and the JSON of each string in or below a field whose name has one of `words`.
+fn visit_names(
+    fields: &[LoggedMember<'_>],
+    words: &[&str],
+    path: &str,
+    is_below: bool,
+    see: &mut dyn FnMut(&str, &str, &str),
+) {
+    let mentions = |text: &str| {
+        words.iter().any(|word| {
+            let mut windows = text.as_bytes().windows(word.len());
+            windows.any(|window| window.eq_ignore_ascii_case(word.as_bytes()))
+        })
+    };
+    for LoggedMember { name, value, .. } in fields {
+        if value.starts_with('"') {
+            if value.len() <= MAX_NAME_BYTES && (is_below || mentions(name)) {
+                see(path, name, value);
+            }
+        } else if value.starts_with(['{', '[']) && path.matches('.').count() < MAX_DEPTH {
+            let is_below = is_below || mentions(name);
+            if is_below || mentions(value) {
+                let inner = children(value).unwrap_or_default();
+                visit_names(&inner, words, &format!("{path}{name}."), is_below, see);
+            }
+        }
+    }
 }
 
 /// Returns the subject that a name in a log is mapped to, or by which the group knows it.
@@ -164,8 +275,8 @@ fn stems(name: &str) -> Vec<&str> {
     let in_path = in_path.into_iter().flatten().map(|(_, rest)| rest);
     let mut stems = Vec::new();
     for name in unprefixed.take(MAX_CUTS).chain(in_path) {
-        let dashes = name.match_indices('-');
-        let releases = dashes.filter(|(at, _)| is_release(&name[at + 1..]));
+        let separators = name.match_indices(['-', '_', '.', ' ']);
+        let releases = separators.filter(|(at, _)| is_release(&name[at + 1..]));
         let cuts = name.match_indices([':', '@', '/']).take(MAX_CUTS);
         let cuts = cuts.chain(releases.take(MAX_CUTS));
         stems.extend(cuts.map(|(at, _)| &name[..at]).chain([name]));
@@ -175,14 +286,12 @@ fn stems(name: &str) -> Vec<&str> {
     stems
 }
 
-/// Returns whether the rest of a name starts with a date or version, unlike the size in `llama-70b`.
+/// Returns whether the rest of a name starts with a date, a version or a file type, unlike the size in `llama-70b`.
 fn is_release(rest: &str) -> bool {
-    let word = rest.split(['-', ':', '@', '.']).next().unwrap_or(rest);
-    let is_number =
-        |text: &str, least| text.len() >= least && text.bytes().all(|byte| byte.is_ascii_digit());
-    matches!(word, "latest" | "preview")
-        || is_number(word, 3)
-        || word
-            .strip_prefix('v')
-            .is_some_and(|version| is_number(version, 1))
+    let word = rest.split(['-', '_', '.', ' ', ':', '@']).next();
+    let word = word.unwrap_or(rest).to_ascii_lowercase();
+    let number = word.strip_prefix('v').unwrap_or(&word);
+    matches!(&*word, "latest" | "preview")
+        || WEIGHT_FILES.contains(&&*word)
+        || !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())
 }

@@ -406,6 +406,20 @@ fn no_second_name_or_spelling_hides_a_stopped_model() {
         (json!({"model": "ft:large:acme::abc"}), "refused"),
         (json!({"model": "us.acme.large-20240806-v1:0"}), "refused"),
         (json!({"model": "projects/x/models/large"}), "refused"),
+        (json!({"model": "large_v2"}), "refused"),
+        (json!({"model": "Large V2"}), "refused"),
+        (json!({"model": "large-1.2"}), "refused"),
+        (json!({"model": "/models/large.gguf"}), "refused"),
+        (json!({"gen_ai.request.model": "large"}), "refused"),
+        (
+            json!({"model": "small", "served_model": "large"}),
+            "refused",
+        ),
+        (json!({"Span": {"llm.model_name": "large:v2"}}), "refused"),
+        (json!({"models": ["small", "large"]}), "refused"),
+        (json!({"engine": "large"}), "refused"),
+        (json!({"gen_ai.response.model": "large"}), RUN[2]),
+        (json!({"request_model": "small", "size": "large"}), RUN[0]),
         (fallback("large-1106-preview"), RUN[2]),
         (json!({"model": "large-70b"}), RUN[0]),
         (json!({"model": "small-0613"}), RUN[0]),
@@ -416,6 +430,24 @@ fn no_second_name_or_spelling_hides_a_stopped_model() {
             expected,
             "{row}"
         );
+    }
+    let stray = json!({"base_model": "large", "x.agent.name": "booker", "tool": "refill"});
+    for (options, expected) in [
+        (
+            "prediction --subject small --drop base_model",
+            "model:small refill granted",
+        ),
+        (
+            "prediction --subject small --model base_model",
+            "model:large refill revoked",
+        ),
+        (
+            "prediction --subject small --lenient",
+            "model:small refill out-of-scope",
+        ),
+        ("action --subject urn:agent:other", "refused"),
+    ] {
+        assert_eq!(judge(&place, options, &stray), expected, "{options}");
     }
     let unknown = json!({"model": "other", "metadata": {"model": "small"}});
     assert_eq!(judge(&place, "prediction", &unknown), "no-grant");

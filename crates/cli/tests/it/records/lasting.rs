@@ -251,3 +251,16 @@ fn a_wrapped_name_is_that_person_and_a_second_person_is_warned_of() {
     let told = place.run_with(&format!("{RECORD} --person items[*].of"), row);
     assert!(told.stderr.contains("several persons"), "{told:?}");
 }
+
+#[test]
+fn an_erased_row_from_a_clock_that_was_ahead_stays_erased_after_its_time() {
+    let place = Place::founded();
+    let now: althing::Timestamp = place.now().to_string().parse().unwrap();
+    let row = json!({"user": "ana", "at": now.saturating_add(Seconds::HOUR), "output": "secret"});
+    let record = || place.run_with(&format!("{RECORD} --erasable"), row.to_string().as_bytes());
+    record().exits(0);
+    place.ok("records forget ana");
+    place.wait_days(1);
+    record().exits(0);
+    assert_eq!(found(&place, "--text secret").len(), 0);
+}
