@@ -27,6 +27,36 @@ pub struct Input<'a> {
     pub declared: Option<Declared>,
 }
 
+/// A value, a path within it, and whether the value is a nested instance of a recursive type.
+type Occurrence<'a> = (Option<&'a RawValue>, &'a [String], bool);
+
+impl Input<'_> {
+    /// Where declared arguments belong in this call: at their paths, and again wherever their type recurs.
+    fn occurrences<'a>(
+        &'a self,
+        paths: &[&'a ArgumentPath],
+    ) -> Result<Vec<Occurrence<'a>>, String> {
+        let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut open: Vec<(_, &[String], _)> = vec![(self.arguments, &[], false)];
+        while let Some((value, start, is_nested)) = open.pop().filter(|_| !paths.is_empty()) {
+            let below = paths.iter().filter_map(|path| path.strip_prefix(start));
+            found.extend(
+                below
+                    .filter(|path| !path.is_empty())
+                    .map(|path| (value, path, is_nested)),
+            );
+            for (at, again) in self.declared.iter().flat_map(|tool| &tool.loops) {
+                if let (Some(value), Some(path)) = (value, at.strip_prefix(start)) {
+                    let instances = structures_at(value, path)?.into_iter();
+                    let new = instances.filter(|inner| seen.insert((inner.get().as_ptr(), again)));
+                    open.extend(new.map(|inner| (Some(inner), again.as_slice(), true)));
+                }
+            }
+        }
+        Ok(found)
+    }
+}
+
 impl Mappings {
     pub fn parse(options: &[String], fixed: &Context) -> Result<Self, CliError> {
         let mut taken = fixed.clone();
@@ -133,8 +163,8 @@ impl Mappings {
         let mut values = self.mapped(input, |key| is_for(limit, key))?;
         let declared = input.declared.iter().flat_map(|tool| &tool.paths);
         let mapped: Vec<_> = declared.filter(|path| self.maps(limit, path)).collect();
-        for path in &mapped {
-            collect_at(input.arguments, path, &mut values)?;
+        for (value, path, _) in input.occurrences(&mapped)? {
+            collect_at(value, path, &mut values)?;
         }
         if let Some(arguments) = input.arguments.filter(|_| mapped.is_empty()) {
             refuse_json_strings(arguments, input.declared.as_ref(), limit)?;
@@ -157,14 +187,24 @@ impl Mappings {
         }
         let Some(declared) = &input.declared else {
             let name = limited(limit);
-            let advice =
-                format!("The server does not list this tool, so a call must state {name}.");
+            let advice = format!(
+                "The server does not list this tool with a schema that can be read, so a call must state {name}."
+            );
             return Ok((!is_stated).then_some(advice));
         };
-        for path in self.reached(declared, limit) {
-            if !collect_at(input.arguments, path, &mut BTreeSet::new())? {
-                let path = path.join(".");
-                return Ok(Some(format!("State the argument {path} in the call.")));
+        for (value, path, is_nested) in input.occurrences(&self.reached(declared, limit))? {
+            if !collect_at(value, path, &mut BTreeSet::new())? {
+                let (path, place) = (
+                    path.join("."),
+                    if is_nested {
+                        "every nested part of "
+                    } else {
+                        ""
+                    },
+                );
+                return Ok(Some(format!(
+                    "State the argument {path} in {place}the call."
+                )));
             }
         }
         Ok(None)
@@ -259,6 +299,32 @@ fn collect_at(
         }
     }
     Ok(is_complete)
+}
+
+/// The objects at a path, and the strings on it that a server might parse into one.
+fn structures_at<'a>(value: &'a RawValue, path: &[String]) -> Result<Vec<&'a RawValue>, String> {
+    let (parts, rest) = match (value.get().as_bytes().first(), path.split_first()) {
+        (Some(b'['), _) => (items(value)?, path),
+        (Some(b'{'), Some((key, rest))) => {
+            let object = Object::parse(value.get())?;
+            match key.as_str() {
+                ANY_KEY => (object.fields().map(|(_, field)| field).collect(), rest),
+                _ => (Vec::from_iter(object.get(key)?), rest),
+            }
+        }
+        (Some(b'{'), None) => return Ok(vec![value]),
+        _ => {
+            let text = serde_json::from_str::<String>(value.get());
+            return Ok(Vec::from_iter(
+                text.is_ok_and(|text| is_json(&text)).then_some(value),
+            ));
+        }
+    };
+    let found: Result<Vec<_>, _> = parts
+        .into_iter()
+        .map(|part| structures_at(part, rest))
+        .collect();
+    Ok(found?.concat())
 }
 
 /// Adds the values of all fields that have a limit's name, at any depth.

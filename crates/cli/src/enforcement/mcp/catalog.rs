@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value};
 
 /// Bounds the walk of one schema, whose references can multiply.
@@ -17,11 +18,13 @@ pub const ANY_KEY: &str = "*";
 #[derive(Clone, Default)]
 pub struct Declared {
     pub paths: BTreeSet<ArgumentPath>,
+    /// Where a recursive type recurs: a value at the first path has the arguments that are declared below the second.
+    pub loops: BTreeSet<(ArgumentPath, ArgumentPath)>,
     /// The top-level arguments that are plain strings, which no server parses as JSON before the tool sees them.
     pub strings: BTreeSet<String>,
 }
 
-/// The tools in one page of a listing. Those whose schema is too large to walk are left out.
+/// The tools in one page of a listing. Those whose schema is too large, or refers to another document, are left out.
 pub fn tools(listing: &Value) -> BTreeMap<String, Declared> {
     let tools = listing["tools"].as_array().into_iter().flatten();
     let read = |tool: &Value| {
@@ -40,8 +43,8 @@ pub fn tools(listing: &Value) -> BTreeMap<String, Declared> {
 
 struct Walk<'a> {
     root: &'a Value,
-    /// The references that are being followed, so that a recursive type ends.
-    references: Vec<&'a str>,
+    /// The references that are being followed and where each began, so that a recursive type ends.
+    references: Vec<(&'a str, ArgumentPath)>,
     nodes: usize,
     declared: Declared,
 }
@@ -62,7 +65,8 @@ impl<'a> Walk<'a> {
         }
         let patterns = schema["patternProperties"].as_object().into_iter();
         let entries = patterns.flat_map(Map::values);
-        for entry in entries.chain(schema.get("additionalProperties")) {
+        let others = ["additionalProperties", "unevaluatedProperties"].map(|key| &schema[key]);
+        for entry in entries.chain(others) {
             if entry.is_object() {
                 let path = self.declare(path, ANY_KEY);
                 self.visit(entry, &path, depth + 1)?;
@@ -71,6 +75,9 @@ impl<'a> Walk<'a> {
         for keyword in [
             "items",
             "prefixItems",
+            "additionalItems",
+            "unevaluatedItems",
+            "contains",
             "allOf",
             "anyOf",
             "oneOf",
@@ -87,20 +94,38 @@ impl<'a> Walk<'a> {
                 self.visit(part, path, depth + 1)?;
             }
         }
-        if let Some(pointer) = schema["$ref"]
-            .as_str()
-            .and_then(|uri| uri.strip_prefix('#'))
-            && let Some(target) = self.root.pointer(pointer)
-            && !self.references.contains(&pointer)
-        {
-            self.references.push(pointer);
-            self.visit(target, path, depth + 1)?;
-            self.references.pop();
+        for keyword in ["dependentSchemas", "dependencies"] {
+            for part in schema[keyword]
+                .as_object()
+                .into_iter()
+                .flat_map(Map::values)
+            {
+                self.visit(part, path, depth + 1)?;
+            }
+        }
+        for keyword in ["$ref", "$dynamicRef", "$recursiveRef"] {
+            if let Some(reference) = schema[keyword].as_str() {
+                self.follow(reference, path, depth)?;
+            }
         }
         // The default of a free-form object is all that shows its keys.
         if self.declared.paths.len() == known {
             self.declare_keys(&schema["default"], path);
         }
+        Some(())
+    }
+
+    fn follow(&mut self, reference: &'a str, path: &[String], depth: usize) -> Option<()> {
+        if let Some((_, start)) = self.references.iter().find(|(open, _)| *open == reference) {
+            self.declared.loops.insert((path.to_vec(), start.clone()));
+            return Some(());
+        }
+        let fragment = percent_decode_str(reference.strip_prefix('#')?).decode_utf8_lossy();
+        let target = self.root.pointer(&fragment);
+        let target = target.or_else(|| anchored(self.root, &fragment, &mut self.nodes))?;
+        self.references.push((reference, path.to_vec()));
+        self.visit(target, path, depth + 1)?;
+        self.references.pop();
         Some(())
     }
 
@@ -119,4 +144,15 @@ impl<'a> Walk<'a> {
         self.declared.paths.insert(path.clone());
         path
     }
+}
+
+/// Finds the schema that has an anchor, and counts the nodes on the way.
+fn anchored<'a>(schema: &'a Value, name: &str, nodes: &mut usize) -> Option<&'a Value> {
+    *nodes += 1;
+    if schema["$anchor"] == name || schema["$dynamicAnchor"] == name {
+        return Some(schema);
+    }
+    let fields = schema.as_object().into_iter().flat_map(Map::values);
+    let mut parts = fields.chain(schema.as_array().into_iter().flatten());
+    parts.find_map(|part| anchored(part, name, nodes))
 }

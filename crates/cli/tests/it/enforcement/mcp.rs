@@ -133,6 +133,10 @@ fn connect(group: &Group, options: &str) -> Running {
         {"name": "cart", "inputSchema": {"properties": {"lines": {"items": line}}}},
         {"name": "search", "inputSchema": {"properties": {"text": {"type": "string"}}}},
         {"name": "split", "inputSchema": {"properties": {"to": {"additionalProperties": line}}}},
+        {"name": "encoded", "inputSchema": {"$ref": "#/$defs/O%3CT%3E", "$defs": {"O<T>": line}}},
+        {"name": "anchored", "inputSchema": {"$ref": "#O", "$defs": {"x": {"$anchor": "O", "allOf": [line]}}}},
+        {"name": "dependent", "inputSchema": {"dependentSchemas": {"x": line}}},
+        {"name": "remote", "inputSchema": {"$ref": "other.json"}},
         {"name": "usual", "inputSchema": {"properties": {"order": {"default": {"amount": 5000}}}}},
     ]);
     group.0.file("tools.json", tools.to_string());
@@ -182,6 +186,29 @@ fn a_limit_applies_wherever_the_amount_is() {
         ("", "usual", r#"{"order":{"amount":5}}"#, true),
         ("", "usual", "{}", false),
         ("", "unlisted", "{}", false),
+        ("", "encoded", "{}", false),
+        ("", "anchored", "{}", false),
+        ("", "dependent", "{}", false),
+        ("", "remote", "{}", false),
+        ("", "order", r#"{"order":{"amount":1,"parent":null}}"#, true),
+        (
+            "",
+            "order",
+            r#"{"order":{"amount":1,"parent":"{}"}}"#,
+            false,
+        ),
+        (
+            "",
+            "order",
+            r#"{"order":{"amount":1,"parent":[{"amount":1,"parent":{"amount":2}},{"amount":3}]}}"#,
+            true,
+        ),
+        (
+            "",
+            "order",
+            r#"{"order":{"amount":1,"parent":{"amount":1,"parent":[{}]}}}"#,
+            false,
+        ),
         ("", "order", r#"{"order":{"amount":50}}"#, true),
         ("", "order", r#"{"order":{"amount":5000}}"#, false),
         (
@@ -234,6 +261,12 @@ fn a_limit_applies_wherever_the_amount_is() {
             false,
         ),
         (MAP, "order", r#"{"order":{"amount":1}}"#, false),
+        (
+            MAP,
+            "order",
+            r#"{"order":{"total":1,"parent":{"total":5000}}}"#,
+            false,
+        ),
         (MAP, "pay", r#"{"amount":5000,"order":{"total":1}}"#, false),
         (STAR, "search", r#"{"to":{"ann":{"sum":5}}}"#, true),
         (STAR, "search", r#"{"to":{"ann":{"sum":5000}}}"#, false),
