@@ -237,7 +237,7 @@ fn load(file: &Path) -> Result<Option<PinnedHead>, HeadError> {
     reason = "concurrent writers need distinct temporary names"
 )]
 fn store(file: &Path, head: &PinnedHead) -> io::Result<()> {
-    files::create_private_dirs(files::parent_of(file))?;
+    files::create_state_dirs(files::parent_of(file))?;
     let text = serde_json::to_string(head)? + "\n";
     let temporary = file.with_extension(format!("{}.tmp", uuid::Uuid::new_v4()));
     let written = files::create_new(&temporary, 0o600)?.write_all(text.as_bytes());

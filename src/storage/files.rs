@@ -280,13 +280,28 @@ pub fn create_dir(path: &Path, mode: u32) -> io::Result<()> {
 /// Makes a private directory, and those above it that are missing.
 #[doc(hidden)]
 pub fn create_private_dirs(path: &Path) -> io::Result<()> {
+    create_missing(path, |dir| create_dir(dir, 0o700))
+}
+
+/// As [`create_private_dirs`], for files without secrets. What root makes goes to the owner of the directory above,
+/// who would otherwise be locked out of it.
+#[doc(hidden)]
+pub fn create_state_dirs(path: &Path) -> io::Result<()> {
+    create_missing(path, |dir| {
+        create_dir(dir, 0o700)?;
+        ownership::hand_over(&open_dir(dir)?, &place(dir)?.0);
+        Ok(())
+    })
+}
+
+fn create_missing(path: &Path, create: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
     let path = without_links(path);
     let missing: Vec<_> = path
         .ancestors()
         .take_while(|dir| !dir.exists() && dir.file_name().is_some())
         .collect();
     for dir in missing.into_iter().rev() {
-        match create_dir(dir, 0o700) {
+        match create(dir) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
             _ => {}
         }

@@ -90,6 +90,7 @@ impl WriterLock {
     /// # Errors
     /// [`LockError`].
     pub fn acquire(path: &Path, wait: LockTimeout) -> Result<Self, LockError> {
+        super::ownership::check_not_protected(path).map_err(LockError::Io)?;
         let deadline = match wait {
             LockTimeout::No => None,
             LockTimeout::For(duration) => Instant::now().checked_add(duration),

@@ -85,7 +85,7 @@ impl StateDirectory {
     /// Notes what `althing status` showed. If that fails, the next one shows it again.
     pub fn note_look(&self, read: &PinnedHead) {
         let write = |file: PathBuf| {
-            files::create_private_dirs(files::parent_of(&file))?;
+            files::create_state_dirs(files::parent_of(&file))?;
             files::replace(&file, 0o600, &serde_json::to_vec(read)?)
         };
         let _ = self.look_file(read.ledger).map(write);

@@ -228,6 +228,11 @@ fn what_root_creates_belongs_to_the_owner_of_the_ledger() {
     }
     host.token("proxy --scope check");
     host.ok("block plain");
+    let home = tempfile::tempdir().unwrap();
+    lchown(home.path(), Some(OWNER), None).unwrap();
+    let state = home.path().join("state");
+    host.ok(&format!("status --state {}", state.display()));
+    assert_eq!(state.metadata().unwrap().uid(), OWNER);
     host.ok("propose authorize-model new --title New --as ada");
     for path in everything() {
         assert_eq!(path.metadata().unwrap().uid(), OWNER, "{}", path.display());

@@ -267,6 +267,7 @@ fn contents(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 #[test]
 fn offline_commands_change_no_file() {
     let group = group();
+    group.run("c", "records forget ana").exits(1);
     group.decide("revoke-model urn:m:x", &["a", "b"]);
     let before = contents(&group.one("c").home);
     for line in ["verify", "status", "log", "grants", CHECK] {
@@ -276,6 +277,7 @@ fn offline_commands_change_no_file() {
         "block urn:m:x",
         "stop urn:m:x --reason Test",
         "token create t --scope read",
+        "records forget ana",
     ] {
         assert_ne!(
             group.run("c", &format!("--offline {line}")).code,
