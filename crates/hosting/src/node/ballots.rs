@@ -78,7 +78,8 @@ impl Node {
         !self.collected(state).is_empty()
     }
 
-    /// The kept ballots that can be dated before a deadline which has passed, each with that date, in order.
+    /// The kept ballots that can be dated before a deadline which has passed, and the freezes that precede them, each
+    /// with that date, in order.
     fn collected(&self, state: &State) -> Vec<(Timestamp, Command)> {
         let now = self.ledger.now();
         if !is_overdue(state, now) {
@@ -88,11 +89,8 @@ impl Node {
             .unwrap_or_default()
             .into_iter()
             .map(|sent| sent.command);
-        let all = kept.chain(
-            Pool::load(self.dir())
-                .unwrap_or_default()
-                .to_send(state, now),
-        );
+        let pool = Pool::load(self.dir()).unwrap_or_default();
+        let all = kept.chain(pool.to_send(state, now));
         // Replicas refuse an entry that is dated before a checkpoint which lacks it.
         let floor =
             place::last_signed(self.dir(), state).map_or(state.now, |signed| signed.max(state.now));
@@ -105,6 +103,14 @@ impl Node {
                     .is_some_and(|vote| *at < vote.deadline)
             })
             .collect();
+        let voted = Vec::from_iter(
+            ballots
+                .iter()
+                .filter_map(|(_, ballot)| fate::proposal_of(ballot)),
+        );
+        let earlier = pool.earlier_freezes(&voted, state, now).into_iter();
+        let earlier = earlier.filter_map(|command| Some((command.dated()?.max(floor), command)));
+        ballots.extend(earlier.filter(|(at, _)| *at <= now));
         ballots.sort_by_key(|(_, command)| command.dated());
         ballots
     }

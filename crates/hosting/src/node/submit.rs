@@ -301,7 +301,7 @@ impl Node {
         Ok(outcomes)
     }
 
-    /// What goes before `commands`: the evidence that was kept for the next day, and the pending stops that they vote on.
+    /// What goes before `commands`: the evidence that was kept for the next day, and the pending stops that they vote on or follow.
     fn prerequisites(&self, commands: &[Command], state: &State) -> Vec<Command> {
         let (now, kept) = (
             self.ledger.now(),
@@ -312,11 +312,15 @@ impl Node {
                 && matches!(fate::of(command, now, &[], state, now), Fate::Awaited)
         });
         let voted: Vec<_> = commands.iter().filter_map(fate::proposal_of).collect();
-        let mut pooled = Pool::load(self.dir())
-            .unwrap_or_default()
-            .to_send(state, now);
-        pooled
-            .retain(|command| fate::proposal_of(command).is_some_and(|hash| voted.contains(&hash)));
+        let pool = Pool::load(self.dir()).unwrap_or_default();
+        let (earlier, mut pooled) = (
+            pool.earlier_freezes(&voted, state, now),
+            pool.to_send(state, now),
+        );
+        pooled.retain(|command| {
+            earlier.contains(command)
+                || fate::proposal_of(command).is_some_and(|hash| voted.contains(&hash))
+        });
         // The caller's own statements stay in their place, so that their entries are reported. Ballots that need the
         // caller's proposal are recorded with a later one.
         evidence
@@ -477,8 +481,14 @@ impl Node {
                 self.ledger.now(),
                 Pool::load(self.dir()).unwrap_or_default(),
             );
+            // A ballot that came as a file before its proposal is only in the outbox.
+            let kept = outbox::sent(self.dir()).unwrap_or_default().into_iter();
+            let all: Vec<_> = kept
+                .map(|sent| sent.command)
+                .chain(commands.to_vec())
+                .collect();
             return Pool::update(self.dir(), &view.state, now, |pool| {
-                pool.admit(commands, &view.state, now)
+                pool.admit(&all, &view.state, now)
             }) != before;
         }
         false

@@ -57,6 +57,13 @@ pub(super) fn decide(vote: &ProposalState, state: &State, resting: &Resting) -> 
     })
 }
 
+/// The vote as it would count if none of its voters had supported another minority freeze.
+pub(super) fn unrested(vote: &ProposalState) -> ProposalState {
+    let mut vote = vote.clone();
+    vote.opened_at = Timestamp::MAX;
+    vote
+}
+
 /// `Some` if the approvals suffice, with the members who spend their minority freeze on it.
 fn passes(vote: &ProposalState, state: &State, resting: &Resting) -> Option<Vec<NodeId>> {
     let tally = state.is_decided_early(vote).then(|| state.tally(vote))?;

@@ -16,7 +16,7 @@ use althing::rules::statements::{hash_of, id_of};
 use althing::side_files::PENDING_STOPS;
 use althing::storage::files;
 use althing::{
-    Ballot, Command, Decision, Digest, Event, MlDsaVerifier, NodeId, Proposal, ProposalId,
+    Action, Ballot, Command, Decision, Digest, Event, MlDsaVerifier, NodeId, Proposal, ProposalId,
     ProposalStatus, Seconds, Signed, State, Timestamp,
 };
 
@@ -33,6 +33,8 @@ const AFTER_CLOSING: Seconds = Seconds::days(3);
 const RETENTION: Seconds = Seconds::days(32);
 
 const ROTATED: &str = "a voter has changed keys";
+const OVERTAKEN: &str =
+    "its signers' one minority freeze went to another vote, so more than half have to approve";
 
 /// Every signature in it was verified when it was admitted.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -70,8 +72,8 @@ pub(super) struct Stop {
     pub(super) resting: Resting,
     /// Its proposal is unrecorded, and the host would refuse the key that signed it.
     pub(super) is_orphaned: bool,
-    /// It is complete only with ballots whose keys have been rotated since.
-    needs_new_ballots: bool,
+    /// Why it needs further ballots to be recorded, although it was complete and goes on denying.
+    lack: Option<&'static str>,
 }
 
 impl Stop {
@@ -88,7 +90,7 @@ impl Stop {
     /// Returns whether further ballots could get it recorded. Otherwise members have to propose it again.
     fn takes_ballots(&self, state: &State, now: Timestamp) -> bool {
         self.obstacle(state, now)
-            .is_none_or(|obstacle| obstacle == ROTATED)
+            .is_none_or(|obstacle| Some(obstacle) == self.lack)
     }
 
     /// Why it must not be sent to the host, which would open its vote on arrival.
@@ -112,10 +114,8 @@ impl Stop {
             Some("it would end a grant that was proposed later")
         } else if !self.is_recorded && now >= self.vote.deadline && !self.denies(state, now) {
             Some("its voting day ended before the host could record it")
-        } else if self.needs_new_ballots {
-            Some(ROTATED)
         } else {
-            None
+            self.lack
         }
     }
 }
@@ -332,60 +332,67 @@ impl Pool {
             let decided_at =
                 |vote: &ProposalState| Some(count::decide(vote, state, &Resting::new())?.at);
             let mut alone = decided_at(&vote);
-            // A routine rotation must not lift a denial, although the host can't record the old signatures.
-            let needs_new_ballots = alone.is_none() && pooled.honoured.is_some() && {
+            let mut lack = None;
+            if alone.is_none() && pooled.honoured.is_some() {
+                // A routine rotation must not lift a denial, although the host can't record the old signatures.
                 for ballot in pooled.unrevoked_ballots(state) {
                     count::enter(&mut vote, ballot, state);
                 }
-                alone = decided_at(&vote);
-                alone.is_some()
-            };
+                (alone, lack) = (decided_at(&vote), Some(ROTATED));
+                if alone.is_none() {
+                    // Nor must a freeze that the host happened to record first.
+                    (alone, lack) = (decided_at(&count::unrested(&vote)), Some(OVERTAKEN));
+                }
+                lack = alone.and(lack);
+            }
             let order = alone.or(pooled.honoured.as_ref().map(|(at, _)| *at));
             votes.push((
                 order.unwrap_or(Timestamp::MAX),
                 alone.is_some(),
                 vote,
-                (pooled, needs_new_ballots),
+                (pooled, lack),
             ));
         }
         votes.sort_by_key(|(order, _, vote, _)| (*order, vote.hash));
         let mut resting = Resting::new();
-        let judged =
-            votes
-                .into_iter()
-                .map(|(_, is_complete, vote, (pooled, needs_new_ballots))| {
-                    let decided = is_complete
-                        .then(|| count::decide(&vote, state, &resting))
-                        .flatten();
-                    let before = resting.clone();
-                    match (&decided, &pooled.honoured) {
-                        (Some(decided), _) => resting
-                            .extend(decided.minority.iter().map(|member| (*member, decided.at))),
-                        // Taking an approval back doesn't return the freeze that it was used for.
-                        (None, Some((at, minority))) if !is_complete => {
-                            resting.extend(minority.iter().map(|member| (*member, *at)))
-                        }
-                        _ => {}
+        let judged = votes
+            .into_iter()
+            .map(|(_, is_complete, vote, (pooled, lack))| {
+                let decided = match lack {
+                    _ if !is_complete => None,
+                    Some(OVERTAKEN) => count::decide(&count::unrested(&vote), state, &resting),
+                    _ => count::decide(&vote, state, &resting),
+                };
+                let before = resting.clone();
+                match (&decided, &pooled.honoured) {
+                    (Some(decided), _) => {
+                        resting.extend(decided.minority.iter().map(|member| (*member, decided.at)))
                     }
-                    let denial = decided.as_ref().and_then(|decided| {
-                        PendingDenial::new(vote.id, &vote.content.action, decided.at)
-                    });
-                    let end = pooled
-                        .closed_at
-                        .map_or(Timestamp::MAX, |at| at.saturating_add(AFTER_CLOSING));
-                    let is_recorded = state.proposals.named(&vote.hash).is_some();
-                    Stop {
-                        is_recorded,
-                        is_orphaned: !is_recorded
-                            && pooled.proposer_key != fingerprint(vote.content.proposer, state),
-                        needs_new_ballots,
-                        denial: denial.map(|denial| denial.ending_by(end)),
-                        is_dismissed: pooled.is_dismissed,
-                        resting: before,
-                        decided,
-                        vote,
+                    // Taking an approval back doesn't return the freeze that it was used for.
+                    (None, Some((at, minority))) if !is_complete => {
+                        resting.extend(minority.iter().map(|member| (*member, *at)))
                     }
+                    _ => {}
+                }
+                let denial = decided.as_ref().and_then(|decided| {
+                    PendingDenial::new(vote.id, &vote.content.action, decided.at)
                 });
+                let end = pooled
+                    .closed_at
+                    .map_or(Timestamp::MAX, |at| at.saturating_add(AFTER_CLOSING));
+                let is_recorded = state.proposals.named(&vote.hash).is_some();
+                Stop {
+                    is_recorded,
+                    is_orphaned: !is_recorded
+                        && pooled.proposer_key != fingerprint(vote.content.proposer, state),
+                    lack,
+                    denial: denial.map(|denial| denial.ending_by(end)),
+                    is_dismissed: pooled.is_dismissed,
+                    resting: before,
+                    decided,
+                    vote,
+                }
+            });
         judged.collect()
     }
 
@@ -417,6 +424,32 @@ impl Pool {
             .into_iter()
             .filter(|stop| stop.obstacle(state, now).is_none());
         stops
+            .flat_map(|stop| self.statements(&stop.vote.hash, state))
+            .collect()
+    }
+
+    /// The statements of the complete freezes that have to be recorded before ballots on the proposals in `voted`. A
+    /// later freeze could otherwise use up their signers' minority freeze (CON-23).
+    pub(crate) fn earlier_freezes(
+        &self,
+        voted: &[Digest],
+        state: &State,
+        now: Timestamp,
+    ) -> Vec<Command> {
+        let is_freeze =
+            |vote: &ProposalState| matches!(vote.content.action, Action::EmergencyFreeze { .. });
+        let mut freezes = self.judge(state);
+        freezes.retain(|stop| is_freeze(&stop.vote));
+        let rank = |hash: &Digest| {
+            let pooled = freezes.iter().position(|stop| stop.vote.hash == *hash);
+            let recorded = state.proposals.named(hash).filter(|vote| is_freeze(vote));
+            pooled.or(recorded.map(|_| freezes.len()))
+        };
+        let earlier = freezes
+            .iter()
+            .take(voted.iter().filter_map(rank).max().unwrap_or(0));
+        earlier
+            .filter(|stop| stop.decided.is_some() && stop.obstacle(state, now).is_none())
             .flat_map(|stop| self.statements(&stop.vote.hash, state))
             .collect()
     }

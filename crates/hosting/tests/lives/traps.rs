@@ -151,6 +151,62 @@ fn pending_minority_freezes_count_towards_the_thirty_days() {
     );
 }
 
+/// With the host down, members 1 and 2 freeze `x`. Returns their approvals of a recorded freeze of `y`, signed later.
+fn frozen_before_another(world: &World) -> [Command; 2] {
+    let other = world.proposal(1, 1, freeze("y", 3)).unwrap();
+    world.submit(1, &other).unwrap();
+    world.settle();
+    let first = signed(world, &[1, 2], freeze("x", 3));
+    world.stop(0);
+    assert_eq!(plant(world, &first), "frozen");
+    [1, 2].map(|member| ballot(world, member, &other, Decision::Approve, 0))
+}
+
+#[test]
+fn minority_freezes_from_an_outage_are_recorded_in_the_order_in_which_they_were_completed() {
+    for outage in [10, 2 * DAY] {
+        let world = World::new(4);
+        for approval in frozen_before_another(&world) {
+            assert!(world.submit(2, &approval).unwrap_err().is_kept());
+        }
+        world.wait(outage);
+        world.start(0);
+        world.gossip(2);
+        world.wait(61);
+        let _ = world.step(0);
+        world.settle();
+        assert_eq!(
+            statuses(&world, 0, &freeze("x", 3)),
+            [ProposalStatus::Passed],
+            "{outage}"
+        );
+    }
+}
+
+#[test]
+fn a_pending_freeze_goes_on_denying_if_the_host_records_a_later_one_first() {
+    let world = World::new(4);
+    let approvals = frozen_before_another(&world);
+    world.start(0);
+    world.wait(3);
+    for approval in &approvals {
+        world.submit(0, approval).unwrap();
+    }
+    world.settle();
+    assert_eq!(world.answer(2, "x"), "frozen");
+}
+
+#[test]
+fn ballots_that_are_submitted_before_their_proposal_count() {
+    let world = World::new(3);
+    let commands = signed(&world, &[0, 1], freeze("x", 3));
+    world.stop(0);
+    for command in commands.iter().rev() {
+        assert!(world.submit(2, command).unwrap_err().is_kept());
+    }
+    assert_eq!(world.answer(2, "x"), "frozen");
+}
+
 #[test]
 fn a_later_lift_ends_a_pending_freeze() {
     let world = World::new(3);
