@@ -70,7 +70,9 @@ pub mod internal {
     pub use crate::connection::{Connection, Connector};
     pub use crate::installation::admit::Reason;
     pub use crate::installation::roster::ReplicaId;
-    pub use crate::node::{Election, JoinOptions, NodeReport, Reach, Serving, SyncOptions};
+    pub use crate::node::{
+        Election, JoinOptions, NodeReport, Reach, Serving, SyncOptions, check_address,
+    };
     pub use crate::peers::{Parcel, PeerRequest, StopFeed, Summary};
     pub use crate::stops::{StopProgress, StopState, open_stop};
 }

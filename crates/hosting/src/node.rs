@@ -35,7 +35,7 @@ use althing::storage::Upstream;
 use althing::{Context, Head, Ledger, SubjectName, Subscription, Timestamp};
 
 pub use builder::{JoinOptions, NodeBuilder, Serving};
-pub use election::Election;
+pub use election::{Election, check_address};
 pub use error::{Declined, NodeError};
 pub(crate) use gossip::Peer;
 pub use report::{NodeReport, Reach};

@@ -61,13 +61,14 @@ impl GrantView {
         }
     }
 
-    /// How long a renewal lasts: the signed duration, or else the time until the signed end, in whole days.
+    /// How long a renewal lasts: the signed duration, or else the time from its start to the signed end, in whole days.
     #[doc(hidden)]
     #[must_use]
     pub fn term(&self) -> Option<Seconds> {
         self.terms.duration_seconds.or_else(|| {
             let micros = self.expires_at?.as_micros();
-            let micros = micros.saturating_sub(self.granted_at.as_micros());
+            let start = self.terms.not_before.unwrap_or(self.granted_at);
+            let micros = micros.saturating_sub(start.max(self.granted_at).as_micros());
             Seconds::new(micros.div_ceil(86_400_000_000) * 86_400)
         })
     }

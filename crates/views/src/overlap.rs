@@ -5,7 +5,9 @@ use althing::rules::action::GrantTerms;
 use althing::rules::grants::CheckReason;
 use althing::{Action, Grant, GrantId, State, Timestamp};
 
-/// Returns a warning if the grant narrows nothing, widens an earlier one, or ends delegations.
+use crate::SettledState;
+
+/// Returns a warning if the grant narrows nothing, widens an earlier one, revives an ended one, or ends delegations.
 pub(crate) fn warning(state: &State, action: &Action, at: Timestamp) -> Option<String> {
     let (kind, terms) = action.grants()?;
     let standing = state.grants.standing(kind, &terms.subject);
@@ -29,6 +31,8 @@ pub(crate) fn warning(state: &State, action: &Action, at: Timestamp) -> Option<S
             && !(is_wider(old) && old.terms.scope.is_within(&terms.scope))
     });
     let sentences = [
+        revived(state, terms),
+        ended_parent(state, action, at),
         widened.map(|(id, _)| {
             let (short, old) = (id.short(), describe(*id));
             format!("This allows more than grant {short}, which says: \"{old}\" To keep its limits, renew it instead.")
@@ -41,6 +45,31 @@ pub(crate) fn warning(state: &State, action: &Action, at: Timestamp) -> Option<S
     ];
     let sentences: Vec<String> = sentences.into_iter().flatten().collect();
     (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
+/// A renewal can be open while the grant that it names ends. It then allows again what the group has stopped.
+fn revived(state: &State, terms: &GrantTerms) -> Option<String> {
+    let is_own = |by| state.grants.get(by).is_some_and(|by| by.terms == *terms);
+    let has_ended = |id: &&GrantId| {
+        let ended = state.grants.get(**id).and_then(|old| old.ended);
+        ended.is_some_and(|(by, _)| !is_own(by))
+    };
+    let short = terms.replaces.iter().find(has_ended)?.short();
+    Some(format!(
+        "Grant {short} has already been revoked or replaced. This brings back what it allowed."
+    ))
+}
+
+/// The rules still accept a delegation from one that ended with the revocation of its holder.
+fn ended_parent(state: &State, action: &Action, at: Timestamp) -> Option<String> {
+    let Action::Delegation { parent, .. } = action else {
+        return None;
+    };
+    SettledState::at_hand(state, state, at).ending(*parent, state.grants.get(*parent)?)?;
+    let short = parent.short();
+    Some(format!(
+        "Grant {short}, which this is delegated from, has ended, so this allows nothing."
+    ))
 }
 
 fn ended_delegations(state: &State, terms: &GrantTerms, at: Timestamp) -> Option<String> {

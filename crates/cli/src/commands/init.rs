@@ -26,6 +26,7 @@ use althing::values::id::LedgerId;
 use althing::values::label::{Label, Name};
 use althing::values::slug::Slug;
 use althing::values::weight::Weight;
+use althing_hosting::internal::check_address;
 use althing_views::board::names::PersonName;
 
 /// Arguments of `init`.
@@ -120,6 +121,15 @@ pub fn run(
 ) -> Result<ExitReason, CliError> {
     if init.out.is_none() {
         session.check_vacant()?;
+    }
+    let unusable = init
+        .url
+        .iter()
+        .find_map(|url| check_address(url.as_str()).err());
+    if let Some(error) = unusable {
+        session.warn(&escaped(&format!(
+            "members will not be able to join: {error}"
+        )));
     }
     if let (Some(name), Some(url), [_, ..]) = (&init.name, &init.url, &init.invited[..]) {
         // Founders should not learn only after signing that this place is taken.

@@ -147,8 +147,8 @@ fn standing(view: &ProposalView) -> Vec<(&'static str, String)> {
             lines.push(("open until", text::time(summary.deadline) + " UTC"));
             let needs = view.needs.iter().map(|it| ("needs", escaped(it)));
             lines.extend(needs);
-            let lacks = view.shortfalls.iter().map(|it| ("lacks", escaped(it)));
-            lines.extend(lacks);
+            let unmet = view.shortfalls.iter().map(|it| ("not met", escaped(it)));
+            lines.extend(unmet);
             if !view.can_pass {
                 let lost = "It can no longer pass, even if everyone approves. Propose it again.";
                 lines.push(("", bold(lost)));

@@ -13,7 +13,7 @@ use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::grants::CheckReason;
 use althing::values::label::Prose;
-use althing::{Action, GrantKind, Seconds, State, Subject, SubjectName, Timestamp};
+use althing::{Action, GrantKind, ProposalStatus, Seconds, State, Subject, SubjectName, Timestamp};
 use althing_hosting::internal::{StopProgress, StopState, SyncOptions};
 
 /// Arguments of `stop`.
@@ -73,7 +73,7 @@ impl CommandReport for StopOutcome {
         }
         if !self.not_reached.is_empty() {
             text += &format!(
-                "It may not have reached {} yet. Repeat this command until it has.\n",
+                "It may not have reached {} yet. Repeat this command until it has, or ask them to run `althing block`.\n",
                 escaped(&self.not_reached.join(", "))
             );
         }
@@ -82,7 +82,12 @@ impl CommandReport for StopOutcome {
 }
 
 /// What is left to decide for `subject` to be stopped.
-fn actions(subject: &Subject, revoke: bool, state: &State, now: Timestamp) -> Vec<Action> {
+fn actions(
+    (named_kind, subject): (GrantKind, &Subject),
+    revoke: bool,
+    state: &State,
+    now: Timestamp,
+) -> Vec<Action> {
     if !revoke {
         let freeze = Action::EmergencyFreeze {
             target: FreezeTarget::Subject(subject.clone()),
@@ -107,10 +112,24 @@ fn actions(subject: &Subject, revoke: bool, state: &State, now: Timestamp) -> Ve
             .filter_map(|vote| vote.content.action.grants());
         proposed.any(|(proposed, terms)| proposed == kind && terms.subject == *subject)
     };
-    let held = revocations.into_iter().filter(|(kind, _)| {
-        state.grants.standing(*kind, subject).next().is_some() || is_proposed(*kind)
+    // This replica may have missed the grant, and a revoked spelling stops a model that is granted under another.
+    let is_unknown =
+        !was_granted(subject, state) && !GrantKind::ALL.iter().copied().any(is_proposed);
+    let has_passed = |action: &Action| {
+        let mut votes = state.proposals.iter();
+        votes.any(|vote| vote.status == ProposalStatus::Passed && vote.content.action == *action)
+    };
+    let held = revocations.into_iter().filter(|(kind, action)| {
+        state.grants.standing(*kind, subject).next().is_some()
+            || is_proposed(*kind)
+            || is_unknown && *kind == named_kind && !has_passed(action)
     });
     held.map(|(_, action)| action).collect()
+}
+
+fn was_granted(subject: &Subject, state: &State) -> bool {
+    let mut kinds = GrantKind::ALL.iter();
+    kinds.any(|kind| !state.grants.of(*kind, subject).is_empty())
 }
 
 /// Runs `althing stop`.
@@ -131,17 +150,13 @@ pub fn run(
     let (kind, subject) =
         resolved.map_err(|error| CliError::usage(error.code(), error.to_string()))?;
     // A mistyped name would pass and stop nothing.
-    if !stop.revoke
-        && GrantKind::ALL
-            .iter()
-            .all(|kind| recorded.grants.of(*kind, &subject).is_empty())
-    {
+    if !was_granted(&subject, &recorded) {
         session.warn(&format!(
             "no {kind} {subject} has ever had a grant; check the spelling"
         ));
     }
     let mut stops = Vec::new();
-    for action in actions(&subject, stop.revoke, &recorded, now) {
+    for action in actions((kind, &subject), stop.revoke, &recorded, now) {
         let state = node.signing_state(now)?;
         let open = node.stop_to_join(&state, &action, Some(key.member(&state)?));
         let shown = open.map_or(&action, |open| &open.content.action);
@@ -187,20 +202,20 @@ pub fn run(
             (None, None) => {}
         }
     }
-    let outcome = outcome(subject, stop.revoke, stops, session)?;
+    let outcome = outcome((kind, subject), stop.revoke, stops, session)?;
     output.report(&outcome);
     Ok(super::check::exit(outcome.stopped))
 }
 
 fn outcome(
-    subject: Subject,
+    (kind, subject): (GrantKind, Subject),
     revoke: bool,
     mut stops: Vec<StopProgress>,
     session: &CliSession,
 ) -> Result<StopOutcome, CliError> {
     let (report, authorizer) = (session.node()?.report()?, session.authorizer()?);
     let left = actions(
-        &subject,
+        (kind, &subject),
         revoke,
         &authorizer.view().state,
         authorizer.now().max(authorizer.view().state.now),
@@ -231,6 +246,9 @@ fn outcome(
     let stopped = left.iter().all(is_covered);
     let least = stops.iter().min_by_key(|stop| stop.state);
     let sentence = match least {
+        None if left.is_empty() && authorizer.health().problem().is_some() => {
+            "Stopped as of this replica's last sync, so nothing was signed. Run this command again when it can sync.".to_owned()
+        }
         _ if left.is_empty() => "Stopped and recorded.".to_owned(),
         Some(least) if stopped || least.state == StopState::Collecting => least.to_string(),
         _ => "Not stopped: the vote has ended. Run this command again.".to_owned(),

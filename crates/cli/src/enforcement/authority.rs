@@ -74,7 +74,7 @@ impl Authority {
                     "with ALTHING_URL, the server decides: give --max-staleness to `althing serve`";
                 return Err(CliError::usage("usage", message));
             }
-            let client = ServiceClient::new(&url)
+            let client = ServiceClient::new(&crate::address::url(&url).unwrap_or(url))
                 .map_err(|error| CliError::usage(error.code(), format!("ALTHING_URL: {error}")))?;
             let token = variable("ALTHING_TOKEN").map(Zeroizing::new);
             return Ok((Self::Remote(Server { client, token }), None));

@@ -198,6 +198,8 @@ impl CliSession {
         let mut failure = CliError::from(error);
         failure.causes.extend(
             node.and_then(|node| node.stop_progress_of(commands))
+                // A recorded stop may have been lifted since.
+                .filter(|stop| stop.state != althing_hosting::internal::StopState::Recorded)
                 .map(|stop| stop.to_string()),
         );
         failure

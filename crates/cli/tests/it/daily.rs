@@ -93,6 +93,65 @@ fn a_renewal_keeps_every_limit_and_never_revives_a_revoked_grant() {
 }
 
 #[test]
+fn a_renewal_lasts_as_long_as_the_old_grant_was_in_force() {
+    let place = Place::founded();
+    let now: althing::Timestamp = place.now().to_string().parse().unwrap();
+    let [start, end] = [40, 42].map(|days| now.saturating_add(althing::Seconds::days(days)));
+    place.pass(&format!(
+        "authorize-model triage --not-before {start} --expires {end}"
+    ));
+    place.wait_days(41);
+    let shown = preview(&place, "renew triage");
+    assert!(shown.contains("for 2 days"), "{shown}");
+}
+
+#[test]
+fn voters_are_told_when_the_grant_that_a_vote_names_has_ended() {
+    let place = Place::founded();
+    let old = place.pass("authorize-model triage");
+    let renewal = place.propose(&format!(
+        "authorize-model triage --duration 9d --replaces {old}"
+    ));
+    let narrow = place.pass(&format!(
+        "authorize-model triage --scope ward=2 --replaces {old}"
+    ));
+    place.pass(&format!("revoke-model triage --grant {narrow}"));
+    let shown = place.ok(&format!("vote {renewal} approve --as bea")).stderr;
+    assert!(
+        shown.contains("already been revoked or replaced"),
+        "{shown}"
+    );
+
+    let parent = place.pass("authorize-agent porter");
+    let held = place.pass(&format!("delegation helper --parent {parent}"));
+    place.pass("revoke-agent helper");
+    let shown = preview(&place, &format!("delegation aide --parent {held}"));
+    assert!(shown.contains("so this allows nothing"), "{shown}");
+}
+
+#[test]
+fn revoking_a_name_without_a_grant_takes_a_vote_too() {
+    let place = Place::founded();
+    let stop = |member| {
+        place.run(&format!(
+            "stop urn:model:traige --revoke --reason Test --as {member}"
+        ))
+    };
+    let first = stop("ada").exits(3);
+    assert!(first.stderr.contains("check the spelling"), "{first:?}");
+    stop("bea").exits(3);
+    stop("cid").exits(0);
+    stop("dan").exits(0);
+    assert_eq!(
+        place.json("proposal list")["proposals"]
+            .as_array()
+            .unwrap()
+            .len(),
+        1
+    );
+}
+
+#[test]
 fn a_delegation_is_renewed_after_its_parent() {
     let place = Place::founded();
     let parent = place.pass("authorize-agent porter");

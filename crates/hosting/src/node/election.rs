@@ -200,7 +200,10 @@ impl Node {
 }
 
 /// Requires an address that every member can connect to.
-fn check_address(url: &str) -> Result<(), HostError> {
+///
+/// # Errors
+/// If it is malformed, unspecified or insecure.
+pub fn check_address(url: &str) -> Result<(), HostError> {
     let uri = transport::parse(url)?;
     let is_unspecified =
         matches!(uri.host(), Some("0.0.0.0" | "[::]")) || uri.port_u16() == Some(0);
