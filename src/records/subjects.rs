@@ -82,7 +82,7 @@ pub(super) fn other_names<'a>(form: &LogForm, row: &Row<'a>) -> Vec<Cow<'a, str>
                 names.push(value.into());
             }
         } else if row.kind == RecordKind::Prediction
-            && (name == "response_model" || name.ends_with("response.model"))
+            && (name == "response_model" || name.ends_with(".response.model"))
         {
             names.push(value.into());
         } else if name == "subject"
