@@ -33,6 +33,7 @@ pub(crate) fn warning(state: &State, action: &Action, at: Timestamp) -> Option<S
     let sentences = [
         revived(state, terms),
         ended_parent(state, action, at),
+        escaped_revocation(state, terms),
         widened.map(|(id, _)| {
             let (short, old) = (id.short(), describe(*id));
             format!("This allows more than grant {short}, which says: \"{old}\" To keep its limits, renew it instead.")
@@ -48,7 +49,7 @@ pub(crate) fn warning(state: &State, action: &Action, at: Timestamp) -> Option<S
 }
 
 /// A renewal can be open while the grant that it names ends. It then allows again what the group has stopped.
-fn revived(state: &State, terms: &GrantTerms) -> Option<String> {
+pub(crate) fn revived(state: &State, terms: &GrantTerms) -> Option<String> {
     let is_own = |by| state.grants.get(by).is_some_and(|by| by.terms == *terms);
     let has_ended = |id: &&GrantId| {
         let ended = state.grants.get(**id).and_then(|old| old.ended);
@@ -57,6 +58,21 @@ fn revived(state: &State, terms: &GrantTerms) -> Option<String> {
     let short = terms.replaces.iter().find(has_ended)?.short();
     Some(format!(
         "Grant {short} has already been revoked or replaced. This brings back what it allowed."
+    ))
+}
+
+fn escaped_revocation(state: &State, terms: &GrantTerms) -> Option<String> {
+    let revocation = state.proposals.open().find(|open| {
+        let revoked = open
+            .content
+            .action
+            .revokes()
+            .and_then(|(_, revoked)| revoked.grant_id);
+        revoked.is_some_and(|id| terms.replaces.contains(&id))
+    })?;
+    let short = revocation.id.short();
+    Some(format!(
+        "Vote {short} revokes the grant that this replaces. If this passes first, that vote stops nothing."
     ))
 }
 

@@ -340,6 +340,29 @@ fn a_change_of_facts_never_undoes_a_narrowing() {
 }
 
 #[test]
+fn a_replacement_does_not_silently_escape_the_revocation_of_its_grant() {
+    let place = Place::founded();
+    let grant = place.pass("authorize-model scribe");
+    place.file("list.csv", "name,owner\nscribe,Radiology\n");
+    assert_eq!(imported(&place, "list.csv"), "changed scribe");
+    let facts = place.json("proposal list --status open")["proposals"][0]["proposal_id"].clone();
+    let revocation = place.propose(&format!("revoke-model scribe --grant {grant}"));
+    let is_contested = |vote: &str| {
+        let ran = place.run(&format!("vote {vote} approve --as bea"));
+        ran.code == 3 && ran.stderr.contains("grant.contested")
+    };
+    assert!(is_contested(facts.as_str().unwrap()));
+    place.ok(&format!("withdraw {} --as ada", facts.as_str().unwrap()));
+
+    let renewal = place.propose("renew scribe --duration 30d");
+    for member in ["ada", "bea", "dan"] {
+        let shown = place.ok(&format!("vote {renewal} approve --as {member}"));
+        assert!(member != "ada" || shown.stderr.contains("that vote stops nothing"));
+    }
+    assert!(is_contested(&revocation));
+}
+
+#[test]
 fn an_import_keeps_a_newer_review_date_and_says_what_stays_in_force() {
     let place = Place::founded();
     for date in ["2027-03-31", "2028-03-31"] {

@@ -129,7 +129,8 @@ impl Card {
                 names.person(node)
             })
             .or_else(|| is_cancelled.then(|| CANCELLED.to_owned()))
-            .or_else(|| progress::is_outgrown(state, proposal).then(|| OUTGROWN.to_owned())),
+            .or_else(|| progress::is_outgrown(state, proposal).then(|| OUTGROWN.to_owned()))
+            .or_else(|| progress::caveat(state, proposal)),
             reasons: all_reasons,
             now: state.at,
             link: LinkStyle::Paths.proposal(proposal.id),

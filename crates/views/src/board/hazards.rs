@@ -58,6 +58,7 @@ impl Hazard {
             return Ok(());
         }
         Self::keep_host(state, &proposal.content.action)?;
+        Self::end_something(state, &proposal.content.action)?;
         Self::keep_replaced(
             state,
             &proposal.content.action,
@@ -97,27 +98,58 @@ impl Hazard {
         }))
     }
 
-    /// A change of facts must not bring back limits that the group has replaced.
+    /// A change of facts makes a new grant. That must not bring back what the group has ended, nor escape an open
+    /// revocation of the old one.
     fn keep_replaced(
         state: &State,
         action: &Action,
         parameters: &Map<String, Value>,
     ) -> Result<(), Self> {
-        let grant = restated(state, action, parameters).and_then(|id| state.grants.get(id));
-        // A revocation supersedes open votes by itself, and a later proposal undoes it on purpose.
-        let ended = grant.and_then(|grant| grant.ended);
-        ended
-            .filter(|(by, _)| state.grants.get(*by).is_some())
-            .map_or(Ok(()), |(by, _)| {
-                Err(Self {
-                    code: "grant.contested",
-                    message: format!(
-                        "this would bring back an approval that decision {} has replaced",
-                        by.short()
-                    ),
-                    hint: "reject it, and change the facts of the current approval",
-                })
+        let Some(id) = restated(state, action, parameters) else {
+            return Ok(());
+        };
+        let revokes_it = |open: &&ProposalState| {
+            revoked_grant(&open.content.action) == Some(id) && !is_outgrown(state, open)
+        };
+        let ended = state.grants.get(id).and_then(|grant| grant.ended);
+        let (message, hint) = match (ended, state.proposals.open().find(revokes_it)) {
+            (Some((by, _)), _) => (
+                format!(
+                    "this would bring back an approval that decision {} has ended",
+                    by.short()
+                ),
+                "reject it, and change the facts of the current approval or propose a new one",
+            ),
+            (None, Some(revocation)) => (
+                format!(
+                    "vote {} revokes this approval, and would miss the changed one",
+                    revocation.id.short()
+                ),
+                "decide or withdraw that vote first",
+            ),
+            (None, None) => return Ok(()),
+        };
+        Err(Self {
+            code: "grant.contested",
+            message,
+            hint,
+        })
+    }
+
+    /// The revocation of one grant passes without effect once another has replaced it.
+    fn end_something(state: &State, action: &Action) -> Result<(), Self> {
+        let ended = revoked_grant(action).and_then(|id| state.grants.get(id)?.ended);
+        let replaced = ended.filter(|(by, _)| state.grants.get(*by).is_some());
+        replaced.map_or(Ok(()), |(by, _)| {
+            Err(Self {
+                code: "grant.contested",
+                message: format!(
+                    "this would stop nothing, because decision {} has replaced that approval",
+                    by.short()
+                ),
+                hint: "propose to revoke the model or agent as a whole, or its current approval",
             })
+        })
     }
 
     /// The action must not remove the host or its machine key, unless members with servers could elect another.
@@ -158,4 +190,8 @@ fn restated(state: &State, action: &Action, parameters: &Map<String, Value>) -> 
     let id = *action.grants()?.1.replaces.first()?;
     let is_same = same_again(id, state.grants.get(id)?) == *action;
     (is_same && SystemFacts::of(parameters) != SystemFacts::default()).then_some(id)
+}
+
+fn revoked_grant(action: &Action) -> Option<GrantId> {
+    action.revokes()?.1.grant_id
 }

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use super::hazards::Hazard;
 use crate::text::plural;
 use crate::uses::date;
 use althing::rules::action::FreezeTarget;
@@ -16,12 +17,12 @@ use althing::{
     Timestamp,
 };
 
-/// The least weight out of `total` that meets a share.
-fn least_weight(share: Share, total: u64) -> u64 {
+/// The least weight up to `total` that is enough.
+fn least_weight(total: u64, is_enough: impl Fn(u64) -> bool) -> u64 {
     let (mut low, mut high) = (1, total);
     while low < high {
         let middle = low.midpoint(high);
-        if share.is_met(middle, total) {
+        if is_enough(middle) {
             high = middle
         } else {
             low = middle + 1
@@ -30,8 +31,22 @@ fn least_weight(share: Share, total: u64) -> u64 {
     low
 }
 
-/// The approving weight that a proposal needs at its deadline, and the weight that decides it at once, if any does.
+/// The approving weight that a proposal needs at its deadline, given its rejections, and the weight that decides it at
+/// once, if any does.
 pub fn thresholds(state: &State, proposal: &ProposalState, total: u64) -> (u64, Option<u64>) {
+    let rejecting = match &proposal.ended {
+        Some(end) => end.decision.as_ref().map_or(0, |count| count.reject),
+        None => state.tally(proposal).reject,
+    };
+    thresholds_against(state, proposal, total, rejecting)
+}
+
+fn thresholds_against(
+    state: &State,
+    proposal: &ProposalState,
+    total: u64,
+    rejecting: u64,
+) -> (u64, Option<u64>) {
     let mut rules = proposal.rules.clone();
     if proposal.ended.is_none() {
         rules.extend(
@@ -40,10 +55,20 @@ pub fn thresholds(state: &State, proposal: &ProposalState, total: u64) -> (u64, 
                 .rules(&state.policy, &proposal.content.action),
         );
     }
-    let least = |share: Option<Share>| share.map_or(1, |share| least_weight(share, total));
+    let least = |share: Option<Share>| {
+        share.map_or(1, |share| {
+            least_weight(total, |weight| share.is_met(weight, total))
+        })
+    };
+    // Those who approve can't also reject.
+    let outweighs = |share: Share| {
+        least_weight(total, |weight| {
+            share.is_met(weight, total.min(weight + rejecting))
+        })
+    };
     let needed = rules
         .iter()
-        .map(|rule| least(rule.weight))
+        .map(|rule| least(rule.weight).max(rule.assent.map_or(1, outweighs)))
         .fold(1, u64::max);
     let early = rules
         .iter()
@@ -220,7 +245,7 @@ pub(super) fn lacks_voters(state: &State, proposal: &ProposalState) -> bool {
         }
         Some(end) => end.decision.as_ref().is_some_and(|count| {
             proposal.status == ProposalStatus::Rejected
-                && thresholds(state, proposal, count.total).0 > electorate
+                && thresholds_against(state, proposal, count.total, 0).0 > electorate
         }),
     }
 }
@@ -259,6 +284,18 @@ pub fn offered_key(action: &Action) -> Option<&PublicKey> {
         Action::ReplaceKey { keys } => Some(&keys.voting_key),
         _ => None,
     }
+}
+
+/// Why an open vote would not do what its terms suggest.
+pub(super) fn caveat(state: &State, proposal: &ProposalState) -> Option<String> {
+    let hazard = Hazard::check_approval(state, proposal).err();
+    let refusal = hazard.map(|hazard| format!("It can't be approved: {hazard}."));
+    let terms = proposal
+        .content
+        .action
+        .grants()
+        .filter(|_| proposal.ended.is_none());
+    refusal.or_else(|| crate::overlap::revived(state, terms?.1))
 }
 
 /// What to know before signing, beyond the preview of the action itself.

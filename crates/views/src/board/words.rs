@@ -103,6 +103,15 @@ fn described(
         }
         return text;
     }
+    let revoked = action
+        .revokes()
+        .and_then(|(_, terms)| state.grants.get(terms.grant_id?));
+    if let Some(grant) = revoked {
+        return format!(
+            "Revoke only this approval: {}",
+            granted(names, grant.kind, &grant.terms)
+        );
+    }
     let shown_as = member_name(parameters);
     let node = match (action, &shown_as) {
         (Action::AddNode(new), Some(name)) => {

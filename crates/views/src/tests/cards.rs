@@ -222,6 +222,36 @@ fn a_review_comes_due_and_changes_facts_without_extending_the_grant() {
 }
 
 #[test]
+fn the_needed_approvals_grow_with_the_rejections() {
+    let mut group = TestGroup::of(&[1; 5]);
+    let vote = group.propose(0, actions::authorize("triage"));
+    approve(&mut group, &[0, 1], vote);
+    for (member, expected) in [(2, "1 against · 3 of 5"), (3, "2 against · 4 of 5")] {
+        group.vote(member, vote, Decision::Reject);
+        let text = card(&group, vote).text();
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn a_change_of_facts_is_refused_once_its_approval_is_revoked() {
+    let mut group = TestGroup::of(&[1; 3]);
+    let grant = group.propose(0, actions::authorize("triage"));
+    approve(&mut group, &[0, 1], grant);
+    let form = ProposalForm::change_facts(&group.state, grant).unwrap();
+    let draft = form
+        .and("title", "Owner")
+        .and("owner", "Ward 2")
+        .draft()
+        .unwrap();
+    let check =
+        |group: &TestGroup| Hazard::check_draft(&group.state, &draft.action, &draft.parameters);
+    check(&group).unwrap();
+    group.pass(&[0, 1], actions::revoke("triage"));
+    assert_eq!(check(&group).unwrap_err().code, "grant.contested");
+}
+
+#[test]
 fn an_admission_that_others_have_outgrown_says_so_and_passes_when_proposed_again() {
     let mut group = TestGroup::of(&[1, 1]);
     let admissions = [(); 3].map(|()| group.add(1));
