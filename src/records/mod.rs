@@ -39,6 +39,7 @@ mod search;
 mod settings;
 mod spelling;
 mod stored;
+mod strays;
 mod subjects;
 mod times;
 mod tombstones;

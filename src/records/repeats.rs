@@ -19,7 +19,7 @@ use super::log_form::short;
 use super::log_line::unquoted;
 use super::persons::PersonKeys;
 use super::row::Row;
-use super::row_context::RowValues;
+use super::row_context::{INVALID, RowValues};
 use super::sealing::slot_of;
 use super::{OpenedRecord, RecordKind, RecordMark, RecordsError, StoredRecord};
 use crate::chain::lines::ReadLineError;
@@ -285,7 +285,7 @@ impl Repeats {
             let is_same = |known: &Known| {
                 let context = &self.contexts[known.context as usize];
                 (known.person == 0 || persons.is_none_or(|own| own.contains(&known.person)))
-                    && !has_other_amount(context, values)
+                    && !has_other_value(context, values)
             };
             let compared = equal.iter().take(MAX_COMPARED);
             let found = compared
@@ -318,18 +318,19 @@ fn pseudonyms_of(row: &Row<'_>, keys: &mut PersonKeys) -> Result<Option<Vec<u32>
     ))
 }
 
-/// Returns whether a record's context has another number than a row. One request may call a tool twice in a second.
-fn has_other_amount(context: &str, values: &RowValues) -> bool {
-    values.iter().any(|(key, value)| {
-        let recorded = || {
-            let context: serde_json::Value = serde_json::from_str(context).ok()?;
-            context[key.as_str()].as_str()?.parse::<f64>().ok()
-        };
-        let logged = value
-            .parse::<f64>()
-            .ok()
-            .filter(|number| number.is_finite());
-        logged.is_some_and(|logged| recorded().is_some_and(|recorded| recorded != logged))
+/// Returns whether a record's context has another value than a row. One request may call a tool twice in a second.
+fn has_other_value(context: &str, values: &RowValues) -> bool {
+    if values.is_empty() {
+        return false;
+    }
+    let context: serde_json::Value = serde_json::from_str(context).unwrap_or_default();
+    let number = |text: &str| text.parse::<f64>().ok().filter(|number| number.is_finite());
+    values.iter().any(|(key, logged)| {
+        let recorded = context[key.as_str()].as_str();
+        recorded.is_some_and(|recorded| match (number(recorded), number(logged)) {
+            (Some(recorded), Some(logged)) => recorded != logged,
+            _ => recorded != logged && ![recorded, logged].contains(&INVALID),
+        })
     })
 }
 

@@ -11,7 +11,8 @@ use super::log_line::unquoted;
 use super::paths::select;
 use super::report::{Problem, excerpt};
 use super::row::Row;
-use super::subjects::{StrayNames, known_subject, meant_subject, other_names, similar_subject};
+use super::strays::StrayNames;
+use super::subjects::{known_subject, meant_subject, other_names, similar_subject};
 use super::{LogMember, LogOptions, LogReport, RecordKind, RecordMark};
 use crate::authorization::Authorizer;
 use crate::rules::grants::CheckReason;
@@ -31,7 +32,7 @@ const CONTAINERS: [&str; 7] = [
 ];
 
 /// Replaces a value that a context cannot hold. Leaving it out would satisfy every limit.
-const INVALID: &str = "(invalid)";
+pub(super) const INVALID: &str = "(invalid)";
 
 /// The values that a row adds to the log's context, or replaces in it.
 pub(super) type RowValues = Vec<(ScopeKey, String)>;
@@ -169,14 +170,15 @@ impl<'a> ContextReader<'a> {
         let subjects = &self.subjects[usize::from(row.kind == RecordKind::Action)];
         let (keys, mut values) = (&subjects[index], Vec::new());
         keys.check_subject(self.options, row, report);
-        if form.subject.is_some()
-            && keys.subject == form.subject
-            && let Some((path, other)) = self.strays.find(self.options, self.state, row, &others)
+        if let Some(own) = &keys.subject
+            && let Some((path, other)) =
+                self.strays
+                    .find((self.options, self.state), row, own, &others)
         {
             row.marks = row.marks.with(RecordMark::Conflict, true);
             report.note(Problem::Conflict, "subject", || {
                 let path = excerpt(&path);
-                format!("the field {path} names {other} rather than the --subject; pass --model {path} if that was called, and otherwise --drop {path}")
+                format!("the field {path} names {other} rather than {own}; pass --model {path} if that was called, and otherwise --drop {path}")
             });
         }
         for (key, source) in &keys.sources {
@@ -406,10 +408,8 @@ impl SubjectKeys {
             }
             (Some(given), Some(own), _) if given != own => {
                 report.note(Problem::OtherSubject, own.as_str(), || {
-                    format!(
-                        "rows that name {} are judged as {own}, not as {given}",
-                        logged()
-                    )
+                    let name = name.map_or_else(|| "it".to_owned(), |_| logged());
+                    format!("rows that name {name} are judged as {own}, not as {given}")
                 })
             }
             (None, None, _)

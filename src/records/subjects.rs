@@ -2,14 +2,13 @@
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 use super::judgement::grant_kinds;
-use super::log_line::{LoggedMember, fields_of, unquoted};
-use super::paths::{children, first, select, step};
+use super::log_line::{fields_of, unquoted};
+use super::paths::{first, select, step};
 use super::presets::{ACTOR, ALIASES, ANSWERING_MODEL_PATHS};
 use super::row::Row;
-use super::{LogForm, LogMember, LogOptions, RecordKind};
+use super::{LogForm, LogMember, RecordKind};
 use crate::names::{SubjectName, logged_model};
 use crate::rules::kind::GrantKind;
 use crate::rules::state::State;
@@ -36,13 +35,6 @@ const WEIGHT_FILES: [&str; 12] = [
     "safetensors",
     "tflite",
 ];
-
-/// How deep in a row a subject's name is looked for, and how long it can be.
-const MAX_DEPTH: usize = 4;
-const MAX_NAME_BYTES: usize = 256;
-
-/// The most values that are remembered to name no subject.
-const MAX_CLEARED: usize = 4_096;
 
 /// Returns the other names that a row has for its model or agent, as JSON. This runs for every row, so
 /// fields are ruled out by the start or length of their name first.
@@ -104,91 +96,6 @@ pub(super) fn other_names<'a>(form: &LogForm, row: &Row<'a>) -> Vec<Cow<'a, str>
         }
     }
     names
-}
-
-/// Finds subjects in fields that are not read as a row's model or agent. `--subject` must not stand in for them.
-#[derive(Default)]
-pub(super) struct StrayNames {
-    /// By kind, the values that name no other subject. Looking one up can take a pass over all grants.
-    cleared: [BTreeSet<String>; 2],
-}
-
-impl StrayNames {
-    /// Returns the path of a field that names a subject other than the log's, and that subject. `judged` are the
-    /// names that the row's verdict has taken into account.
-    pub(super) fn find(
-        &mut self,
-        options: &LogOptions,
-        state: &State,
-        row: &Row<'_>,
-        judged: &[Cow<'_, str>],
-    ) -> Option<(String, Subject)> {
-        let (form, is_action) = (&options.form, row.kind == RecordKind::Action);
-        if row.is_preset || !row.kind.is_judged() || form.members.contains_key(&LogMember::Model) {
-            return None;
-        }
-        let words: &[&str] = if is_action {
-            &["agent"]
-        } else {
-            &["model", "engine", "deployment"]
-        };
-        let cleared = &mut self.cleared[usize::from(is_action)];
-        let mut found = None;
-        visit_names(&row.fields, words, "", false, &mut |path, name, value| {
-            let roles = [LogMember::Model, LogMember::Version];
-            if found.is_some()
-                || roles.iter().any(|role| row.get(*role) == Some(value))
-                || judged.iter().any(|judged| judged == value)
-                || cleared.contains(value)
-            {
-                return;
-            }
-            let (text, given) = (unquoted(value), form.subject.as_ref());
-            let subject = known_subject(form, state, row.kind, &text)
-                .or_else(|| similar_subject(state, row.kind, &text, given).cloned());
-            match subject.filter(|subject| Some(subject) != given) {
-                Some(subject) => {
-                    let path = format!("{path}{name}");
-                    let is_dropped = |dropped: &String| step(&path, dropped).is_some();
-                    if !options.dropped.iter().any(is_dropped) {
-                        found = Some((path, subject));
-                    }
-                }
-                None if cleared.len() < MAX_CLEARED => drop(cleared.insert(value.to_owned())),
-                None => {}
-            }
-        });
-        found
-    }
-}
-
-/// Shows the parent's path, the name and the JSON of each string in or below a field whose name has one of `words`.
-fn visit_names(
-    fields: &[LoggedMember<'_>],
-    words: &[&str],
-    path: &str,
-    is_below: bool,
-    see: &mut dyn FnMut(&str, &str, &str),
-) {
-    let mentions = |text: &str| {
-        words.iter().any(|word| {
-            let mut windows = text.as_bytes().windows(word.len());
-            windows.any(|window| window.eq_ignore_ascii_case(word.as_bytes()))
-        })
-    };
-    for LoggedMember { name, value, .. } in fields {
-        if value.starts_with('"') {
-            if value.len() <= MAX_NAME_BYTES && (is_below || mentions(name)) {
-                see(path, name, value);
-            }
-        } else if value.starts_with(['{', '[']) && path.matches('.').count() < MAX_DEPTH {
-            let is_below = is_below || mentions(name);
-            if is_below || mentions(value) {
-                let inner = children(value).unwrap_or_default();
-                visit_names(&inner, words, &format!("{path}{name}."), is_below, see);
-            }
-        }
-    }
 }
 
 /// Returns the subject that a name in a log is mapped to, or by which the group knows it.
@@ -271,14 +178,28 @@ fn stems(name: &str) -> Vec<&str> {
             && prefix.bytes().all(|byte| byte.is_ascii_alphabetic());
         (is_publisher || prefix == "ft").then_some(rest)
     });
-    let in_path = [name.split_once('/'), name.rsplit_once('/')];
-    let in_path = in_path.into_iter().flatten().map(|(_, rest)| rest);
+    let in_path = name.match_indices('/').map(|(at, _)| &name[at + 1..]);
+    let in_path = in_path.take(2 * MAX_CUTS).chain(name.rsplit('/').next());
     let mut stems = Vec::new();
     for name in unprefixed.take(MAX_CUTS).chain(in_path) {
         let separators = name.match_indices(['-', '_', '.', ' ']);
+        // As in `NAME.Q4_K_M.gguf` and `NAMEv2`.
+        let is_file = name
+            .rsplit('.')
+            .next()
+            .is_some_and(|end| WEIGHT_FILES.contains(&end));
+        let version = name
+            .rmatch_indices(['v', 'V'])
+            .take(1)
+            .filter(|(at, _)| is_release(&name[*at..]));
+        let endings = name
+            .match_indices('.')
+            .filter(|_| is_file)
+            .take(MAX_CUTS)
+            .chain(version);
         let releases = separators.filter(|(at, _)| is_release(&name[at + 1..]));
         let cuts = name.match_indices([':', '@', '/']).take(MAX_CUTS);
-        let cuts = cuts.chain(releases.take(MAX_CUTS));
+        let cuts = cuts.chain(releases.take(MAX_CUTS)).chain(endings);
         stems.extend(cuts.map(|(at, _)| &name[..at]).chain([name]));
     }
     stems.retain(|stem| !stem.is_empty());
@@ -289,7 +210,10 @@ fn stems(name: &str) -> Vec<&str> {
 /// Returns whether the rest of a name starts with a date, a version or a file type, unlike the size in `llama-70b`.
 fn is_release(rest: &str) -> bool {
     let word = rest.split(['-', '_', '.', ' ', ':', '@']).next();
-    let word = word.unwrap_or(rest).to_ascii_lowercase();
+    let word = word
+        .unwrap_or(rest)
+        .trim_matches(['(', ')'])
+        .to_ascii_lowercase();
     let number = word.strip_prefix('v').unwrap_or(&word);
     matches!(&*word, "latest" | "preview")
         || WEIGHT_FILES.contains(&&*word)

@@ -227,7 +227,7 @@ fn the_needed_approvals_grow_with_the_rejections() {
     let vote = group.propose(0, actions::authorize("triage"));
     approve(&mut group, &[0, 1], vote);
     for (member, expected) in [(2, "1 against · 3 of 5"), (3, "2 against · 4 of 5")] {
-        group.vote(member, vote, Decision::Reject);
+        group.vote(member, vote, Decision::Reject).unwrap();
         let text = card(&group, vote).text();
         assert!(text.contains(expected), "{text}");
     }

@@ -418,6 +418,15 @@ fn no_second_name_or_spelling_hides_a_stopped_model() {
         (json!({"Span": {"llm.model_name": "large:v2"}}), "refused"),
         (json!({"models": ["small", "large"]}), "refused"),
         (json!({"engine": "large"}), "refused"),
+        (json!({"request_body": r#"{"model":"large"}"#}), "refused"),
+        (
+            json!({"tags": [{"key": "llm.model", "value": {"stringValue": "large"}}]}),
+            "refused",
+        ),
+        (json!({"model": "s3://b/large/3/model.tar.gz"}), "refused"),
+        (json!({"model": "large.Q4_K_M.gguf"}), "refused"),
+        (json!({"model": "largeV2"}), "refused"),
+        (json!({"model": "large (v2)"}), "refused"),
         (json!({"gen_ai.response.model": "large"}), RUN[2]),
         (json!({"request_model": "small", "size": "large"}), RUN[0]),
         (fallback("large-1106-preview"), RUN[2]),
@@ -448,6 +457,10 @@ fn no_second_name_or_spelling_hides_a_stopped_model() {
         ("action --subject urn:agent:other", "refused"),
     ] {
         assert_eq!(judge(&place, options, &stray), expected, "{options}");
+    }
+    for (second, expected) in [("large", "refused"), ("spare", RUN[0])] {
+        let row = json!({"model": "small", "served_model": second});
+        assert_eq!(judge(&place, "prediction", &row), expected);
     }
     let unknown = json!({"model": "other", "metadata": {"model": "small"}});
     assert_eq!(judge(&place, "prediction", &unknown), "no-grant");
@@ -834,4 +847,20 @@ fn a_second_call_of_a_request_with_another_amount_is_no_repeat() {
         let report = place.json(&format!("record action --subject booker {log}"));
         assert_eq!(report["recorded"], expected, "{name}");
     }
+}
+
+#[test]
+fn a_call_with_another_context_is_no_repeat() {
+    let place = Place::founded();
+    place.pass("authorize-model small --scope environment=test");
+    let time = place.now();
+    for environment in ["test", "prod"] {
+        let row =
+            json!({"at": time, "request": "r1", "model": "small", "environment": environment});
+        place.ok(&format!(
+            "record prediction {}",
+            place.file(environment, row.to_string())
+        ));
+    }
+    assert_eq!(take_verdicts(&place), [RUN[0], "model:small out-of-scope"]);
 }

@@ -1,0 +1,118 @@
+//! Finds subjects in fields that are not read as a row's model or agent.
+//!
+//! Such a field may name what was called, or only a baseline. Nothing tells which, so the row is a conflict.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use super::judgement::grant_kinds;
+use super::log_line::{LoggedMember, unquoted};
+use super::paths::{children, step};
+use super::row::Row;
+use super::subjects::{known_subject, similar_subject};
+use super::{LogMember, LogOptions, RecordKind};
+use crate::rules::grants::CheckReason;
+use crate::rules::state::State;
+use crate::values::id::Subject;
+
+/// How deep in a row a name is looked for, and how long it can be.
+const MAX_DEPTH: usize = 4;
+const MAX_NAME_BYTES: usize = 256;
+
+/// The most values whose meaning is remembered.
+const MAX_REMEMBERED: usize = 4_096;
+
+#[derive(Default)]
+pub(super) struct StrayNames {
+    /// By kind, the subject that each value names. Finding that out can take a pass over all grants.
+    meanings: [BTreeMap<String, Option<Subject>>; 2],
+}
+
+impl StrayNames {
+    /// Returns the path of a field that names another subject than `own`, and that subject. Unless `own` comes from
+    /// `--subject`, only one that may not run counts. The verdict has already taken the names in `judged` into account.
+    pub(super) fn find(
+        &mut self,
+        (options, state): (&LogOptions, &State),
+        row: &Row<'_>,
+        own: &Subject,
+        judged: &[Cow<'_, str>],
+    ) -> Option<(String, Subject)> {
+        let (form, is_action) = (&options.form, row.kind == RecordKind::Action);
+        let is_named = row.is_split_by_model || form.members.contains_key(&LogMember::Model);
+        if row.is_preset || is_named || !row.kind.is_judged() {
+            return None;
+        }
+        let words: &[&str] = if is_action {
+            &["agent"]
+        } else {
+            &["model", "engine", "deployment"]
+        };
+        let is_allowed = |subject: &Subject| {
+            let at = row.time.unwrap_or(state.now);
+            grant_kinds(row.kind).iter().any(|kind| {
+                let reason = state.grants.check(*kind, subject, &form.context, at).reason;
+                matches!(reason, CheckReason::Granted | CheckReason::OutOfScope)
+            })
+        };
+        let (meanings, mut found) = (&mut self.meanings[usize::from(is_action)], None);
+        visit_names(&row.fields, words, "", false, &mut |path, name, value| {
+            let roles = [LogMember::Model, LogMember::Version];
+            if found.is_some()
+                || roles.iter().any(|role| row.get(*role) == Some(value))
+                || judged.iter().any(|judged| judged == value)
+            {
+                return;
+            }
+            let subject = meanings.get(value).cloned().unwrap_or_else(|| {
+                let text = unquoted(value);
+                let subject = known_subject(form, state, row.kind, &text)
+                    .or_else(|| similar_subject(state, row.kind, &text, None).cloned());
+                if meanings.len() < MAX_REMEMBERED {
+                    meanings.insert(value.to_owned(), subject.clone());
+                }
+                subject
+            });
+            if let Some(subject) = subject.filter(|subject| subject != own)
+                && (form.subject.as_ref() == Some(own) || !is_allowed(&subject))
+            {
+                let path = format!("{path}{name}");
+                let is_dropped = |dropped: &String| step(&path, dropped).is_some();
+                found = (!options.dropped.iter().any(is_dropped)).then_some((path, subject));
+            }
+        });
+        found
+    }
+}
+
+/// Shows the parent's path, the name and the JSON of each string in or below a field whose name has one of `words`.
+fn visit_names(
+    fields: &[LoggedMember<'_>],
+    words: &[&str],
+    path: &str,
+    is_below: bool,
+    see: &mut dyn FnMut(&str, &str, &str),
+) {
+    let mentions = |text: &str| {
+        words.iter().any(|word| {
+            let mut windows = text.as_bytes().windows(word.len());
+            windows.any(|window| window.eq_ignore_ascii_case(word.as_bytes()))
+        })
+    };
+    // OpenTelemetry lists attributes as `{"key": NAME, "value": …}`.
+    let is_key = |field: &LoggedMember<'_>| field.name == "key" && mentions(field.value);
+    let is_below = is_below || !path.is_empty() && fields.iter().any(is_key);
+    for LoggedMember { name, value, .. } in fields {
+        let is_text = value.starts_with('"');
+        if value[usize::from(is_text)..].starts_with(['{', '[']) {
+            let is_below = is_below || mentions(name);
+            if (is_below || mentions(value)) && path.matches('.').count() < MAX_DEPTH {
+                let text = unquoted(value);
+                let inner = children(text.trim()).unwrap_or_default();
+                visit_names(&inner, words, &format!("{path}{name}."), is_below, see);
+            }
+        } else if is_text && value.len() <= MAX_NAME_BYTES && (is_below || mentions(name)) {
+            see(path, name, value);
+        }
+    }
+}
