@@ -233,23 +233,37 @@ fn leads_to(mapped: &str, declared: &[String]) -> bool {
     without_stars(mapped) == without_stars(&declared.join("."))
 }
 
-/// The official Python server parses a string as JSON, unless the argument is declared to be one.
+/// Servers parse strings as JSON, unless the argument is declared to be plain text.
 fn refuse_json_strings(
     arguments: &RawValue,
     declared: Option<&Declared>,
     limit: &str,
 ) -> Result<(), String> {
-    let name = limited(limit);
     for (key, value) in Object::parse(arguments.get())?.fields() {
-        if !declared.is_some_and(|tool| tool.strings.contains(key))
-            && let Ok(text) = serde_json::from_str::<String>(value.get())
-            && is_json(&text)
-            && (folded(&text).contains(name) || text.contains("\\u"))
+        if !declared.is_some_and(|tool| tool.strings.contains(key)) && hides(value, limited(limit))?
         {
             return Err(format!("{key} must be sent as JSON, not in a string"));
         }
     }
     Ok(())
+}
+
+/// Whether a value has a string, at any depth, with JSON that may mention `name`.
+fn hides(value: &RawValue, name: &str) -> Result<bool, String> {
+    let parts = match value.get().as_bytes().first() {
+        Some(b'[') => items(value)?,
+        Some(b'{') => Object::parse(value.get())?
+            .fields()
+            .map(|(_, field)| field)
+            .collect(),
+        _ => {
+            let text = serde_json::from_str::<String>(value.get()).unwrap_or_default();
+            return Ok(is_json(&text) && (folded(&text).contains(name) || text.contains("\\u")));
+        }
+    };
+    parts
+        .into_iter()
+        .try_fold(false, |found, part| Ok(found || hides(part, name)?))
 }
 
 fn is_json(text: &str) -> bool {

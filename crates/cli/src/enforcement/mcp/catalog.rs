@@ -57,7 +57,10 @@ impl<'a> Walk<'a> {
         }
         let known = self.declared.paths.len();
         for (name, property) in schema["properties"].as_object().into_iter().flatten() {
-            if depth == 0 && property["type"] == "string" {
+            let has_content = ["contentMediaType", "contentSchema"]
+                .iter()
+                .any(|key| property.get(key).is_some());
+            if depth == 0 && property["type"] == "string" && !has_content {
                 self.declared.strings.insert(name.clone());
             }
             let path = self.declare(path, name);

@@ -137,6 +137,7 @@ fn connect(group: &Group, options: &str) -> Running {
         {"name": "anchored", "inputSchema": {"$ref": "#O", "$defs": {"x": {"$anchor": "O", "allOf": [line]}}}},
         {"name": "dependent", "inputSchema": {"dependentSchemas": {"x": line}}},
         {"name": "remote", "inputSchema": {"$ref": "other.json"}},
+        {"name": "parse", "inputSchema": {"properties": {"text": {"type": "string", "contentMediaType": "application/json"}}}},
         {"name": "usual", "inputSchema": {"properties": {"order": {"default": {"amount": 5000}}}}},
     ]);
     group.0.file("tools.json", tools.to_string());
@@ -186,6 +187,13 @@ fn a_limit_applies_wherever_the_amount_is() {
         ("", "usual", r#"{"order":{"amount":5}}"#, true),
         ("", "usual", "{}", false),
         ("", "unlisted", "{}", false),
+        (
+            "",
+            "search",
+            r#"{"free":[{"a":"{\"amount\":5000}"}]}"#,
+            false,
+        ),
+        ("", "parse", r#"{"text":"{\"amount\":5000}"}"#, false),
         ("", "encoded", "{}", false),
         ("", "anchored", "{}", false),
         ("", "dependent", "{}", false),
