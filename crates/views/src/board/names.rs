@@ -1,6 +1,9 @@
 //! What people call systems and each other.
 
-use std::collections::{BTreeMap, BTreeSet};
+#![allow(clippy::disallowed_types, reason = "the names are only looked up")]
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::str::FromStr;
 use std::sync::OnceLock;
 
@@ -56,34 +59,45 @@ pub struct Names<'a> {
 }
 
 struct Systems<'a> {
-    names: BTreeMap<&'a str, &'a str>,
+    names: HashMap<&'a str, &'a str>,
     /// How many systems have each name, in lower case.
-    namesakes: BTreeMap<String, usize>,
+    namesakes: HashMap<Cow<'a, str>, usize>,
 }
 
 impl<'a> Systems<'a> {
     /// A mere proposal can't rename a system that the group has approved.
     fn of(state: &'a State) -> Self {
-        let (mut approved, mut names) = (BTreeMap::new(), BTreeMap::new());
+        let mut names = HashMap::with_capacity(state.proposals.iter().count());
+        let mut proposed = HashMap::new();
         for proposal in state.proposals.iter() {
             if let Some((_, terms)) = proposal.content.action.grants() {
                 let known = match proposal.status {
-                    ProposalStatus::Passed => &mut approved,
-                    _ => &mut names,
+                    ProposalStatus::Passed => &mut names,
+                    _ => &mut proposed,
                 };
                 let name = known.entry(terms.subject.as_str()).or_insert("");
                 *name = system_name(&proposal.content.parameters).unwrap_or(name);
             }
         }
-        names.extend(approved);
-        let mut namesakes = BTreeMap::new();
+        for (id, name) in proposed {
+            names.entry(id).or_insert(name);
+        }
+        let mut namesakes = HashMap::with_capacity(names.len());
         for (id, name) in &mut names {
             if name.is_empty() {
                 *name = short_name(id);
             }
-            *namesakes.entry(name.to_lowercase()).or_default() += 1;
+            *namesakes.entry(lower_case(name)).or_default() += 1;
         }
         Self { names, namesakes }
+    }
+}
+
+/// Most names are in lower case already, and a page that names one system compares all.
+fn lower_case(name: &str) -> Cow<'_, str> {
+    match name.is_ascii() && !name.bytes().any(|byte| byte.is_ascii_uppercase()) {
+        true => name.into(),
+        false => name.to_lowercase().into(),
     }
 }
 
@@ -139,7 +153,7 @@ impl<'a> Names<'a> {
         let mut systems = systems.unwrap_or_else(|| Systems::of(self.state));
         if !name.is_empty() && !systems.names.contains_key(id) {
             systems.names.insert(id, name);
-            *systems.namesakes.entry(name.to_lowercase()).or_default() += 1;
+            *systems.namesakes.entry(lower_case(name)).or_default() += 1;
         }
         self.systems = systems.into();
     }
@@ -170,7 +184,7 @@ impl<'a> Names<'a> {
         let Some(name) = self.systems().names.get(id) else {
             return short.to_owned();
         };
-        let is_shared = self.systems().namesakes.get(&name.to_lowercase()) > Some(&1);
+        let is_shared = self.systems().namesakes.get(&*lower_case(name)) > Some(&1);
         let kind = if id.starts_with("urn:agent:") {
             GrantKind::Agent
         } else {
