@@ -1,6 +1,7 @@
 //! Delimited text as spreadsheets save it.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use csv_core::{ReadRecordResult, Reader, ReaderBuilder};
 
@@ -194,6 +195,8 @@ impl Dialect {
 pub(crate) struct CsvReader {
     splitter: Splitter,
     header: Vec<String>,
+    /// The names in the header, to recognize another one further down.
+    names: BTreeSet<Vec<u8>>,
     to_skip: usize,
 }
 
@@ -202,6 +205,12 @@ impl CsvReader {
         Self {
             splitter: Splitter::new(dialect.delimiter),
             header: dialect.header.clone(),
+            names: dialect
+                .header
+                .iter()
+                .filter(|name| !name.is_empty())
+                .map(|name| name.clone().into_bytes())
+                .collect(),
             to_skip: dialect.titles + 1,
         }
     }
@@ -222,21 +231,35 @@ impl CsvReader {
                 self.to_skip -= 1;
                 return Ok(());
             }
+            let filled = || {
+                cells
+                    .iter()
+                    .map(|cell| crate::text::without_bom(cell))
+                    .filter(|cell| !cell.is_empty())
+            };
+            let named = filled().filter(|cell| self.names.contains(*cell)).count();
             let (cells, extra) = cells.split_at(cells.len().min(self.header.len()));
-            if extra.iter().any(|cell| !cell.is_empty()) {
-                return Err(malformed(
+            let has_extra = extra.iter().any(|cell| !cell.is_empty());
+            let names = self.header.iter().map(String::as_bytes);
+            if !has_extra
+                && cells
+                    .iter()
+                    .map(|cell| crate::text::without_bom(cell))
+                    .eq(names)
+            {
+                // Concatenated files repeat their header.
+                Ok(())
+            } else if named > 1 && named * 2 > filled().count() {
+                // Skipping this row would put the values below it under the wrong names.
+                let message = format!(
+                    "line {line} of the table is a header with other columns; move it and the rows below it to a file of their own"
+                );
+                Err(LogError::new("record.columns", message))
+            } else if has_extra {
+                Err(malformed(
                     line,
                     "there are more cells than columns; quote cells that contain the delimiter",
-                ));
-            }
-            // Concatenated files repeat their header.
-            let names = self.header.iter().map(String::as_bytes);
-            if cells
-                .iter()
-                .map(|cell| crate::text::without_bom(cell))
-                .eq(names)
-            {
-                Ok(())
+                ))
             } else {
                 row(line, cells)
             }
@@ -264,7 +287,7 @@ pub(crate) struct JsonRows {
 
 impl JsonRows {
     pub(crate) fn new(dialect: &Dialect, is_known: &dyn Fn(&str) -> bool) -> Result<Self> {
-        let mut seen = std::collections::BTreeSet::new();
+        let mut seen = BTreeSet::new();
         if let Some(name) = dialect
             .header
             .iter()

@@ -864,3 +864,23 @@ fn a_call_with_another_context_is_no_repeat() {
     }
     assert_eq!(take_verdicts(&place), [RUN[0], "model:small out-of-scope"]);
 }
+
+#[test]
+fn a_table_whose_columns_change_is_not_misread() {
+    let place = place();
+    for (second, is_read) in [
+        ("model,score,note", true),
+        ("score,model,note", false),
+        ("ward,model,score,note", false),
+    ] {
+        let log = place.file(
+            "log.csv",
+            format!("model,score,note\nsmall,1,a\n{second}\nlarge,2,b\n"),
+        );
+        let ran = place.run(&format!("record prediction --subject small {log}"));
+        assert_eq!(ran.stderr.contains("record.columns"), !is_read, "{ran:?}");
+        assert_eq!(take_verdicts(&place).len(), if is_read { 2 } else { 0 });
+    }
+    let ran = place.run("record prediction --subject small --follow log.csv");
+    assert!(ran.stderr.contains("record.columns"), "{ran:?}");
+}
