@@ -49,6 +49,8 @@ class Question:
             if any(_denied_at(marker) is not None for marker in self._markers()):
                 raise Rejected(f"{self.subject} stays denied until the server allows it: {outage}") from outage
             raise
+        if self.kind == "delegation" and answer.get("allowed") is True:
+            answer = self._unless_holder_is_revoked(answer)
         deliver_meanwhile()
         if answer.get("allowed") is not True:
             self._remember(for_all_contexts=answer.get("reason") not in (None, "out-of-scope"))
@@ -60,6 +62,11 @@ class Question:
             raise (UnknownSubject if answer.get("reason") == "no-grant" and not is_stopped else NotAllowed)(sentence)
         self._forget(asked_at)
         return dict(answer["obligations"])
+
+    def _unless_holder_is_revoked(self, answer: dict[str, Any]) -> dict[str, Any]:
+        """Only a check without a kind shows that the agent was revoked as a whole. Older servers give no reason."""
+        shared = ask("GET", f"/v1/check?{self.query}")
+        return shared if shared.get("reason") == "revoked" else answer
 
     def count_denial(self) -> None:
         """Reports a denied attempt. The gate aggregates them, which a short-lived process can't."""

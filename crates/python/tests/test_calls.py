@@ -89,6 +89,16 @@ def test_what_is_not_allowed_does_not_run(ledger):
         althing.audited("sepsis")(pytest.fail)("it ran")
 
 
+def test_a_revoked_agent_does_not_act_under_its_delegation(ledger):
+    parent = next(it["id"] for it in json.loads(ledger.run("grants"))["authorizations"] if it["kind"] == "agent")
+    ledger.grant("delegation", "helper", "--parent", parent, "--scope", "tool=refill", "--scope", "max_amount=5")
+    with althing.allowed("helper", kind="delegation", tool="refill"):
+        pass
+    ledger.grant("revoke-agent", "helper")
+    with pytest.raises(althing.NotAllowed), althing.allowed("helper", kind="delegation", tool="refill"):
+        pytest.fail("it ran")
+
+
 def test_what_an_agent_did_is_recorded_also_if_it_failed(ledger):
     with althing.allowed(AGENT, tool="refill", person="Anna Lind") as action:
         action.result = {"order": 5}

@@ -258,7 +258,9 @@ fn hides(value: &RawValue, name: &str) -> Result<bool, String> {
             .collect(),
         _ => {
             let text = serde_json::from_str::<String>(value.get()).unwrap_or_default();
-            return Ok(is_json(&text) && (folded(&text).contains(name) || text.contains("\\u")));
+            // Prose may start with a bracket too, but has no quoted key.
+            let has_key = is_json(&text) && text.contains('"') && text.contains(':');
+            return Ok(has_key && (folded(&text).contains(name) || text.contains("\\u")));
         }
     };
     parts

@@ -194,6 +194,12 @@ fn a_limit_applies_wherever_the_amount_is() {
             false,
         ),
         ("", "parse", r#"{"text":"{\"amount\":5000}"}"#, false),
+        (
+            "",
+            "search",
+            r#"{"free":"[Invoice 7] amount: agreed"}"#,
+            true,
+        ),
         ("", "encoded", "{}", false),
         ("", "anchored", "{}", false),
         ("", "dependent", "{}", false),
