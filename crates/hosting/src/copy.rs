@@ -28,7 +28,7 @@ use althing::ledger::{LedgerView, LedgerWriter};
 use althing::storage::{FileStore, LedgerFiles, LockTimeout};
 use althing::{Checkpoint, LedgerId, Timestamp};
 
-pub(crate) use cosign::{check_not_future, check_offset};
+pub(crate) use cosign::{SKEWED, check_not_future, check_offset};
 
 /// A copy of a ledger that another member writes. It takes nothing over that the rules refuse, and gives up nothing that
 /// more than half of the weight has signed.

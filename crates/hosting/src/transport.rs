@@ -152,6 +152,7 @@ fn config(uri: &Uri) -> Config {
     let mut agent = Agent::config_builder()
         .http_status_as_error(false)
         .max_redirects(0)
+        .user_agent(concat!("althing/", env!("CARGO_PKG_VERSION")))
         .timeout_connect(Some(CONNECT));
     if is_loopback(uri) {
         // A proxy can't reach this machine's loopback interface, and would see tokens in plain text.

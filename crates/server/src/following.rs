@@ -14,6 +14,9 @@ use althing::{Command, Entry, Member, Timestamp};
 use althing_hosting::internal::Reason;
 use althing_hosting::{CopyError, HostError, MachineKey, Node, NodeError};
 
+/// How a statement gets its date.
+pub(crate) type Clock = fn(&Node) -> Result<Timestamp, NodeError>;
+
 /// The shortest time between two looks for identical stops.
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -32,7 +35,7 @@ pub(crate) async fn approve_identical_stops(service: Arc<Service>) {
         });
         if has_unsigned.await.unwrap_or(false) {
             let mut key = signer.lock().await;
-            let signed = service.prepare_signer(&mut key).await;
+            let signed = service.prepare_signer(&mut key, Node::signing_time).await;
             match signed.and_then(|_| {
                 Ok(block_in_place(|| {
                     service.node.sign_identical_stops(&mut key)
@@ -70,8 +73,9 @@ impl Service {
     pub(crate) async fn prepare_signer(
         &self,
         key: &mut JournaledKey,
+        clock: Clock,
     ) -> Result<Timestamp, HttpError> {
-        let now = self.on_node(Node::signing_time).await?;
+        let now = self.on_node(clock).await?;
         let state = Arc::clone(&self.view().await?.state);
         let member = self
             .signs_for(&state)

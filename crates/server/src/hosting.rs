@@ -27,6 +27,7 @@ pub(crate) const MAX_WAIT: u64 = 30;
 /// Answers with the lines behind an entry, in whole batches. Where there are none, it waits a while for the next ones.
 pub(crate) async fn entries(
     asker: Asker,
+    headers: HeaderMap,
     mut parameters: Parameters,
 ) -> Result<Response, HttpError> {
     let after = parameters.number("after")?.unwrap_or(0);
@@ -36,9 +37,15 @@ pub(crate) async fn entries(
     // A client that only downloads the ledger is no replica to wait for.
     if let Some(replica) = asker.replica().filter(|_| after > 0) {
         let node = Arc::clone(&asker.service.node);
+        // Releases before 0.1.1 go by the name of their HTTP library.
+        let agent = headers.get(header::USER_AGENT);
+        let is_unversioned = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"ureq/"));
         asker
             .read(move || {
                 node.note_replica(&replica, None, Some(after));
+                if is_unversioned {
+                    node.note_unversioned(&replica);
+                }
                 Ok(())
             })
             .await?;

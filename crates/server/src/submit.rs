@@ -151,10 +151,11 @@ enum SignResult {
 /// Signs for the service's member, one after the other, and has it recorded: who asks twice gets one statement.
 async fn sign(
     asker: &Asker,
+    clock: crate::following::Clock,
     make: impl FnOnce(&mut JournaledKey, &SettledState<'_>) -> Result<SignResult, HttpError>,
 ) -> Answer {
     let mut key = asker.service.signer()?.lock().await;
-    let now = asker.service.prepare_signer(&mut key).await?;
+    let now = asker.service.prepare_signer(&mut key, clock).await?;
     let with_pending = asker
         .service
         .on_node(move |node| node.signing_state(now))
@@ -186,7 +187,7 @@ pub(crate) async fn propose(asker: Asker, body: RequestBody) -> Answer {
 /// Signs a proposal and opens it, unless the same one is open.
 /// The vote is submitted together with it, so that a replica keeps both while the host is down.
 pub(crate) async fn open(asker: &Asker, draft: ProposalDraft, vote: Option<VoteRequest>) -> Answer {
-    sign(asker, |key, state| {
+    sign(asker, Node::signing_time, |key, state| {
         let node = key.member(state)?;
         let mut open = state.proposals.open();
         let same = open.find(|it| it.content.proposer == node && draft.is_said_by(&it.content));
@@ -208,7 +209,7 @@ pub(crate) async fn open(asker: &Asker, draft: ProposalDraft, vote: Option<VoteR
 
 /// Approves the open vote on a stop, or proposes the stop and approves it.
 pub(crate) async fn stop(asker: &Asker, draft: ProposalDraft, rationale: Prose) -> Answer {
-    sign(asker, |key, state| {
+    sign(asker, Node::stop_time, |key, state| {
         Ok(
             match asker
                 .service
@@ -264,7 +265,7 @@ pub(crate) async fn cast(asker: &Asker, id: &str, vote: VoteRequest) -> Answer {
         decision,
         rationale,
     } = vote;
-    sign(asker, |key, state| {
+    sign(asker, Node::signing_time, |key, state| {
         let (node, proposal) = (key.member(state)?, find_proposal(state, id)?);
         let votes = ProposalView::of(state, proposal).votes;
         let last = votes
@@ -282,7 +283,7 @@ pub(crate) async fn cast(asker: &Asker, id: &str, vote: VoteRequest) -> Answer {
 
 /// Signs that the member takes its proposal back.
 pub(crate) async fn withdraw(asker: Asker, Path(id): Path<String>) -> Answer {
-    sign(&asker, |key, state| {
+    sign(&asker, Node::signing_time, |key, state| {
         let signed = key.withdraw(find_proposal(state, &id)?, state, state.at)?;
         Ok(SignResult::Signed(vec![Command::Withdraw(signed)]))
     })

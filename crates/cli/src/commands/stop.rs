@@ -145,7 +145,7 @@ pub fn run(
         asks_everyone: true,
     })?;
     let node = session.node()?;
-    let (now, recorded) = (node.signing_time()?, session.view()?.state);
+    let (now, recorded) = (node.stop_time()?, session.view()?.state);
     let resolved = stop.subject.resolve(&recorded);
     let (kind, subject) =
         resolved.map_err(|error| CliError::usage(error.code(), error.to_string()))?;

@@ -16,6 +16,8 @@ use althing::{Checkpoint, State, Timestamp};
 /// The greatest age of a host signature that is still cosigned, in seconds.
 const MAX_AGE: u64 = 600;
 
+pub(crate) const SKEWED: &str = "clock.skewed";
+
 impl LedgerCopy {
     pub(super) fn pull_and_cosign(
         &mut self,
@@ -171,7 +173,7 @@ pub(crate) fn check_offset(offset: Option<i64>) -> Result<(), CopyError> {
         offset.unsigned_abs()
     );
     Err(CopyError::coded(
-        "clock.skewed",
+        SKEWED,
         detail,
         "correct this machine's clock, or ask the host's operator to correct theirs",
     ))

@@ -13,6 +13,9 @@ use althing::{NodeId, Seconds, State, Timestamp};
 /// How long a silent replica stays known.
 const MEMORY: Seconds = Seconds::days(7);
 
+/// For how many seconds after its last sync a process counts as running. It syncs at least twice a minute.
+const STILL_RUNNING: u64 = 150;
+
 /// Who is syncing.
 #[derive(Debug, Clone)]
 pub enum ReplicaId {
@@ -47,6 +50,9 @@ struct Seen {
     token: Option<String>,
     /// Releases before 0.1.1 report none.
     version: Option<String>,
+    /// When a process of 0.1.0 last synced under this name, accurate to a minute.
+    #[serde(default)]
+    unversioned_at: Option<Timestamp>,
 }
 
 impl Roster {
@@ -77,15 +83,26 @@ impl Roster {
             ReplicaId::Member(_) => None,
             ReplicaId::Token { name, .. } => Some(name.clone()),
         };
-        self.0.insert(
-            replica.key(),
-            Seen {
-                at: now,
-                token,
-                version,
-            },
-        );
+        let seen = Seen {
+            at: now,
+            token,
+            version,
+            unversioned_at: known.and_then(|known| known.unversioned_at),
+        };
+        self.0.insert(replica.key(), seen);
         self.store(dir);
+    }
+
+    /// Notes that a process of 0.1.0 has synced. It may run beside a newer one with the same key or token.
+    pub(crate) fn note_unversioned(&mut self, dir: &Path, replica: &ReplicaId, now: Timestamp) {
+        let is_current = |at: Timestamp| (at..at.saturating_add(Seconds::MINUTE)).contains(&now);
+        if let Some(seen) = self.0.get_mut(&replica.key())
+            && seen.version.is_some()
+            && !seen.unversioned_at.is_some_and(is_current)
+        {
+            seen.unversioned_at = Some(now);
+            self.store(dir);
+        }
     }
 
     /// Discounts the time since the last replica was heard. An outage of this server says nothing about its replicas.
@@ -162,7 +179,7 @@ impl Roster {
     }
 
     /// Names the replicas that run an earlier version than this one.
-    pub(crate) fn outdated(&self, state: &State) -> Vec<String> {
+    pub(crate) fn outdated(&self, state: &State, now: Timestamp) -> Vec<String> {
         let parts = |version: &str| {
             version
                 .split(['.', '-', '+'])
@@ -170,9 +187,17 @@ impl Roster {
                 .collect::<Vec<_>>()
         };
         let named = self.current(state).filter_map(|(key, member)| {
-            let Seen { token, version, .. } = &self.0[key];
+            let Seen {
+                token,
+                version,
+                unversioned_at,
+                ..
+            } = &self.0[key];
             let name = member.map(|member| state.members.name_of(member));
             let name = name.or_else(|| Some(format!("token {}", token.as_ref()?)))?;
+            if unversioned_at.is_some_and(|at| seconds(now) < seconds(at) + STILL_RUNNING) {
+                return Some(format!("{name} (a process of 0.1.0 beside a newer one)"));
+            }
             let version = version.as_deref().unwrap_or("0.1.0");
             (parts(version) < parts(VERSION)).then(|| format!("{name} ({version})"))
         });

@@ -315,6 +315,13 @@ impl Node {
         }
     }
 
+    /// Notes that a replica has synced with a release that reports no version.
+    #[doc(hidden)]
+    pub fn note_unversioned(&self, replica: &ReplicaId) {
+        let (mut gate, now) = (lock(&self.gate), self.now());
+        gate.roster.note_unversioned(self.dir(), replica, now);
+    }
+
     /// Notes that a member has handed over the ballots that it kept.
     pub(super) fn note_delivery(&self, member: NodeId) {
         if let Some(start) = &mut lock(&self.gate).start {

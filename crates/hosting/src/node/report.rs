@@ -78,7 +78,7 @@ impl Node {
             },
             pending_stops: Pool::load(dir).unwrap_or_default().progress(state, now),
             reach: self.reach(state),
-            outdated_replicas: Roster::load(dir).outdated(state),
+            outdated_replicas: Roster::load(dir).outdated(state, now),
             awaits_replicas: self.is_host() && REPLICAS.exists(dir) && is_overdue(state, now),
         })
     }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::gate::is_overdue;
 use super::{Node, NodeError};
 use crate::connection::HostError;
-use crate::copy::check_offset;
+use crate::copy::{SKEWED, check_offset};
 use crate::error::CopyError;
 use crate::fate::{self, Fate};
 use crate::installation::admit::{Admission, Reason};
@@ -96,6 +96,15 @@ impl Node {
 
 #[doc(hidden)]
 impl Node {
+    /// As [`signing_time`](Self::signing_time), for a stop. A host must not prevent one by stating another time, so a
+    /// replica then goes by its own clock.
+    pub fn stop_time(&self) -> Result<Timestamp, NodeError> {
+        match self.signing_time() {
+            Err(error) if error.code() == SKEWED => Ok(self.ledger.now()),
+            time => time,
+        }
+    }
+
     /// As [`submit`](Self::submit), with an outcome for each statement.
     pub fn submit_each(&self, commands: &[Command]) -> Result<Vec<Outcome>, NodeError> {
         self.await_date(commands);
@@ -232,7 +241,7 @@ impl Node {
                 (Decision::Approve, Default::default()),
                 vote,
                 &state,
-                self.signing_time()?,
+                self.stop_time()?,
             )?;
             match self.submit(&[Command::Vote(ballot)]) {
                 Err(error) if !error.is_kept() => return Err(error),

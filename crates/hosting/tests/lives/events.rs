@@ -469,7 +469,7 @@ impl Life {
         action: &Action,
     ) -> Result<(), NodeError> {
         let _ = node.sync_with(STATUS);
-        let now = node.signing_time()?;
+        let now = node.stop_time()?;
         let state = node.signing_state(now)?;
         let mut key = self.world.key(member, &state);
         let (_, commands) = node.sign_stop(

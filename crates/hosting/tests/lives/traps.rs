@@ -208,6 +208,27 @@ fn ballots_that_are_submitted_before_their_proposal_count() {
 }
 
 #[test]
+fn a_host_that_states_another_time_does_not_prevent_a_stop() {
+    let world = World::new(3);
+    world.skew(0, -600);
+    for member in [1, 2] {
+        world.wait(1);
+        let node = world.node(member).unwrap();
+        assert_eq!(node.signing_time().unwrap_err().code(), "clock.skewed");
+        let now = node.stop_time().unwrap();
+        let state = node.signing_state(now).unwrap();
+        let (mut key, draft) = (world.key(member, &state), crate::world::draft(revoke("x")));
+        let signed = node.sign_stop(&mut key, draft, Default::default(), &state, now);
+        let _ = node.submit(&signed.unwrap().1);
+        world.gossip(member);
+    }
+    assert_eq!(
+        [1, 2].map(|member| world.answer(member, "x")),
+        ["revoked"; 2]
+    );
+}
+
+#[test]
 fn a_later_lift_ends_a_pending_freeze() {
     let world = World::new(3);
     let unrecorded = signed(&world, &[0, 1], freeze("x", 3));
