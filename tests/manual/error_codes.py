@@ -15,6 +15,7 @@ INTRODUCTION = """# Error codes
 
 Every error has a stable code: in brackets on the command line, as `code` in JSON, and from `code()` in Rust. Match on
 the code, because messages may change. [Exit codes](command-line.md#output) are listed separately.
+Beside these, `usage` means a wrong command line, and `KIND.ambiguous` that several things match: type more of the id.
 
 `python3 tests/manual/error_codes.py` generates this page from the source, and each code links to where it is raised.
 Text in quotes is the message, with … for its values. Everything else is edited here, and the generator keeps it.

@@ -61,15 +61,23 @@ impl GrantView {
         }
     }
 
-    /// How long a renewal lasts: the signed duration, or else the time from its start to the signed end, in whole days.
+    /// How long a renewal lasts: as long as this grant does from its start, in whole days unless that is the signed
+    /// duration.
     #[doc(hidden)]
     #[must_use]
     pub fn term(&self) -> Option<Seconds> {
-        self.terms.duration_seconds.or_else(|| {
-            let micros = self.expires_at?.as_micros();
-            let start = self.terms.not_before.unwrap_or(self.granted_at);
-            let micros = micros.saturating_sub(start.max(self.granted_at).as_micros());
-            Seconds::new(micros.div_ceil(86_400_000_000) * 86_400)
+        let later_start = self
+            .terms
+            .not_before
+            .filter(|start| *start > self.granted_at);
+        let signed = self
+            .terms
+            .duration_seconds
+            .filter(|_| later_start.is_none());
+        signed.or_else(|| {
+            let start = later_start.unwrap_or(self.granted_at).as_micros();
+            let micros = self.expires_at?.as_micros().saturating_sub(start);
+            Seconds::new(micros.div_ceil(86_400_000_000).max(1) * 86_400)
         })
     }
 

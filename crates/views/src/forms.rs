@@ -23,6 +23,7 @@ use althing::values::label::Prose;
 use althing::values::scope::ScopeDimension;
 use althing::values::slug::Slug;
 
+use althing::rules::grants::CheckReason;
 use althing::values::time::Seconds;
 use althing::{
     Action, GrantId, GrantKind, GrantTerms, NodeId, Policy, ProposalKind, Scope, State, Subject,
@@ -347,11 +348,19 @@ impl ProposalForm {
     #[must_use]
     pub fn renew(grant: &GrantView) -> Self {
         let terms = &grant.terms;
-        let lasts = grant.term().map(duration);
+        let start = terms
+            .not_before
+            .filter(|_| grant.status == CheckReason::NotYetValid);
+        let lasts = grant.term().filter(|_| start.is_none()).map(duration);
+        let text = |time: Option<althing::Timestamp>| {
+            time.map(|time| time.to_string()).unwrap_or_default()
+        };
         let values = [
             ("subject", terms.subject.to_string()),
             ("scope", lines(&terms.scope)),
             ("duration", lasts.unwrap_or_default()),
+            ("not_before", text(start)),
+            ("expires_at", text(start.and(grant.expires_at))),
             (
                 "fresh_within",
                 terms.fresh_within.map(duration).unwrap_or_default(),

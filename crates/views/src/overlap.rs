@@ -31,6 +31,7 @@ pub(crate) fn warning(state: &State, action: &Action, at: Timestamp) -> Option<S
             && !(is_wider(old) && old.terms.scope.is_within(&terms.scope))
     });
     let sentences = [
+        ends_before_start(terms, at),
         revived(state, terms),
         ended_parent(state, action, at),
         escaped_revocation(state, terms),
@@ -46,6 +47,15 @@ pub(crate) fn warning(state: &State, action: &Action, at: Timestamp) -> Option<S
     ];
     let sentences: Vec<String> = sentences.into_iter().flatten().collect();
     (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
+fn ends_before_start(terms: &GrantTerms, at: Timestamp) -> Option<String> {
+    let end = terms
+        .duration_seconds
+        .map(|length| at.saturating_add(length));
+    (end.or(terms.expires_at)? <= terms.not_before?).then(|| {
+        "This would end before it starts, and so allow nothing. A duration runs from the decision.".to_owned()
+    })
 }
 
 /// A renewal can be open while the grant that it names ends. It then allows again what the group has stopped.

@@ -5,6 +5,7 @@ use althing::rules::State;
 use althing::rules::action::Action;
 use althing::rules::kind::GrantKind;
 use althing::rules::preview::PreviewedChange;
+use althing::rules::state::ProposalState;
 use althing_views::board::progress;
 
 /// The action in a sentence, and a table of what changes, below a heading.
@@ -15,6 +16,12 @@ pub fn text(heading: &str, action: &Action, state: &State) -> String {
         state,
         progress::warning(state, action, state.now),
     )
+}
+
+/// What a decided proposal said. Compared with today's state, one that has passed would seem to change nothing.
+pub fn decided(heading: &str, proposal: &ProposalState, state: &State) -> String {
+    let sentence = state.preview_of(proposal).sentence;
+    format!("{heading}\n\n  {}\n\n", bold(&escaped(&sentence)))
 }
 
 /// As [`text`], with `further` after the action's own warnings.

@@ -179,7 +179,9 @@ pub fn sign_and_approve(
         Some(_) if node.is_host() => session.now(),
         _ => node.signing_time()?,
     };
-    let state = node.signing_state(now)?;
+    let mut state = node.signing_state(now)?;
+    // Previews and renewals are about today, however long ago the last entry was.
+    state.now = state.now.max(now);
     let first = statement(&mut signer, &state, now)?;
     if let Some(path) = &signing.out {
         statement_file::write(path, &first, output)?;

@@ -74,7 +74,10 @@ pub fn run(
         }
         let action = &proposal.content.action;
         let question = format!("You {} this:", vote.decision);
-        let mut shown = preview::text(&question, action, state);
+        let mut shown = match proposal.status {
+            ProposalStatus::Open => preview::text(&question, action, state),
+            _ => preview::decided(&question, proposal, state),
+        };
         shown += &super::proposal::facts(&proposal.content.parameters);
         if proposal.status != ProposalStatus::Open {
             shown += "! This is already decided, so your vote is recorded but has no effect. To undo it, propose the \

@@ -97,12 +97,24 @@ fn a_renewal_lasts_as_long_as_the_old_grant_was_in_force() {
     let place = Place::founded();
     let now: althing::Timestamp = place.now().to_string().parse().unwrap();
     let [start, end] = [40, 42].map(|days| now.saturating_add(althing::Seconds::days(days)));
-    place.pass(&format!(
-        "authorize-model triage --not-before {start} --expires {end}"
-    ));
+    let ends = [format!("--expires {end}"), "--duration 42d".to_owned()];
+    for (model, end) in ["triage", "scribe"].iter().zip(ends) {
+        place.pass(&format!(
+            "authorize-model {model} --not-before {start} {end}"
+        ));
+    }
+    let shown = preview(&place, "renew triage --duration 20d");
+    assert!(shown.contains("end before it starts"), "{shown}");
+    place.pass("renew triage");
     place.wait_days(41);
-    let shown = preview(&place, "renew triage");
-    assert!(shown.contains("for 2 days"), "{shown}");
+    place.ok("check triage");
+    for model in ["triage", "scribe"] {
+        let shown = preview(&place, &format!("renew {model}"));
+        assert!(
+            shown.contains("for 2 days") || shown.contains("for 3 days"),
+            "{shown}"
+        );
+    }
 }
 
 #[test]

@@ -61,7 +61,8 @@ pub(super) fn run(
         history.extend(timeline.row(seq, raw));
         Ok(true)
     })?;
-    let state = SettledState::at_hand(&view.state, authorizer.state(), authorizer.now());
+    let state = SettledState::at_hand(&view.state, authorizer.state(), authorizer.now())
+        .with_denials(&authorizer);
     let mut document = LedgerDocument::of(
         &state,
         view.head.hash,

@@ -48,10 +48,17 @@ impl RenewalArgs {
     pub fn action(&self, state: &State) -> Result<Action, CliError> {
         let (id, old) = self.old_grant(state)?;
         let lasted = GrantView::of(&SettledState::new(state, state.now), id, old).term();
+        let not_before = old.terms.not_before.filter(|start| *start > state.now);
+        let (duration_seconds, expires_at) = match (self.duration, self.expires, not_before) {
+            (None, None, None) => (lasted, None),
+            // A duration would run from the decision, and could be over before the start.
+            (None, None, Some(_)) => (None, old.expires_at),
+            (duration, end, _) => (duration, end),
+        };
         let terms = GrantTerms {
-            duration_seconds: self.duration.or(lasted).filter(|_| self.expires.is_none()),
-            expires_at: self.expires,
-            not_before: old.terms.not_before.filter(|start| *start > state.now),
+            duration_seconds,
+            expires_at,
+            not_before,
             replaces: BTreeSet::from([id]),
             ..old.terms.clone()
         };
