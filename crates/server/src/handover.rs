@@ -14,12 +14,12 @@ use crate::side_file::SideFile;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
 use althing::rules::statements::{Host, HostChange, HostElection};
-use althing::rules::tally::OtherVotes;
 use althing::values::key::Signature;
 use althing::{
     Action, KeyStore, MlDsaVerifier, NodeId, PublicKey, SignatureVerifier as _, State, Statement,
 };
 use althing_hosting::{Candidacy, MachineKey};
+use althing_views::board::progress;
 
 #[derive(Default, Serialize, Deserialize)]
 struct Content {
@@ -147,19 +147,19 @@ impl<'a> Handover<'a> {
 
     fn check_candidate(&self, member: NodeId) -> Result<(), HttpError> {
         let state = &self.view.state;
-        // Once they host, further approvals are refused. A vote that has enough already would pass at its deadline.
+        // Once they host, further approvals are refused. A vote that has enough already could still pass.
         let is_in_question = state.proposals.open().any(|proposal| {
             let is_about_them = match &proposal.content.action {
                 Action::RemoveNode { node } => *node == member,
                 Action::ReplaceKey { keys } => keys.node == member,
                 _ => false,
             };
-            is_about_them && state.shortfalls(proposal, OtherVotes::AsCast).is_empty()
+            is_about_them && progress::has_enough_approvals(state, proposal)
         });
         match (member == state.host.node, is_in_question) {
             (true, _) => Err(refuse("you are the host already")),
             (_, true) => Err(refuse(
-                "a vote on your membership or your key is about to pass, so you can't take over hosting",
+                "a vote on your membership or your key has enough approvals to pass, so you can't take over hosting",
             )),
             _ => Ok(()),
         }

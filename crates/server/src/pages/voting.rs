@@ -126,6 +126,7 @@ fn notices(source: &PageSource<'_>, proposal: &ProposalState, with_status: bool)
         @if with_status {
             @if proposal.ended.is_none() && names.is_cancelled(action) { p.notice.bad { (progress::CANCELLED) } }
             @if progress::is_outgrown(state, proposal) { p.notice.bad { (progress::OUTGROWN) } }
+            @if let Some(refusal) = progress::refusal(state, proposal) { p.notice.bad { (escaped(&refusal)) } }
             @for objection in card::earlier_objections(state, names, proposal) { p.notice.bad { (objection) } }
         }
         @if let Some(warning) = warning { p.notice.open { (escaped(&names.plain(&warning))) } }

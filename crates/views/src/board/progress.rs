@@ -10,7 +10,7 @@ use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::preview::percent;
 use althing::rules::state::ProposalState;
-use althing::rules::tally::OtherVotes;
+use althing::rules::tally::{OtherVotes, Shortfall};
 use althing::values::share::Share;
 use althing::{
     Action, Decision, GrantKind, Member, NodeId, ProposalKind, ProposalStatus, PublicKey, State,
@@ -78,6 +78,14 @@ fn thresholds_against(
         needed,
         rules.iter().all(|rule| !rule.runs_in_full).then_some(early),
     )
+}
+
+/// Whether an open vote can pass without another approval: as it stands, or once rejections are taken back.
+pub fn has_enough_approvals(state: &State, proposal: &ProposalState) -> bool {
+    let shortfalls = state.shortfalls(proposal, OtherVotes::AsCast);
+    shortfalls
+        .iter()
+        .all(|shortfall| matches!(shortfall, Shortfall::Assent { .. }))
 }
 
 /// Until when the member's approval of a freeze counts only as part of a majority.
@@ -286,16 +294,20 @@ pub fn offered_key(action: &Action) -> Option<&PublicKey> {
     }
 }
 
+/// Why approvals of an open vote are refused, if they are.
+pub fn refusal(state: &State, proposal: &ProposalState) -> Option<String> {
+    let hazard = Hazard::check_approval(state, proposal).err()?;
+    Some(format!("Further approvals are refused: {hazard}."))
+}
+
 /// Why an open vote would not do what its terms suggest.
 pub(super) fn caveat(state: &State, proposal: &ProposalState) -> Option<String> {
-    let hazard = Hazard::check_approval(state, proposal).err();
-    let refusal = hazard.map(|hazard| format!("It can't be approved: {hazard}."));
     let terms = proposal
         .content
         .action
         .grants()
         .filter(|_| proposal.ended.is_none());
-    refusal.or_else(|| crate::overlap::revived(state, terms?.1))
+    refusal(state, proposal).or_else(|| crate::overlap::revived(state, terms?.1))
 }
 
 /// What to know before signing, beyond the preview of the action itself.

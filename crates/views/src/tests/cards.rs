@@ -231,6 +231,12 @@ fn the_needed_approvals_grow_with_the_rejections() {
         let text = card(&group, vote).text();
         assert!(text.contains(expected), "{text}");
     }
+    let is_close = |group: &TestGroup| {
+        crate::board::progress::has_enough_approvals(&group.state, group.proposal(vote))
+    };
+    assert!(!is_close(&group));
+    approve(&mut group, &[4], vote);
+    assert!(is_close(&group));
 }
 
 #[test]
