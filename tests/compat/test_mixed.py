@@ -73,6 +73,18 @@ def test_members_upgrade_in_place_one_after_the_other(group):
         assert host.run(f"proposal show did:example:a{number}")["status"] == "open"
 
 
+@pytest.mark.parametrize("programs", [(CURRENT, OLD)], ids=["new-host"])
+def test_an_old_process_is_named_beside_a_newer_one_of_its_member(group):
+    host, replica = group
+    with host.serve("--access tokens") as upstream:
+        replica.run(f"join {upstream.url}")
+        with replica.serve():
+            replica.program = CURRENT
+            replica.run("status")
+            tour.decide(host, "authorize-agent did:example:agent")
+            wait_for(lambda: "beside a newer one" in str(host.run("status")), "the old server")
+
+
 @both_ways
 def test_a_receipt_verifies_with_the_other_version(group):
     host, reader = group

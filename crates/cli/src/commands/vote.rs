@@ -73,7 +73,10 @@ pub fn run(
                 .check_key(&proposal.content.action)?;
         }
         let action = &proposal.content.action;
-        let question = format!("You {} this:", vote.decision);
+        let question = match vote.decision {
+            Decision::Abstain => "You abstain on this:".to_owned(),
+            decision => format!("You {decision} this:"),
+        };
         let mut shown = match proposal.status {
             ProposalStatus::Open => preview::text(&question, action, state),
             _ => preview::decided(&question, proposal, state),

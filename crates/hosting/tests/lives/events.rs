@@ -311,7 +311,7 @@ impl Life {
         };
         let is_opposed = members.len() == 5;
         members.retain(|member| *member != host);
-        let late = members.split_off(members.len() - 2);
+        let late = members.split_off(members.len().saturating_sub(2));
         for member in members.into_iter().chain([host]) {
             self.vote(member, host, &proposal, Decision::Approve);
         }
