@@ -52,7 +52,8 @@ pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
     if !lost.is_empty() {
         findings.push(format!(
             "the person keys are older than the records, so the content of {} of the persons is unreadable \
-             although they were not forgotten; restore a newer backup of `records/persons`",
+             although they were not forgotten. A newer backup of `records/persons` brings them back, but lacks the \
+             keys of persons who were first recorded since the restore, so export those persons first",
             lost.len()
         ));
     }

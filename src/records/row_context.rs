@@ -177,6 +177,9 @@ impl<'a> ContextReader<'a> {
         {
             row.marks = row.marks.with(RecordMark::Conflict, true);
             report.note(Problem::Conflict, "subject", || {
+                if path.is_empty() {
+                    return format!("this text names {other} rather than {own}; convert the log to JSON or CSV, so that each row is judged by its own name");
+                }
                 let path = excerpt(&path);
                 format!("the field {path} names {other} rather than {own}; pass --model {path} if that was called, and otherwise --drop {path}")
             });

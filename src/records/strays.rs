@@ -19,6 +19,9 @@ use crate::values::id::Subject;
 const MAX_DEPTH: usize = 4;
 const MAX_NAME_BYTES: usize = 256;
 
+/// The most names that are taken from one line of text.
+const MAX_ASSIGNED: usize = 64;
+
 /// The most values whose meaning is remembered.
 const MAX_REMEMBERED: usize = 4_096;
 
@@ -29,7 +32,7 @@ pub(super) struct StrayNames {
 }
 
 impl StrayNames {
-    /// Returns the path of a field that names another subject than `own`, and that subject. Unless `own` comes from
+    /// Returns the path of a field, or none for plain text, that names another subject than `own`, and that subject. Unless `own` comes from
     /// `--subject`, only one that may not run counts. The verdict has already taken the names in `judged` into account.
     pub(super) fn find(
         &mut self,
@@ -56,7 +59,7 @@ impl StrayNames {
             })
         };
         let (meanings, mut found) = (&mut self.meanings[usize::from(is_action)], None);
-        visit_names(&row.fields, words, "", false, &mut |path, name, value| {
+        let mut see = |path: &str, name: &str, value: &str| {
             let roles = [LogMember::Model, LogMember::Version];
             if found.is_some()
                 || roles.iter().any(|role| row.get(*role) == Some(value))
@@ -80,9 +83,41 @@ impl StrayNames {
                 let is_dropped = |dropped: &String| step(&path, dropped).is_some();
                 found = (!options.dropped.iter().any(is_dropped)).then_some((path, subject));
             }
-        });
+        };
+        visit_names(&row.fields, words, "", false, &mut see);
+        // A container's wrapper adds fields of its own to a line of text.
+        let fields = row
+            .fields
+            .iter()
+            .filter(|field| !field.name.starts_with("althing."));
+        if fields.count() <= 1 {
+            for name in assigned_names(row.text, words) {
+                see("", "", &format!("\"{name}\""));
+            }
+        }
         found
     }
+}
+
+/// Finds the values after names such as `model=` or `'model_id':` in text that is not JSON, or is broken.
+fn assigned_names<'a>(text: &'a str, words: &[&str]) -> Vec<&'a str> {
+    let is_quote = |letter: char| "\\\"' ".contains(letter);
+    let found = text.match_indices(['=', ':']).filter_map(|(at, _)| {
+        let before = text[..at].trim_end_matches(is_quote);
+        let key = before
+            .rsplit(|letter: char| !letter.is_ascii_alphanumeric() && !"._-".contains(letter))
+            .next()?;
+        let key = key.to_ascii_lowercase();
+        words.iter().any(|word| key.contains(word)).then_some(())?;
+        let after = text[at + 1..].trim_start_matches(is_quote);
+        let end =
+            |letter: char| is_quote(letter) || letter.is_control() || ",;&})]".contains(letter);
+        after
+            .split(end)
+            .next()
+            .filter(|name| name.len() <= MAX_NAME_BYTES)
+    });
+    found.take(MAX_ASSIGNED).collect()
 }
 
 /// Shows the parent's path, the name and the JSON of each string in or below a field whose name has one of `words`.

@@ -225,7 +225,13 @@ impl CsvReader {
         std::mem::take(&mut self.splitter.skipped)
     }
 
-    pub(crate) fn push(&mut self, input: &[u8], is_last: bool, row: Cells<'_>) -> Result {
+    pub(crate) fn push(
+        &mut self,
+        input: &[u8],
+        is_last: bool,
+        is_known: &dyn Fn(&str) -> bool,
+        row: Cells<'_>,
+    ) -> Result {
         let mut check = |line, cells: &[&[u8]]| {
             if self.to_skip > 0 {
                 self.to_skip -= 1;
@@ -237,7 +243,15 @@ impl CsvReader {
                     .map(|cell| crate::text::without_bom(cell))
                     .filter(|cell| !cell.is_empty())
             };
-            let named = filled().filter(|cell| self.names.contains(*cell)).count();
+            let is_name = |cell: &&[u8]| {
+                self.names.contains(*cell) || str::from_utf8(cell).is_ok_and(is_known)
+            };
+            // Most rows have a time or a number, and need no closer look.
+            let named =
+                match filled().any(|cell| cell[0].is_ascii_digit() && !self.names.contains(cell)) {
+                    true => 0,
+                    false => filled().filter(is_name).count(),
+                };
             let (cells, extra) = cells.split_at(cells.len().min(self.header.len()));
             let has_extra = extra.iter().any(|cell| !cell.is_empty());
             let names = self.header.iter().map(String::as_bytes);

@@ -244,7 +244,9 @@ impl RowSplitter {
             Stage::Lines(lines) => lines.push(text, is_last, &mut output),
             Stage::Documents(documents) => documents.push(text, is_last, &mut output),
             Stage::Table(reader, json) => {
-                let read = reader.push(text, is_last, &mut |line, cells| {
+                let options = output.options;
+                let is_known = |name: &str| options.recognizes(name);
+                let read = reader.push(text, is_last, &is_known, &mut |line, cells| {
                     let row = output.repair(json.write(line, cells)?);
                     output.row(&row)
                 });

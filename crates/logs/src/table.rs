@@ -33,7 +33,7 @@ impl Table {
             )
         })?;
         let (mut rows, width) = (Vec::new(), dialect.header.len());
-        CsvReader::new(&dialect).push(text, true, &mut |line, cells| {
+        CsvReader::new(&dialect).push(text, true, &|_| false, &mut |line, cells| {
             let mut cells: Vec<_> = cells
                 .iter()
                 .map(|cell| repair(cell).trim().to_owned())

@@ -872,6 +872,7 @@ fn a_table_whose_columns_change_is_not_misread() {
         ("model,score,note", true),
         ("score,model,note", false),
         ("ward,model,score,note", false),
+        ("region,model_name,request_id", false),
     ] {
         let log = place.file(
             "log.csv",
@@ -883,4 +884,27 @@ fn a_table_whose_columns_change_is_not_misread() {
     }
     let ran = place.run("record prediction --subject small --follow log.csv");
     assert!(ran.stderr.contains("record.columns"), "{ran:?}");
+}
+
+#[test]
+fn text_that_names_a_stopped_model_is_not_granted() {
+    let place = place();
+    for (line, is_granted) in [
+        ("level=info model=large took=3", false),
+        ("{'model_id': 'large', 'score': 1}", false),
+        (r#"{"sco{"model":"large","score":1}"#, false),
+        (
+            r#"{"log":"INFO model=\"large\"\n","stream":"stdout","time":"2020-05-04T08:00:30Z"}"#,
+            false,
+        ),
+        ("model=small size=large", true),
+    ] {
+        place
+            .run_with(
+                "record prediction --subject small",
+                format!("{line}\n").as_bytes(),
+            )
+            .exits(0);
+        assert_eq!(take_verdicts(&place) == [RUN[0]], is_granted, "{line}");
+    }
 }
