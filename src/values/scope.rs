@@ -306,7 +306,10 @@ impl Context {
 }
 
 #[derive(Deserialize)]
-#[serde(untagged)]
+#[serde(
+    untagged,
+    expecting = "expected a list of texts such as [\"prod\"], or a whole number for a limit"
+)]
 enum RawDimension {
     Limit(u64),
     Values(Vec<String>),

@@ -61,8 +61,7 @@ impl GrantView {
         }
     }
 
-    /// How long a renewal lasts: as long as this grant does from its start, in whole days unless that is the signed
-    /// duration.
+    /// How long a renewal lasts: as long as this grant does from its start, to the minute.
     #[doc(hidden)]
     #[must_use]
     pub fn term(&self) -> Option<Seconds> {
@@ -77,7 +76,7 @@ impl GrantView {
         signed.or_else(|| {
             let start = later_start.unwrap_or(self.granted_at).as_micros();
             let micros = self.expires_at?.as_micros().saturating_sub(start);
-            Seconds::new(micros.div_ceil(86_400_000_000).max(1) * 86_400)
+            Seconds::new((micros / 60_000_000).max(1) * 60)
         })
     }
 

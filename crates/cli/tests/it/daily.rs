@@ -110,10 +110,7 @@ fn a_renewal_lasts_as_long_as_the_old_grant_was_in_force() {
     place.ok("check triage");
     for model in ["triage", "scribe"] {
         let shown = preview(&place, &format!("renew {model}"));
-        assert!(
-            shown.contains("for 2 days") || shown.contains("for 3 days"),
-            "{shown}"
-        );
+        assert!(shown.contains("for 2 days"), "{shown}");
     }
 }
 
