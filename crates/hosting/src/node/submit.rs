@@ -99,10 +99,13 @@ impl Node {
     /// As [`signing_time`](Self::signing_time), for a stop. A host must not prevent one by stating another time, so a
     /// replica then goes by its own clock.
     pub fn stop_time(&self) -> Result<Timestamp, NodeError> {
-        match self.signing_time() {
-            Err(error) if error.code() == SKEWED => Ok(self.ledger.now()),
-            time => time,
-        }
+        let now = match self.signing_time() {
+            Err(error) if error.code() == SKEWED => self.ledger.now(),
+            time => time?,
+        };
+        // With an earlier date, it would count as lifted already, or would spare the latest grant.
+        let last = self.ledger.last_view().filter(|_| !self.is_host());
+        Ok(last.map_or(now, |view| now.max(view.state.now.next())))
     }
 
     /// As [`submit`](Self::submit), with an outcome for each statement.

@@ -8,7 +8,7 @@ use althing_hosting::dropped_statements;
 
 use crate::network::Omission;
 use crate::stops::{plant, signed, statuses, stop};
-use crate::world::{DAY, World};
+use crate::world::{DAY, World, draft};
 
 /// A ballot that the rules are not asked about, dated `offset` seconds from now.
 fn ballot(world: &World, member: usize, on: &Command, decision: Decision, offset: i64) -> Command {
@@ -207,25 +207,43 @@ fn ballots_that_are_submitted_before_their_proposal_count() {
     assert_eq!(world.answer(2, "x"), "frozen");
 }
 
-#[test]
-fn a_host_that_states_another_time_does_not_prevent_a_stop() {
-    let world = World::new(3);
-    world.skew(0, -600);
+/// Members 1 and 2 sign a stop as `althing stop` does. Returns their answers.
+fn stop_at_two_replicas(world: &World, action: &Action) -> [&'static str; 2] {
     for member in [1, 2] {
         world.wait(1);
         let node = world.node(member).unwrap();
-        assert_eq!(node.signing_time().unwrap_err().code(), "clock.skewed");
         let now = node.stop_time().unwrap();
         let state = node.signing_state(now).unwrap();
-        let (mut key, draft) = (world.key(member, &state), crate::world::draft(revoke("x")));
+        let (mut key, draft) = (world.key(member, &state), draft(action.clone()));
         let signed = node.sign_stop(&mut key, draft, Default::default(), &state, now);
         let _ = node.submit(&signed.unwrap().1);
         world.gossip(member);
     }
+    [1, 2].map(|member| world.answer(member, "x"))
+}
+
+#[test]
+fn a_host_that_states_another_time_does_not_prevent_a_stop() {
+    let world = World::new(3);
+    world.skew(0, -600);
     assert_eq!(
-        [1, 2].map(|member| world.answer(member, "x")),
-        ["revoked"; 2]
+        world.node(1).unwrap().signing_time().unwrap_err().code(),
+        "clock.skewed"
     );
+    assert_eq!(stop_at_two_replicas(&world, &revoke("x")), ["revoked"; 2]);
+}
+
+#[test]
+fn a_freeze_after_a_lift_denies_although_its_signers_clocks_are_behind_the_lift() {
+    let world = World::new(3);
+    world.pass_at(0, &[0, 1], freeze("x", 3));
+    let target = FreezeTarget::Subject(model("x"));
+    world.pass_at(0, &[0, 1], Action::LiftFreeze { target });
+    world.settle();
+    world.stop(0);
+    world.skew(1, -50);
+    world.skew(2, -50);
+    assert_eq!(stop_at_two_replicas(&world, &freeze("x", 3)), ["frozen"; 2]);
 }
 
 #[test]
