@@ -72,6 +72,16 @@ pub const WEBHOOK: SideFile = SideFile::bare("webhook.json");
 pub const WEBHOOK_SECRET: SideFile = SideFile::bare("webhook-secret");
 /// Denied starts that are not recorded yet.
 pub const DENIED_STARTS: SideFile = SideFile::bare("denied-starts.v1.json");
+/// The directory of the enforcement points' leases.
+pub const LEASES: SideFile = SideFile::bare("leases-v1");
+/// The directory of the members' confirmations of stops.
+pub const CONFIRMATIONS: SideFile = SideFile::bare("confirmations-v1");
+/// Which leases are recorded and confirmed, and whether confirmations are switched off.
+pub const CONFIRMING: SideFile = SideFile::versioned("confirming.json");
+/// Guards [`CONFIRMING`].
+pub const CONFIRMING_LOCK: SideFile = SideFile::bare("confirming.lock");
+/// Touched by the process that follows the host and confirms stops for all wrappers of this directory.
+pub const ATTENDANT: SideFile = SideFile::bare("attendant.lock");
 /// The report of a migration from the first release.
 pub const MIGRATION: SideFile = SideFile::bare("migration.json");
 /// Guards a read-modify-write of the replication files.

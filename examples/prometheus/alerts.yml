@@ -48,3 +48,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "An operator's override is in force on {{ $labels.instance }}."
+      - alert: AlthingRevokedButStillRunning
+        expr: althing_stop_members{outcome="still-running"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.subject }} was revoked or frozen, and still runs at {{ $value }} members. `althing status` names them."
+      - alert: AlthingStopNotConfirmed
+        expr: althing_stop_members{outcome="unconfirmed"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} members have not confirmed that {{ $labels.subject }} has stopped."
+      - alert: AlthingLeaseLost
+        expr: althing_leases_lost > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} enforcement points under {{ $labels.instance }} are lost. See `althing leases`."

@@ -91,6 +91,13 @@ impl DroppedDecision {
         })
     }
 
+    /// When it began to deny, if that is known.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn since(&self) -> Option<Timestamp> {
+        self.since
+    }
+
     pub(super) const fn denial(&self) -> LocalDenial {
         match self.marker {
             Marker::Pending(_) => LocalDenial::Pending,

@@ -4,13 +4,17 @@
 //! replayed, so a reader who trusts enough of them needs nothing else to verify the grant. The receipt also includes
 //! the grant's votes, for information.
 
+#[doc(hidden)]
+pub mod confirmation;
 pub mod file;
 mod select;
+#[doc(hidden)]
+pub mod stop;
 mod trust;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::chain::checkpoint::{CheckpointEndorsement, CheckpointError};
+use crate::chain::checkpoint::{Checkpoint, CheckpointEndorsement, CheckpointError};
 use crate::chain::entry::Entry;
 use crate::chain::line::{Line, LineError, stated_hash_differs};
 use crate::rules::Event;
@@ -267,9 +271,9 @@ impl Receipt {
         trust: &ReceiptTrust,
         verifier: &dyn SignatureVerifier,
     ) -> Result<VerifiedReceipt, ReceiptError> {
-        let entries = self.read_entries()?;
-        let founding = self.founding(&entries)?;
-        let (as_of, record) = self.record(&entries)?;
+        let entries = read_entries(&self.entries, &self.checkpoint)?;
+        let founding = founding(&entries, &self.checkpoint)?;
+        let (as_of, record) = record(&entries, &self.checkpoint)?;
         if self.group.hash() != record.group {
             let part = "members and freezes";
             return Err(ReceiptError::OtherState { part });
@@ -312,43 +316,6 @@ impl Receipt {
         }))
     }
 
-    /// The receipt's entries, each with its own hash and in the checkpoint's tree (RCPT-2).
-    fn read_entries(&self) -> Result<Vec<Entry>, ReceiptError> {
-        let read = |(entry, number): (&ReceiptEntry, usize)| {
-            let line = read_line(entry, number)?;
-            let seq = line.seq;
-            let leaf = LeafHash::of_entry(&line.entry_hash);
-            if !is_included(seq - 1, &entry.path, &leaf, &self.checkpoint.head().tree) {
-                return Err(ReceiptError::Inclusion { seq });
-            }
-            Entry::read(&line).map_err(|error| ReceiptError::Event { seq, error })
-        };
-        self.entries.iter().zip(1..).map(read).collect()
-    }
-
-    fn founding<'e>(&self, entries: &'e [Entry]) -> Result<&'e Founding, ReceiptError> {
-        let Some(Event::LedgerCreated(genesis)) = entries.first().map(|entry| &entry.event) else {
-            return Err(ReceiptError::Founding);
-        };
-        let ledger = LedgerId::of_founding(genesis.statement.as_str());
-        if ledger != self.checkpoint.head().origin.ledger {
-            return Err(ReceiptError::Founding);
-        }
-        Ok(genesis.statement.content())
-    }
-
-    fn record(&self, entries: &[Entry]) -> Result<(Timestamp, StateRecord), ReceiptError> {
-        let size = self.checkpoint.head().tree.size;
-        match entries.last().filter(|last| last.seq == size) {
-            Some(Entry {
-                timestamp,
-                event: Event::StateRecorded(record),
-                ..
-            }) => Ok((*timestamp, *record)),
-            _ => Err(ReceiptError::NoRecord),
-        }
-    }
-
     fn check_held(&self, record: &StateRecord) -> Result<(), ReceiptError> {
         let tree = TreeRoot {
             size: record.grants_count,
@@ -389,6 +356,52 @@ impl Receipt {
             }
         }
         Ok(grants)
+    }
+}
+
+/// The receipt's entries, each with its own hash and in the checkpoint's tree (RCPT-2).
+fn read_entries(
+    entries: &[ReceiptEntry],
+    checkpoint: &Checkpoint,
+) -> Result<Vec<Entry>, ReceiptError> {
+    let read = |(entry, number): (&ReceiptEntry, usize)| {
+        let line = read_line(entry, number)?;
+        let seq = line.seq;
+        let leaf = LeafHash::of_entry(&line.entry_hash);
+        if !is_included(seq - 1, &entry.path, &leaf, &checkpoint.head().tree) {
+            return Err(ReceiptError::Inclusion { seq });
+        }
+        Entry::read(&line).map_err(|error| ReceiptError::Event { seq, error })
+    };
+    entries.iter().zip(1..).map(read).collect()
+}
+
+fn founding<'e>(
+    entries: &'e [Entry],
+    checkpoint: &Checkpoint,
+) -> Result<&'e Founding, ReceiptError> {
+    let Some(Event::LedgerCreated(genesis)) = entries.first().map(|entry| &entry.event) else {
+        return Err(ReceiptError::Founding);
+    };
+    let ledger = LedgerId::of_founding(genesis.statement.as_str());
+    if ledger != checkpoint.head().origin.ledger {
+        return Err(ReceiptError::Founding);
+    }
+    Ok(genesis.statement.content())
+}
+
+fn record(
+    entries: &[Entry],
+    checkpoint: &Checkpoint,
+) -> Result<(Timestamp, StateRecord), ReceiptError> {
+    let size = checkpoint.head().tree.size;
+    match entries.last().filter(|last| last.seq == size) {
+        Some(Entry {
+            timestamp,
+            event: Event::StateRecorded(record),
+            ..
+        }) => Ok((*timestamp, *record)),
+        _ => Err(ReceiptError::NoRecord),
     }
 }
 

@@ -65,50 +65,60 @@ impl Receipt {
             Event::RecordsAnchored(signed) => Some(signed.content()) == anchor,
             _ => false,
         };
-        let size = checkpoint.head().tree.size;
-        let mut lines = LineReader::new(source);
-        let mut replay = Replay::new(verifier);
-        let mut leaves = Vec::new();
-        let mut chosen = Vec::new();
-        let mut is_recorded = false;
-        while replay.head().seq < size
-            && let Some(line) = lines.next_line()?
-            && line.ending == LineEnding::LineFeed
-        {
-            let entry = replay.entry(line.bytes)?;
-            leaves.push(LeafHash::of_entry(&entry.hash));
-            is_recorded = matches!(entry.event, Event::StateRecorded(_));
-            let is_last = entry.seq == size;
-            let is_wanted = is_about(&entry.event, grant) || anchors(&entry.event);
-            if entry.seq == 1 || is_last || is_wanted {
-                chosen.push((entry.seq, String::from_utf8_lossy(line.bytes).into_owned()));
-            }
-        }
-        let tree = WholeTree::over(leaves);
-        let state = replay
-            .state()
-            .filter(|_| tree.tree_root() == checkpoint.head().tree);
-        let state = state.ok_or(SelectError::OtherHistory)?;
-        if !is_recorded {
-            return Err(SelectError::NoRecord);
-        }
+        let is_wanted = |event: &Event| is_about(event, grant) || anchors(event);
+        let (entries, state) = select(source, &checkpoint, verifier, is_wanted)?;
         if state.grants.get(grant).is_none() {
             return Err(SelectError::UnknownGrant(grant));
         }
-        let path = |seq: u64| tree.prove(seq - 1).map(|proof| proof.path().to_vec());
-        let entries = chosen.into_iter().map(|(seq, line)| ReceiptEntry {
-            line,
-            path: path(seq).unwrap_or_default(),
-        });
         Ok(Self {
             grant,
             checkpoint,
-            entries: entries.collect(),
+            entries,
             group: state.group_summary(),
-            held: held(state, grant),
+            held: held(&state, grant),
             record,
         })
     }
+}
+
+/// The founding, the wanted entries and the checkpoint's last entry, with their proofs, and the state at that point.
+pub(super) fn select(
+    source: impl Read,
+    checkpoint: &Checkpoint,
+    verifier: &dyn SignatureVerifier,
+    is_wanted: impl Fn(&Event) -> bool,
+) -> Result<(Vec<ReceiptEntry>, State), SelectError> {
+    let size = checkpoint.head().tree.size;
+    let mut lines = LineReader::new(source);
+    let mut replay = Replay::new(verifier);
+    let mut leaves = Vec::new();
+    let mut chosen = Vec::new();
+    let mut is_recorded = false;
+    while replay.head().seq < size
+        && let Some(line) = lines.next_line()?
+        && line.ending == LineEnding::LineFeed
+    {
+        let entry = replay.entry(line.bytes)?;
+        leaves.push(LeafHash::of_entry(&entry.hash));
+        is_recorded = matches!(entry.event, Event::StateRecorded(_));
+        if entry.seq == 1 || entry.seq == size || is_wanted(&entry.event) {
+            chosen.push((entry.seq, String::from_utf8_lossy(line.bytes).into_owned()));
+        }
+    }
+    let tree = WholeTree::over(leaves);
+    let state = replay
+        .state()
+        .filter(|_| tree.tree_root() == checkpoint.head().tree);
+    let state = state.ok_or(SelectError::OtherHistory)?;
+    if !is_recorded {
+        return Err(SelectError::NoRecord);
+    }
+    let path = |seq: u64| tree.prove(seq - 1).map(|proof| proof.path().to_vec());
+    let entries = chosen.into_iter().map(|(seq, line)| ReceiptEntry {
+        line,
+        path: path(seq).unwrap_or_default(),
+    });
+    Ok((entries.collect(), State::clone(state)))
 }
 
 /// Returns whether an event is part of how a grant came about, or ended.

@@ -11,7 +11,7 @@ use super::draft::{RecordDraft, RecordDrafts, SharedMembers};
 use super::marks::Marks;
 use super::{RecordKind, RecordMark, RecordsError};
 use crate::storage::LockTimeout;
-use crate::values::id::Subject;
+use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::scope::Context;
 use crate::values::text::named_enum;
 use crate::values::time::Timestamp;
@@ -42,6 +42,8 @@ named_enum! {
         OverrideEnded = "override-ended",
         /// A person's key was destroyed.
         Erased = "erased",
+        /// This installation signed a confirmation of a stop.
+        Confirmed = "confirmed",
     }
 }
 
@@ -58,6 +60,10 @@ pub struct RecordEvent {
     detail: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     run: Option<Uuid>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    grant: Option<GrantId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decision: Option<ProposalId>,
 }
 
 impl RecordEvent {
@@ -71,6 +77,8 @@ impl RecordEvent {
             count: None,
             detail: None,
             run: None,
+            grant: None,
+            decision: None,
         }
     }
 
@@ -100,6 +108,26 @@ impl RecordEvent {
     pub const fn with_run(mut self, run: Uuid) -> Self {
         self.run = Some(run);
         self
+    }
+
+    /// Sets the grant that the process or stream ran under.
+    #[must_use]
+    pub const fn with_grant(mut self, grant: GrantId) -> Self {
+        self.grant = Some(grant);
+        self
+    }
+
+    /// Sets the freeze or revocation that the event follows from.
+    #[must_use]
+    pub const fn with_decision(mut self, decision: ProposalId) -> Self {
+        self.decision = Some(decision);
+        self
+    }
+
+    /// Returns the grant that the process or stream ran under.
+    #[must_use]
+    pub const fn grant(&self) -> Option<GrantId> {
+        self.grant
     }
 
     /// Returns what happened.

@@ -169,6 +169,8 @@ pub enum CliCommand {
     Block(commands::operator::BlockArgs),
     /// Remove a block.
     Unblock(commands::operator::UnblockArgs),
+    /// List what runs under this installation, and clear what is lost.
+    Leases(commands::leases::LeasesArgs),
     /// Keep existing grants usable for a limited time while this installation can't follow the host.
     Override(commands::operator::OverrideArgs),
     /// Print the digest of a model's files, for use in a grant.

@@ -54,7 +54,8 @@ const EXIT_CODES: &[(u8, &str)] = &[
 ];
 
 impl ExitReason {
-    const fn code(self) -> u8 {
+    /// The process's exit code.
+    pub const fn code(self) -> u8 {
         match self {
             Self::Ok => 0,
             Self::Failure => 1,

@@ -38,6 +38,7 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory as _, FromArgMatches as _};
 
 use args::{CliArgs, CliCommand};
+use enforcement::warnings::queued;
 use error::CliError;
 use exit::ExitReason;
 use output::CliOutput;
@@ -145,12 +146,13 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         CliCommand::Proposal(it) => commands::proposal::run(&it, session, output),
         CliCommand::Members { command } => commands::node::run(command.as_ref(), session, output),
         CliCommand::Check(it) => commands::check::run(&it, session, output),
-        CliCommand::Run(args) => enforcement::run::run(&args, session),
-        CliCommand::Mcp(args) => enforcement::mcp::run(&args, session),
+        CliCommand::Run(args) => queued(|| enforcement::run::run(&args, session)),
+        CliCommand::Mcp(args) => queued(|| enforcement::mcp::run(&args, session)),
         CliCommand::Stop(args) => commands::stop::run(&args, session, output),
         CliCommand::Block(args) => commands::operator::block(&args, session, output),
         CliCommand::Unblock(args) => commands::operator::unblock(&args, session, output),
         CliCommand::Override(args) => commands::operator::set_override(&args, session, output),
+        CliCommand::Leases(args) => commands::leases::run(&args, session, output),
         CliCommand::Artifact(it) => artifact::run(&it, output),
         CliCommand::Grants { command } => {
             commands::authorization::run(command.as_ref(), session, output)

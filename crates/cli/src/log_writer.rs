@@ -1,4 +1,5 @@
-//! The server's log. A reader that stalls must not hold up an answer, so lines are queued, and dropped when it is full.
+//! Standard error for servers and wrappers. A reader that stalls must not hold them up, so lines are queued, and
+//! dropped when the queue is full.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -6,8 +7,6 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
-
-const QUEUED_LINES: usize = 16_384;
 
 enum Message {
     Line(Vec<u8>),
@@ -23,8 +22,8 @@ pub struct LogWriter {
 /// Gives the queue a moment to empty when it is dropped.
 pub struct Drain(SyncSender<Message>);
 
-pub fn start() -> (LogWriter, Drain) {
-    let ((queue, queued), dropped) = (sync_channel(QUEUED_LINES), Arc::<AtomicU64>::default());
+pub fn start(lines: usize) -> (LogWriter, Drain) {
+    let ((queue, queued), dropped) = (sync_channel(lines), Arc::<AtomicU64>::default());
     let count = Arc::clone(&dropped);
     // Without the thread every line is dropped, which is better than not serving.
     let _ = thread::Builder::new()

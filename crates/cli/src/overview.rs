@@ -9,7 +9,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("Decide", "status propose vote withdraw submit inventory"),
     (
         "Enforce",
-        "check run mcp stop block unblock artifact receipt",
+        "check run mcp stop block unblock leases artifact receipt",
     ),
     ("Inspect", "proposal members grants policy evidence log"),
     ("Record usage", "record records"),

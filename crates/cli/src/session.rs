@@ -284,8 +284,7 @@ impl CliSession {
 
     pub fn warn(&self, text: &str) {
         if !self.global.quiet {
-            // A warning that nobody can read is lost.
-            let _ = writeln!(io::stderr(), "warning: {text}");
+            crate::enforcement::warnings::write(&format!("warning: {text}\n"));
         }
     }
 }

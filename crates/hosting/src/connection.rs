@@ -3,11 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::confirmations::Holdings;
 use crate::history::RestoredEntries;
+use crate::leases::Lease;
 use crate::peers::{Parcel, PeerRequest, StopFeed, Summary};
+use althing::receipts::confirmation::Confirmation;
 use althing::rules::statements::HostElection;
 use althing::values::merkle::ConsistencyProof;
-use althing::{Checkpoint, Command, Digest, NodeId, Timestamp};
+use althing::{Checkpoint, Command, Digest, NodeId, Signed, Timestamp};
 
 /// A connection that threads can share.
 pub type Connection = Arc<dyn HostConnection + Send + Sync>;
@@ -74,6 +77,18 @@ pub trait HostConnection {
     /// The complete pending stops. With `seen`, it waits until they no longer have that tag. `now` is the caller's time.
     #[doc(hidden)]
     fn stops(&self, _seen: Option<Digest>, _now: Timestamp) -> Result<StopFeed, HostError> {
+        Err(unsupported())
+    }
+
+    /// The confirmations that `has` lacks, of the stops that it names.
+    #[doc(hidden)]
+    fn confirmations(&self, _has: &Holdings) -> Result<Vec<Signed<Confirmation>>, HostError> {
+        Err(unsupported())
+    }
+
+    /// Reports a fleet's leases. `now` is the caller's time.
+    #[doc(hidden)]
+    fn hold(&self, _leases: &[Lease], _now: Timestamp) -> Result<(), HostError> {
         Err(unsupported())
     }
 }
@@ -170,6 +185,13 @@ impl HostError {
     /// Returns whether the server read the request and turned it down, as opposed to being out of reach.
     pub(crate) const fn is_refusal(&self) -> bool {
         matches!(self, Self::Refused { .. })
+    }
+
+    /// Returns whether the server is of a release that doesn't have the route.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_unknown_route(&self) -> bool {
+        self.code() == "request.unknown-path"
     }
 
     pub(crate) fn is_login_refused(&self) -> bool {

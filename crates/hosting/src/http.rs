@@ -9,8 +9,10 @@ use serde_json::json;
 use ureq::{Agent, RequestBuilder};
 use zeroize::Zeroizing;
 
+use crate::confirmations::Holdings;
 use crate::connection::{HostConnection, HostError};
 use crate::history::RestoredEntries;
+use crate::leases::Lease;
 use crate::login::{self, HostLogin};
 use crate::peers::{self, Parcel, PeerRequest, StopFeed, Summary};
 use crate::time::seconds;
@@ -18,7 +20,8 @@ use crate::transport::{self, CONNECT, PATIENCE, connect};
 use crate::{keyring, lock};
 use althing::keys::{KeyStore, SigningKey};
 use althing::ledger::clock::system_time;
-use althing::rules::statement::Statement;
+use althing::receipts::confirmation::Confirmation;
+use althing::rules::statement::{Signed, Statement};
 use althing::rules::statements::HostElection;
 use althing::values::digest::Digest;
 use althing::values::merkle::ConsistencyProof;
@@ -371,6 +374,22 @@ impl HostConnection for HttpHost {
             wait.as_secs()
         );
         self.read(&self.ask(&path, None, wait)?)
+    }
+
+    fn confirmations(&self, has: &Holdings) -> Result<Vec<Signed<Confirmation>>, HostError> {
+        #[derive(Deserialize)]
+        struct Missing {
+            confirmations: Vec<Signed<Confirmation>>,
+        }
+        let body = json!({"has": has}).to_string();
+        let answer = self.ask("/v1/confirmations", Some(&body), Duration::ZERO)?;
+        Ok(self.read::<Missing>(&answer)?.confirmations)
+    }
+
+    fn hold(&self, leases: &[Lease], now: Timestamp) -> Result<(), HostError> {
+        let (path, body) = (format!("/v1/leases?clock={now}"), json!({"leases": leases}));
+        self.ask(&path, Some(&body.to_string()), Duration::ZERO)
+            .map(drop)
     }
 
     fn stops(&self, seen: Option<Digest>, now: Timestamp) -> Result<StopFeed, HostError> {

@@ -12,7 +12,10 @@
     reason = "it is about files and connections"
 )]
 
+mod attendant;
 mod candidacy;
+mod changes;
+mod confirmations;
 mod connection;
 mod copy;
 mod discarded;
@@ -25,6 +28,7 @@ mod history;
 mod http;
 mod installation;
 mod keyring;
+mod leases;
 mod login;
 mod machine_key;
 mod node;
@@ -67,9 +71,14 @@ pub use transport::HttpReceiver;
 /// Shared with Althing's own server and CLI. Not part of the stable API.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::attendant::Attendant;
+    pub use crate::changes::Changes;
+    pub use crate::confirmations::Holdings;
     pub use crate::connection::{Connection, Connector};
     pub use crate::installation::admit::Reason;
     pub use crate::installation::roster::ReplicaId;
+    pub use crate::leases::{Lease, Point, RENEWAL};
+    pub use crate::node::{ConfirmedStop, OpenLease};
     pub use crate::node::{
         Election, JoinOptions, NodeReport, Reach, Serving, SyncOptions, check_address,
     };

@@ -5,11 +5,14 @@
 
 mod ballots;
 mod builder;
+mod confirm;
 mod election;
 mod error;
 mod exchange;
 mod gate;
 mod gossip;
+mod leasing;
+mod outcomes;
 mod report;
 mod requests;
 mod stop;
@@ -38,6 +41,8 @@ pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub use election::{Election, check_address};
 pub use error::{Declined, NodeError};
 pub(crate) use gossip::Peer;
+pub use leasing::OpenLease;
+pub use outcomes::ConfirmedStop;
 pub use report::{NodeReport, Reach};
 pub use sync::{SyncOptions, SyncReport};
 
@@ -82,6 +87,7 @@ pub struct Node {
     /// Held while kept ballots are recorded, so that no deadline comes in between.
     collecting: Mutex<()>,
     peers: gossip::Peers,
+    confirming: confirm::Confirming,
     /// Only a server has this, and only a server hosts in the background.
     server: Option<builder::Server>,
 }
@@ -168,6 +174,10 @@ impl Node {
 
     pub(crate) fn dir(&self) -> &Path {
         &self.settings.dir
+    }
+
+    pub(crate) const fn is_cache(&self) -> bool {
+        self.is_cache
     }
 
     pub(crate) const fn is_offline(&self) -> bool {

@@ -1,7 +1,7 @@
 //! What members' installations tell each other without the host.
 //!
-//! An exchange carries pending stops, elections, addresses and entries. The receiver verifies each by its own
-//! signature, so a peer can withhold things but can't forge them. Only the host's signature proves freshness.
+//! An exchange carries pending stops, elections, addresses, entries and confirmations. The receiver verifies each by
+//! its own signature, so a peer can withhold things but can't forge them. Only the host's signature proves freshness.
 
 mod book;
 mod cache;

@@ -125,7 +125,7 @@ impl Lock {
     /// Shows other processes that the holder is still running.
     pub(crate) fn touch(&self) {
         // If this fails, they take the holder for paused and do its work too.
-        let _ = self.0.set_modified(std::time::SystemTime::now());
+        let _ = crate::time::touch(&self.0);
     }
 
     fn acquire(dir: &Path, file: SideFile) -> io::Result<Self> {

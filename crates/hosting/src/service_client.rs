@@ -48,10 +48,24 @@ impl ServiceClient {
         header: Option<(&str, &str)>,
         body: Option<&Value>,
     ) -> Result<Value, HostError> {
+        let timeout = body.map_or(READ_TIMEOUT, |_| WRITE_TIMEOUT);
+        self.request_within(path, query, header, body, timeout)
+    }
+
+    /// As [`request`](Self::request), with another timeout.
+    #[doc(hidden)]
+    pub fn request_within(
+        &self,
+        path: &str,
+        query: &[(&str, String)],
+        header: Option<(&str, &str)>,
+        body: Option<&Value>,
+        timeout: Duration,
+    ) -> Result<Value, HostError> {
         let target = format!("{}{path}", self.url);
         let sent = match body {
-            None => prepare(self.agent.get(target), query, header, READ_TIMEOUT).call(),
-            Some(body) => prepare(self.agent.post(target), query, header, WRITE_TIMEOUT)
+            None => prepare(self.agent.get(target), query, header, timeout).call(),
+            Some(body) => prepare(self.agent.post(target), query, header, timeout)
                 .content_type("application/json")
                 .send(body.to_string()),
         };

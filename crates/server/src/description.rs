@@ -200,7 +200,7 @@ const PARAMETERS: [(&str, &str, &str); 47] = [
     (
         "clock",
         "2026-03-02T09:00:00.000000Z",
-        "The time at the replica that asks",
+        "The time at the client that asks",
     ),
     ("version", "0.1.1", "The version of the replica that asks"),
     ("until", "2027-05-04T09:30:00Z", "Only before this time"),

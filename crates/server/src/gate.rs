@@ -83,6 +83,9 @@ async fn decide(
     let question = query.question();
     let answer = authorizer.authorize(question)?;
     if answer.is_allowed() {
+        if client.is_own {
+            service.gates.passed(client, question, &answer);
+        }
         let headers = [
             (
                 header::CONTENT_TYPE,

@@ -203,6 +203,11 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
     };
     let mut status = asker.read(view).await?;
     let authorizer = asker.service.authorizer_or_last().await?;
+    let (reader, now) = (asker.clone(), authorizer.clone());
+    let enforcement = move || Ok((reader.service.node.recent_stops(&now), reader.leases()?));
+    let (confirmations, leases) = asker.read(enforcement).await?;
+    status["confirmations"] = serde_json::json!(confirmations);
+    status["leases"] = serde_json::json!(leases);
     status["health"] = serde_json::json!(authorizer.health());
     status["blocks"] = serde_json::json!(asker.visible_blocks(&authorizer));
     status["dropped"] = serde_json::json!(authorizer.dropped());

@@ -37,6 +37,7 @@ mod hosted_keys;
 mod hosting;
 #[doc(hidden)]
 pub mod invitations;
+mod leases;
 mod listen;
 mod mail;
 mod metrics;
@@ -125,7 +126,7 @@ impl ServerConfig {
             machine: None,
             signer: None,
             wait: LockTimeout::default(),
-            connections: 512,
+            connections: 2_048,
             patience: Duration::from_secs(15),
             grace: Duration::from_secs(20),
             url: PublicUrl::default(),

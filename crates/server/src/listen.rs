@@ -25,7 +25,7 @@ use crate::health;
 use crate::service::Service;
 use crate::webhook::Webhook;
 use crate::{
-    MailSettings, ServeError, ServerConfig, following, mail, records, routes, tls, webhook,
+    MailSettings, ServeError, ServerConfig, following, leases, mail, records, routes, tls, webhook,
 };
 
 /// The most bytes that the head of a request takes.
@@ -94,10 +94,12 @@ impl Listener {
             .node
             .follow_with(|trouble| tracing::warn!(trouble, "replication needs attention"));
         let follower = follower.map_err(std::io::Error::other)?;
+        leases::watch(Arc::clone(&service))?;
         // They end where this is dropped.
         let mut besides = JoinSet::new();
         besides.spawn(health::alert(Arc::clone(&service), mail.clone()));
         besides.spawn(following::approve_identical_stops(Arc::clone(&service)));
+        besides.spawn(leases::keep_gates(Arc::clone(&service)));
         besides.spawn(records::anchor_monthly(Arc::clone(&service)));
         // The first request need not wait until all records are counted.
         let counting = Arc::clone(&service);

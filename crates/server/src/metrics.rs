@@ -7,7 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use althing::authorization::{Authorizer, Health};
+use althing::receipts::confirmation::Outcome;
 use althing::values::time::Seconds;
+use althing_hosting::internal::{ConfirmedStop, OpenLease};
 use althing_views::status::StatusView;
 
 /// Upper ends of the buckets, in microseconds: a quarter of a millisecond to four seconds.
@@ -227,6 +229,43 @@ pub(crate) fn health(
         authorizer.dropped().len(),
     );
     out
+}
+
+/// What the members have confirmed of each recent stop, and this installation's enforcement points.
+pub(crate) fn stops(stops: &[ConfirmedStop], leases: &[OpenLease]) -> String {
+    let help = "Members by what they have confirmed of a pending stop, or one of the last 30 days.";
+    let mut members = header("althing_stop_members", "gauge", help);
+    let help = "Upper bound on the time to stop, at the members that have stopped.";
+    let mut seconds = header("althing_stop_seconds", "gauge", help);
+    for stop in stops {
+        // A subject is printable ASCII, for which Rust's escapes are those of Prometheus.
+        let labels = format!(
+            "proposal=\"{}\",subject={:?}",
+            stop.proposal,
+            stop.subject.to_string()
+        );
+        for outcome in Outcome::ALL {
+            let count = stop.members.with(*outcome).count();
+            members += &format!("althing_stop_members{{{labels},outcome=\"{outcome}\"}} {count}\n");
+        }
+        if let Some(millis) = stop.members.within_ms() {
+            let within = Duration::from_millis(millis).as_secs_f64();
+            seconds += &format!("althing_stop_seconds{{{labels}}} {within}\n");
+        }
+    }
+    let lost = leases.iter().filter(|lease| lease.lost).count();
+    members
+        + &seconds
+        + &gauge(
+            "leases",
+            "Enforcement points that have not ended.",
+            leases.len(),
+        )
+        + &gauge(
+            "leases_lost",
+            "Those that no longer renew their leases.",
+            lost,
+        )
 }
 
 /// An open connection.

@@ -91,7 +91,8 @@ impl RecordDesk {
 /// Time after which the head of the records is signed again.
 const MONTH: Seconds = Seconds::days(30);
 
-/// Signs the head of the records into the ledger, every month in which there are new ones, with the member's machine key. A failure is tried again an hour later.
+/// Anchors the records with the member's machine key: monthly if there are new ones, and within an hour of a
+/// confirmation. A failure is tried again an hour later.
 pub(crate) async fn anchor_monthly(service: Arc<Service>) {
     loop {
         let pause = match anchor_if_due(&service).await {
@@ -123,7 +124,11 @@ async fn anchor_if_due(service: &Arc<Service>) -> Result<(), HttpError> {
     let key = machine.open().map_err(|error| HttpError::from(&error))?;
     let node = key.head_signer(&view.state)?;
     let last = view.state.records.get(&node).and_then(|it| it.get(&log));
-    if last.is_some_and(|last| view.time() < last.anchored_at.saturating_add(MONTH)) {
+    let confirmed_at = service.node.last_confirmed_at();
+    if last.is_some_and(|last| {
+        view.time() < last.anchored_at.saturating_add(MONTH)
+            && confirmed_at < Some(last.anchored_at)
+    }) {
         return Ok(());
     }
     let state = Arc::clone(&view.state);

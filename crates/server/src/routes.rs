@@ -60,7 +60,10 @@ pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
         let (now, reader) = (Moment::of(authorizer.clone()), asker.clone());
         let waiting = move || {
             let status = reader.status(&now.settled(), None, None);
-            Ok(metrics::waiting(&status) + &metrics::health(&authorizer, &service.node.report()?))
+            let stops = service.node.recent_stops(&authorizer);
+            Ok(metrics::waiting(&status)
+                + &metrics::health(&authorizer, &service.node.report()?)
+                + &metrics::stops(&stops, &reader.leases()?))
         };
         text += &asker.read(waiting).await?;
     }

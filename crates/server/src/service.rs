@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
-use tokio::sync::{Mutex, oneshot, watch};
+use tokio::sync::{Mutex, Semaphore, oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
@@ -26,7 +26,7 @@ use althing::ledger::{LedgerObserver, LedgerView, Moment, WriteTrouble};
 use althing::records::{Records, UseCounts};
 use althing::storage::LedgerFiles;
 use althing::{Ledger, LedgerError, NodeId, PublicKey, State};
-use althing_hosting::internal::{ReplicaId, Serving};
+use althing_hosting::internal::{OpenLease, ReplicaId, Serving};
 use althing_hosting::{MachineKey, Node};
 use althing_views::SettledState;
 use althing_views::status::StatusView;
@@ -65,6 +65,10 @@ pub(crate) struct Service {
     pub(crate) url: PublicUrl,
     /// True once the service ends.
     pub(crate) ending: watch::Sender<bool>,
+    /// The latest authorizer, for those who wait for a denial.
+    pub(crate) answers: watch::Sender<Option<Authorizer>>,
+    pub(crate) waiting_leases: Semaphore,
+    pub(crate) gates: crate::leases::Gates,
     pub(crate) records: RecordDesk,
     pub(crate) denials: althing::DenialLog,
     pub(crate) node: Arc<Node>,
@@ -165,6 +169,9 @@ impl Service {
             url: config.url,
             patience: config.patience,
             ending: watch::Sender::new(false),
+            answers: watch::Sender::new(None),
+            waiting_leases: Semaphore::new((config.connections / 2).min(Semaphore::MAX_PERMITS)),
+            gates: crate::leases::Gates::default(),
             signer_key: (config.signer.as_ref()).map(|it| it.key.public_key().clone()),
             signer: config.signer.map(Mutex::new),
             reads: FairShares::new(READS),
@@ -343,6 +350,12 @@ impl Asker {
     /// Everything that the member used lately, where that is the client's to know. It waits for the disk.
     pub(crate) fn uses(&self) -> Option<io::Result<Arc<UseCounts>>> {
         self.client.is_own.then(|| self.service.uses())
+    }
+
+    /// The enforcement points, which name machines and so are not for other members to see. It waits for the disk.
+    pub(crate) fn leases(&self) -> Result<Vec<OpenLease>, HttpError> {
+        let leases = self.client.is_own.then(|| self.service.node.leases());
+        Ok(leases.transpose()?.unwrap_or_default())
     }
 
     /// The operator's blocks. Who set them and why is not for other members to see.

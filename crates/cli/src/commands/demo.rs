@@ -1,6 +1,7 @@
 //! `althing demo`: the whole story on a fresh ledger, told by the commands that everybody has.
 
 mod board;
+mod members;
 mod process;
 mod script;
 
@@ -95,6 +96,7 @@ pub fn run(
         now: Cell::new(Some(session.now())),
         has_own_clock: session.expect_own_clock().is_ok(),
         process: Cell::default(),
+        host: Cell::default(),
         output,
     };
     stage.say(&bold("Althing: four hospitals govern their AI models\n"))?;
@@ -114,6 +116,7 @@ struct DemoStage<'a> {
     now: Cell<Option<Timestamp>>,
     has_own_clock: bool,
     process: Cell<Option<std::process::Child>>,
+    host: Cell<Option<members::Host>>,
     output: &'a CliOutput,
 }
 
@@ -150,6 +153,8 @@ impl DemoStage<'_> {
             DemoScene::Runs(command, expected) => self.run(&self.show(command)?, *expected),
             DemoScene::Starts(command) => self.start_process(&self.show(command)?),
             DemoScene::Stops => self.await_stop(),
+            DemoScene::Joins(names) => self.join(names),
+            DemoScene::Confirms(names) => self.confirm(names),
             DemoScene::CopiesKeys => self.copy_keys(),
             DemoScene::FlipsByte => self.flip_byte(),
         }

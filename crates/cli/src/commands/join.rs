@@ -117,6 +117,7 @@ pub fn run(
             error => error.into(),
         })?;
     session.report_sync(&node, &synced);
+    node.begin_confirming();
     let view = node.ledger().view().map_err(NodeError::from)?;
     let state = &view.state;
     session.pin_created(&view);
@@ -132,7 +133,8 @@ pub fn run(
     Ok(ExitReason::Ok)
 }
 
-fn read_token(path: &Path) -> Result<Zeroizing<String>, CliError> {
+/// Reads a token from a file, or from standard input for `-`.
+pub fn read_token(path: &Path) -> Result<Zeroizing<String>, CliError> {
     let read = |source: &mut dyn Read| io::read_to_string(source.take(4096));
     let text = if path == Path::new("-") {
         read(&mut io::stdin())

@@ -19,6 +19,7 @@ pub mod inventory;
 pub mod invite;
 pub mod join;
 pub mod key;
+pub mod leases;
 pub mod log;
 pub mod node;
 pub mod operator;

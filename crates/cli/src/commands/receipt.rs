@@ -1,6 +1,7 @@
 //! `althing receipt`: show to others, who have no ledger, who may act.
 
 mod disclosure;
+mod stop;
 
 use std::fs::File;
 use std::io::Read as _;
@@ -22,6 +23,7 @@ use crate::statement_file::{read_text, write_text};
 use crate::style::{escaped, fields};
 use althing::keys::MlDsaVerifier;
 use althing::receipts::file::{MAX_RECEIPT_BYTES, MalformedReceipt, Receipt, ReceiptEntry};
+use althing::receipts::stop::StopReceipt;
 use althing::receipts::{
     NoAnswer, ReceiptError, ReceiptTrust, SelectError, TrustedGroup, VerifiedReceipt,
 };
@@ -39,11 +41,12 @@ use althing_views::text;
 /// Show to others, who have no ledger, who may act.
 #[derive(Debug, Subcommand)]
 pub enum ReceiptCommand {
-    /// Write a receipt for a grant, under a checkpoint that members sign.
+    /// Write a receipt for a grant, a record or a stop, under a checkpoint that members sign.
     #[command(after_long_help = help!(
         "  althing receipt create 22edcf76 --as clinic --as university --out receipt.json
   althing receipt create 22edcf76 --checkpoint checkpoint.txt --out receipt.json
-  althing receipt create --record 4711 --checkpoint checkpoint.txt --out for-anna-lind.json"
+  althing receipt create --record 4711 --checkpoint checkpoint.txt --out for-anna-lind.json
+  althing receipt create --stop 3f2a91c0 --checkpoint checkpoint.txt --out stopped.json"
     ))]
     Create(CreateReceiptArgs),
     /// Check a subject against a receipt, like `althing check` but never using a ledger.
@@ -64,11 +67,14 @@ pub enum ReceiptCommand {
 #[derive(Debug, Args)]
 pub struct CreateReceiptArgs {
     /// The grant: its id, or the start of it.
-    #[arg(required_unless_present = "record", conflicts_with = "record")]
+    #[arg(required_unless_present_any = ["record", "stop"], conflicts_with_all = ["record", "stop"])]
     grant: Option<String>,
     /// Prove one record and its grant. Takes the number from `althing records find`.
     #[arg(long, value_name = "NUMBER")]
     record: Option<u64>,
+    /// Prove a freeze or revocation, and what the members have confirmed. Takes the id from `althing status`.
+    #[arg(long, value_name = "PROPOSAL", conflicts_with = "record")]
+    stop: Option<String>,
     /// A checkpoint of `althing checkpoint create`, signed by others as well.
     #[arg(
         long,
@@ -144,6 +150,9 @@ impl CommandReport for ShownReceipt {
             let anchored = format!("by {}, {} UTC", it.anchored_by, text::time(it.anchored_at));
             let verdict = match it.data["judgement"]["reason"].as_str() {
                 Some("granted") => "allowed".to_owned(),
+                None if it.data.get("judgement").is_none() => {
+                    "an event, which has no verdict".to_owned()
+                }
                 reason => format!("NOT allowed: {}", escaped(reason.unwrap_or("not judged"))),
             };
             lines.extend([
@@ -188,6 +197,17 @@ fn create(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<(), CliError> {
+    let checkpoint = || match &options.checkpoint {
+        Some(file) => checkpoint::read(file),
+        None => checkpoint::record_and_sign(&options.signers, session),
+    };
+    if let Some(named) = &options.stop {
+        return write_text(
+            &options.out,
+            &stop::create(named, checkpoint, session)?,
+            output,
+        );
+    }
     let state = session.view()?.state;
     let shown = match options.record {
         Some(number) => Some(record(number, session, &state)?),
@@ -200,10 +220,7 @@ fn create(
     let record = shown
         .as_ref()
         .map(|(_, line, anchor)| (line.clone(), anchor));
-    let checkpoint = match &options.checkpoint {
-        Some(file) => checkpoint::read(file)?,
-        None => checkpoint::record_and_sign(&options.signers, session)?,
-    };
+    let checkpoint = checkpoint()?;
     // The session has just checked every signature.
     let reader = session.reader()?;
     let receipt = Receipt::create(
@@ -253,7 +270,8 @@ fn record(
         )
     })?;
     let shown = records::prove(dir, number, anchor.size)?;
-    let grant = records::StoredRecord::read(shown.line.as_bytes())?.grant();
+    let stored = records::StoredRecord::read(shown.line.as_bytes())?;
+    let grant = stored.grant().or_else(|| stored.event()?.grant());
     let grant = grant.ok_or_else(|| {
         let message = "this record has no grant, and a receipt needs one";
         missing(
@@ -270,7 +288,17 @@ fn show(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<(), CliError> {
-    let (receipt, key) = read_with_key(&options.file)?;
+    let bytes = read_bytes(&options.file)?;
+    if let Some(receipt) = StopReceipt::parse(&bytes).transpose()? {
+        let trust = trust_in(
+            options.group,
+            options.members.as_deref(),
+            &receipt.checkpoint()?,
+            session,
+        )?;
+        return stop::show(&receipt, &trust, output);
+    }
+    let (receipt, key) = disclosure::parse(&bytes)?;
     let trust = trust(options.group, options.members.as_deref(), &receipt, session)?;
     let verified = receipt.verify(&trust, &MlDsaVerifier)?;
     if verified.basis.is_none() {
@@ -322,6 +350,15 @@ pub fn trust(
     receipt: &Receipt,
     session: &CliSession,
 ) -> Result<ReceiptTrust, CliError> {
+    trust_in(group, members, &receipt.checkpoint, session)
+}
+
+fn trust_in(
+    group: Option<LedgerId>,
+    members: Option<&Path>,
+    checkpoint: &althing::Checkpoint,
+    session: &CliSession,
+) -> Result<ReceiptTrust, CliError> {
     if let Some(file) = members {
         let group: TrustedGroup = serde_json::from_str(&read_text(file)?).map_err(|error| {
             let message = format!("{}: {error}", file.display());
@@ -330,7 +367,7 @@ pub fn trust(
         })?;
         return Ok(ReceiptTrust::Group(group));
     }
-    let found = receipt.checkpoint.head().origin.ledger;
+    let found = checkpoint.head().origin.ledger;
     let seen = session.memory().of_ledger(found)?.map(|seen| seen.ledger);
     let believed = group.or(seen);
     Ok(believed.map_or(ReceiptTrust::Nobody, ReceiptTrust::Ledger))
@@ -338,10 +375,10 @@ pub fn trust(
 
 /// Reads a receipt, of which nothing is checked yet.
 pub fn read(path: &Path) -> Result<Receipt, CliError> {
-    Ok(read_with_key(path)?.0)
+    Ok(disclosure::parse(&read_bytes(path)?)?.0)
 }
 
-fn read_with_key(path: &Path) -> Result<(Receipt, Option<records::RecordKey>), CliError> {
+fn read_bytes(path: &Path) -> Result<Vec<u8>, CliError> {
     let mut bytes = Vec::new();
     // One byte more than a receipt may have, so that a longer one is refused and not cut.
     let most = MAX_RECEIPT_BYTES as u64 + 1;
@@ -354,7 +391,7 @@ fn read_with_key(path: &Path) -> Result<(Receipt, Option<records::RecordKey>), C
     if let Some(refusal) = crate::first_release::refuse_receipt(&bytes) {
         return Err(refusal);
     }
-    disclosure::parse(&bytes)
+    Ok(bytes)
 }
 
 impl From<MalformedReceipt> for CliError {

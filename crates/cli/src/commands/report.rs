@@ -1,5 +1,6 @@
 //! `althing report`: one printable HTML file for an auditor.
 
+use std::io::{self, Write as _};
 use std::path::PathBuf;
 
 use clap::Args;
@@ -9,9 +10,11 @@ use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::session::CliSession;
 use crate::statement_file::write_text;
+use crate::style::escaped;
 use althing::Timestamp;
 use althing::records::UseCounts;
 use althing_server::invitations::Invitations;
+use althing_views::board::integrity::Integrity;
 use althing_views::board::report::{Period, Report};
 use althing_views::input;
 
@@ -39,18 +42,37 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let authorizer = session.node()?.ledger().authorizer()?;
+    let node = session.confirming_node()?;
+    let authorizer = node.ledger().authorizer()?;
     let period = Period::new(arguments.since, arguments.until, authorizer.now());
     let period = period.map_err(|problem| CliError::usage("report.period", problem))?;
     let dir = session.dir()?;
-    let uses = UseCounts::between(dir, period.first, period.last.next());
+    let state = authorizer.state();
+    let integrity = Integrity::of(dir, state, node.own_member(state), period.first);
+    let count = || UseCounts::between(dir, period.first, period.last.next());
+    let uses = integrity.failure.is_none().then(count).transpose();
     let uses = uses.map_err(|error| CliError::file(dir, &error))?;
+    let stops = node.stops_where(&authorizer, |_, at| period.contains(at));
     let report = Report {
         authorizer: &authorizer,
         names: &Invitations::new(dir, authorizer.state(), authorizer.now()).names(),
         period,
-        uses: Some(&uses),
+        uses: uses.as_ref(),
+        integrity: Some(&integrity),
+        outcomes: stops
+            .into_iter()
+            .map(|stop| (stop.proposal, stop.members))
+            .collect(),
     };
     write_text(&arguments.out, &report.file(), output)?;
-    Ok(ExitReason::Ok)
+    for warning in &integrity.warnings {
+        // Even under --quiet, since the report would otherwise pass for complete.
+        let _ = writeln!(io::stderr(), "warning: {}", escaped(warning));
+    }
+    integrity.failure.map_or(Ok(ExitReason::Ok), |failure| {
+        Err(
+            CliError::new(ExitReason::Mismatch, "report.records", failure)
+                .hint("the report says so too; restore the records from a backup"),
+        )
+    })
 }

@@ -70,7 +70,7 @@ pub struct ServeArgs {
     #[arg(long, value_name = "PROGRAM", default_value = "/usr/sbin/sendmail")]
     sendmail: PathBuf,
     /// The maximum number of concurrent connections.
-    #[arg(long, value_name = "N", default_value_t = 512)]
+    #[arg(long, value_name = "N", default_value_t = 2_048)]
     max_connections: usize,
     /// The timeout for reading a request or writing a response, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 15)]
@@ -221,7 +221,7 @@ fn config(serve: &ServeArgs, session: &CliSession) -> Result<ServerConfig, CliEr
 }
 
 fn log(serve: &ServeArgs) -> crate::log_writer::Drain {
-    let (writer, drain) = crate::log_writer::start();
+    let (writer, drain) = crate::log_writer::start(16_384);
     let subscriber = tracing_subscriber::fmt()
         .with_max_level(serve.log)
         .with_writer(move || writer.clone())

@@ -1,14 +1,17 @@
 //! `althing status`: what waits for somebody, and what was decided since one looked.
 
+use std::cmp::Reverse;
+
 use clap::Args;
 use serde::Serialize;
 
+use super::leases::leases_text;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::CliSession;
-use crate::style::{bad, bold, dim, escaped};
+use crate::style::{bad, bold, dim, escaped, good};
 use althing::authorization::{Authorizer, Block, DroppedDecision, Health, PinnedHead};
 use althing::keys::MlDsaVerifier;
 use althing::ledger::Moment;
@@ -18,7 +21,7 @@ use althing::rules::{Command, State};
 use althing::values::id::NodeId;
 use althing::values::time::Timestamp;
 use althing_hosting::SentStatement;
-use althing_hosting::internal::{NodeReport, StopState, SyncOptions};
+use althing_hosting::internal::{ConfirmedStop, NodeReport, OpenLease, StopState};
 use althing_views::moment::MomentViews as _;
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusSubject, StatusView};
 use althing_views::stops::StopReport;
@@ -52,6 +55,8 @@ struct StatusReport {
     blocks: Vec<Block>,
     dropped: Vec<DroppedDecision>,
     stops: Vec<StopReport>,
+    confirmations: Vec<ConfirmedStop>,
+    leases: Vec<OpenLease>,
     #[serde(skip)]
     sections: Vec<StatusSection>,
 }
@@ -103,6 +108,8 @@ impl StatusReport {
             blocks: authorizer.blocks().to_vec(),
             dropped: authorizer.dropped(),
             stops,
+            confirmations: Vec::new(),
+            leases: Vec::new(),
         }
     }
 
@@ -216,6 +223,8 @@ impl CommandReport for StatusReport {
         if self.node.pending_stops.is_empty() || !self.sections.is_empty() {
             text += &waiting(&self.sections, self.status.at);
         }
+        text += &confirmations_text(&self.confirmations);
+        text += &leases_text(&self.leases, SHOWN_ITEMS);
         if !self.stops.is_empty() {
             text += &format!("\n{}\n", bold("Enforcement"));
         }
@@ -266,6 +275,34 @@ fn pending_text(node: &NodeReport) -> String {
     lines
         .map(|(label, text)| format!("{} {}\n\n", bad(label), escaped(&text)))
         .collect()
+}
+
+/// A stop that has not taken effect everywhere is never pushed out by newer ones that have.
+fn confirmations_text(stops: &[ConfirmedStop]) -> String {
+    let mut stops = Vec::from_iter(stops);
+    stops.sort_by_key(|stop| Reverse(stop.members.0.iter().map(|member| member.outcome).max()));
+    let lines = stops.iter().take(SHOWN_ITEMS).map(|stop| {
+        let ConfirmedStop {
+            subject,
+            cause,
+            sentence,
+            ..
+        } = stop;
+        let (at, id) = (text::time(stop.decided_at), stop.proposal.short());
+        let paint = if stop.members.is_complete() {
+            good
+        } else {
+            bad
+        };
+        format!(
+            "  {subject}, {cause} {at} UTC ({id}): {}\n",
+            paint(sentence)
+        )
+    });
+    match lines.collect::<String>() {
+        lines if lines.is_empty() => lines,
+        lines => format!("\n{}\n{lines}", bold("Stops across the group")),
+    }
 }
 
 fn peers_text(node: &NodeReport) -> String {
@@ -346,12 +383,8 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let synced = session.sync_once(SyncOptions {
-        is_brief: false,
-        asks_everyone: true,
-    });
-    let node = synced
-        .and_then(|()| session.node())
+    let node = session
+        .confirming_node()
         .map_err(|error| with_blocks(error, session))?;
     session.compare_published()?;
     if !session.is_offline() {
@@ -377,14 +410,22 @@ pub fn run(
     let settled = found.settled();
     let status = StatusView::of(&settled, member, since).with_uses(&settled, uses.as_ref());
     let stops = uses.map(|uses| StopReport::all(&settled, &uses));
-    output.show(&StatusReport::of(
+    let report = StatusReport::of(
         status,
         &settled,
         stops.unwrap_or_default(),
         &authorizer,
         node.report()?,
         session,
-    ))?;
+    );
+    let leases = node
+        .leases()
+        .inspect_err(|error| session.warn(&escaped(&error.to_string())));
+    output.show(&StatusReport {
+        confirmations: node.recent_stops(&authorizer),
+        leases: leases.unwrap_or_default(),
+        ..report
+    })?;
     for id in member
         .into_iter()
         .flat_map(|member| node.unsigned_stops(member))

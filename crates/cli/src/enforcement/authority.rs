@@ -2,29 +2,35 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
-use std::io::{self, Write as _};
-use std::path::Path;
-use std::time::Duration;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
+use clap::Args;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use uuid::Uuid;
-use zeroize::Zeroizing;
 
 use super::denied_starts;
+use super::server::Server;
+use super::warnings::warn;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::session::CliSession;
-use crate::style::escaped;
 use althing::authorization::Question;
 use althing::ledger::clock::system_time;
 use althing::records::{EventKind, LogForm, RecordEvent, RecordKind};
 use althing::rules::grants::CheckReason;
-use althing::{
-    Context, DenialLog, Digest, GrantId, GrantKind, Ledger, Records, Subject, Timestamp,
-};
-use althing_hosting::{Follower, ServiceClient};
+use althing::{Context, DenialLog, Digest, GrantId, GrantKind, Records, Subject, Timestamp};
+use althing_hosting::Node;
+use althing_hosting::internal::Attendant;
 use althing_views::answer::AnswerView;
+
+/// How a wrapper logs in to the server in `ALTHING_URL`.
+#[derive(Debug, Args)]
+pub struct TokenArgs {
+    /// Read the token for ALTHING_URL from this file, again for each request. The command then gets no ALTHING_TOKEN.
+    #[arg(long, value_name = "FILE")]
+    pub token_file: Option<PathBuf>,
+}
 
 /// The fields of a check's JSON form that wrappers need.
 #[derive(Deserialize)]
@@ -34,8 +40,9 @@ pub struct Decision {
     pub grant: Option<GrantId>,
     pub obligations: BTreeMap<String, u64>,
     pub outside: BTreeSet<String>,
+    pub as_of_seq: u64,
     kind: GrantKind,
-    subject: Subject,
+    pub subject: Subject,
     reason: CheckReason,
     local_denial: Option<String>,
     at: Timestamp,
@@ -57,48 +64,79 @@ impl Decision {
 
 pub enum Authority {
     Local {
-        ledger: Ledger,
+        node: Arc<Node>,
         records: Records,
-        denials: DenialLog,
+        /// Started by the first denial, so that an idle wrapper has no timer for it.
+        denials: OnceLock<Option<DenialLog>>,
+        attendant: Mutex<Option<Attendant>>,
     },
     Remote(Server),
 }
 
 impl Authority {
-    /// The follower keeps a local replica current for as long as it lives.
-    pub fn open(session: &CliSession) -> Result<(Self, Option<Follower>), CliError> {
-        let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
-        if let Some(url) = variable("ALTHING_URL").filter(|_| !is_given("--ledger")) {
+    /// Runs a wrapper's work, and sees to it that what it leaves behind is recorded.
+    pub fn with<T>(
+        session: &CliSession,
+        token: &TokenArgs,
+        work: impl FnOnce(&Arc<Self>) -> Result<T, CliError>,
+    ) -> Result<T, CliError> {
+        let authority = Arc::new(Self::open(session, token.token_file.as_deref())?);
+        let outcome = work(&authority);
+        if let Self::Local { attendant, .. } = &*authority {
+            let attendant = attendant
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .take();
+            attendant.into_iter().for_each(Attendant::finish);
+        }
+        outcome
+    }
+
+    fn open(session: &CliSession, token_file: Option<&Path>) -> Result<Self, CliError> {
+        let url = env::var("ALTHING_URL").ok().filter(|url| !url.is_empty());
+        if let Some(url) = url.filter(|_| !is_given("--ledger")) {
             if is_given("--max-staleness") {
                 let message =
                     "with ALTHING_URL, the server decides: give --max-staleness to `althing serve`";
                 return Err(CliError::usage("usage", message));
             }
-            let client = ServiceClient::new(&crate::address::url(&url).unwrap_or(url))
-                .map_err(|error| CliError::usage(error.code(), format!("ALTHING_URL: {error}")))?;
-            let token = variable("ALTHING_TOKEN").map(Zeroizing::new);
-            return Ok((Self::Remote(Server { client, token }), None));
+            let url = crate::address::url(&url).unwrap_or(url);
+            return Server::new(&url, token_file, session.memory().dir()).map(Self::Remote);
+        }
+        if token_file.is_some() {
+            let message =
+                "--token-file is for the server in ALTHING_URL: set that, and leave --ledger out";
+            return Err(CliError::usage("usage", message));
         }
         session.sync_briefly()?;
         let node = session.node_for_records()?;
-        let (ledger, follower) = (node.ledger().clone(), node.follow()?);
-        let records = Records::open(&ledger)?;
-        let denials = DenialLog::start(records.clone())?;
-        Ok((
-            Self::Local {
-                ledger,
-                records,
-                denials,
-            },
-            Some(follower),
-        ))
+        let attendant = Attendant::start(node, |error| {
+            warn(
+                "stops are not being recorded or confirmed",
+                &error.to_string(),
+            );
+        });
+        Ok(Self::Local {
+            node: Arc::clone(node),
+            records: Records::open(node.ledger())?,
+            denials: OnceLock::new(),
+            attendant: Mutex::new(Some(attendant)),
+        })
     }
 
-    pub const fn poll_interval(&self) -> Duration {
-        Duration::from_millis(match self {
-            Self::Local { .. } => 100,
-            Self::Remote(_) => 250,
-        })
+    /// Keeps a local replica current, if no other process does. Call it every second.
+    pub fn tick(&self) {
+        if let Self::Local { attendant, .. } = self {
+            let mut attendant = attendant.lock().unwrap_or_else(PoisonError::into_inner);
+            attendant.iter_mut().for_each(Attendant::tick);
+        }
+    }
+
+    /// Delivers the stops that wrappers could not report to the server.
+    pub fn deliver_spool(&self) {
+        if let Self::Remote(server) = self {
+            server.deliver_spool();
+        }
     }
 
     /// As in record verdicts, an agent may act under its own grant or under a delegation.
@@ -109,11 +147,9 @@ impl Authority {
         context: &Context,
     ) -> Result<Decision, CliError> {
         let server = match self {
-            Self::Local { ledger, .. } => {
-                let (authorizer, question) = (
-                    ledger.authorizer_or_last()?,
-                    Question::new(kind, subject, context),
-                );
+            Self::Local { node, .. } => {
+                let (authorizer, question) =
+                    (node.authorizer()?, Question::new(kind, subject, context));
                 let question = if kind == GrantKind::Agent {
                     question.with_delegations()
                 } else {
@@ -146,70 +182,50 @@ impl Authority {
     /// Counts a denied call of a process that goes on running.
     pub fn count_denial(&self, decision: &Decision, context: &Context) {
         match self {
-            Self::Local { denials, .. } => {
-                denials.count(&decision.subject, decision.cause(), decision.at)
-            }
-            // The gate counts what it denies, for all of the server's clients together.
-            Self::Remote(Server { client, token }) => {
-                let query = query(Some(decision.kind), &decision.subject, context);
-                let header = token
-                    .as_ref()
-                    .map(|token| ("x-althing-token", token.trim()));
-                let _ = client.request("/v1/gate", &query, header, None);
+            Self::Local {
+                denials, records, ..
+            } => match denials.get_or_init(|| DenialLog::start(records.clone()).ok()) {
+                Some(denials) => denials.count(&decision.subject, decision.cause(), decision.at),
+                None => warn("the denial was not recorded", "no thread can be started"),
+            },
+            Self::Remote(server) => {
+                server.count_denial(&query(Some(decision.kind), &decision.subject, context));
             }
         }
     }
 
     /// Counts a denial that ends this process.
     pub fn count_denied_start(&self, dir: &Path, decision: &Decision, context: &Context) {
-        if let Self::Remote(_) = self {
+        let Self::Local { records, .. } = self else {
             return self.count_denial(decision, context);
-        }
-        match denied_starts::count(dir, &decision.subject, decision.at) {
-            Ok(None) => {}
+        };
+        let problem = match denied_starts::count(dir, &decision.subject, decision.at) {
+            Ok(None) => None,
             Ok(Some(count)) => {
-                let event = RecordEvent::new(EventKind::Denied, decision.at).with_count(count);
-                self.record(
-                    event
-                        .with_subject(decision.subject.clone())
-                        .with_detail(decision.cause()),
-                );
+                let event = RecordEvent::new(EventKind::Denied, decision.at)
+                    .with_count(count)
+                    .with_subject(decision.subject.clone())
+                    .with_detail(decision.cause());
+                records
+                    .append_events(vec![event])
+                    .err()
+                    .map(|error| error.to_string())
             }
-            Err(error) => warn("the denial was not recorded", &error.to_string()),
+            Err(error) => Some(error.to_string()),
+        };
+        if let Some(problem) = problem {
+            warn("the denial was not recorded", &problem);
         }
     }
 
     /// Records the denials that have only been counted so far.
     pub fn flush(&self) {
         if let Self::Local { denials, .. } = self {
-            denials.flush();
-        }
-    }
-
-    /// Records a start or a stop. A failure is only a warning, so that enforcement works on a full disk.
-    pub fn record_event(&self, kind: EventKind, run: Uuid, subject: &Subject, detail: &str) {
-        self.record(
-            RecordEvent::new(kind, self.now())
-                .with_run(run)
-                .with_subject(subject.clone())
-                .with_detail(detail),
-        );
-    }
-
-    fn record(&self, event: RecordEvent) {
-        let kind = event.kind();
-        let problem = match self {
-            Self::Local { records, .. } => records
-                .append_events(vec![event])
-                .err()
-                .map(|error| error.to_string()),
-            Self::Remote(server) => {
-                let sent = server.send("/v1/records/event", &[], Some(&json!(event)));
-                sent.err().map(|error| error.message.clone())
-            }
-        };
-        if let Some(problem) = problem {
-            warn(&format!("the event \"{kind}\" was not recorded"), &problem);
+            denials
+                .get()
+                .into_iter()
+                .flatten()
+                .for_each(DenialLog::flush);
         }
     }
 
@@ -245,40 +261,11 @@ impl Authority {
         }
     }
 
-    fn now(&self) -> Timestamp {
+    pub fn now(&self) -> Timestamp {
         match self {
-            Self::Local { ledger, .. } => ledger.now(),
+            Self::Local { node, .. } => node.ledger().now(),
             Self::Remote(_) => system_time(),
         }
-    }
-}
-
-pub struct Server {
-    client: ServiceClient,
-    token: Option<Zeroizing<String>>,
-}
-
-impl Server {
-    fn send(
-        &self,
-        path: &str,
-        query: &[(&str, String)],
-        body: Option<&Value>,
-    ) -> Result<Value, CliError> {
-        let bearer = self
-            .token
-            .as_ref()
-            .map(|token| Zeroizing::new(format!("Bearer {}", token.trim())));
-        let header = bearer
-            .as_ref()
-            .map(|bearer| ("authorization", bearer.as_str()));
-        self.client
-            .request(path, query, header, body)
-            .map_err(|error| {
-                CliError::new(ExitReason::Failure, error.code(), error.to_string()).hint(
-                    "check ALTHING_URL, ALTHING_TOKEN (scope record) and the server's /readyz",
-                )
-            })
     }
 }
 
@@ -301,9 +288,4 @@ fn query(
 fn is_given(option: &str) -> bool {
     let mut own = env::args_os().take_while(|argument| argument != "--");
     own.any(|argument| argument.to_string_lossy().split('=').next() == Some(option))
-}
-
-/// Standard output belongs to the wrapped command.
-pub fn warn(what: &str, cause: &str) {
-    let _ = writeln!(io::stderr(), "althing: warning: {what}: {}", escaped(cause));
 }

@@ -4,13 +4,15 @@ use std::env;
 use std::ffi::OsString;
 use std::io::{self, Write as _};
 use std::os::unix::process::CommandExt as _;
-use std::process::{Child, Command, ExitCode, Stdio};
+use std::path::PathBuf;
+use std::process::{Command, ExitCode};
+use std::sync::OnceLock;
 
-use rustix::process::{Pid, Signal, getppid, kill_process_group};
+use rustix::process::{Pid, getppid};
 
 pub(super) const FOREGROUND: &str = "--internal-foreground";
 const LAUNCHER: &str = "--internal-launcher";
-const WATCHDOG: &str = "--internal-watchdog";
+pub(super) const WATCHDOG: &str = "--internal-watchdog";
 
 /// Runs a helper, if this process was started as one.
 pub fn main() -> Option<ExitCode> {
@@ -18,34 +20,34 @@ pub fn main() -> Option<ExitCode> {
     match args.next()?.to_str()? {
         FOREGROUND => Some(super::terminal::take()),
         LAUNCHER => launch(args),
-        WATCHDOG => Some(watch()),
+        WATCHDOG => super::watchdog::main(args).or(Some(ExitCode::FAILURE)),
         _ => None,
     }
 }
 
-/// A process that turns into `command`, as the leader of a new process group.
-pub(super) fn launcher(command: &[OsString]) -> io::Result<Command> {
-    let mut launcher = Command::new(env::current_exe()?);
-    launcher.arg(LAUNCHER).arg(std::process::id().to_string());
-    launcher.args(command).process_group(0);
-    Ok(launcher)
+/// This program as a helper.
+pub(super) fn helper(role: &str) -> io::Result<Command> {
+    // Kept for `--resume`: after an upgrade, Linux reports the path of a deleted file.
+    static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
+    let current = env::current_exe()?;
+    let mut helper = Command::new(PROGRAM.get_or_init(|| current));
+    helper.arg(role);
+    Ok(helper)
 }
 
-/// Starts a process that reads a process group's id, and kills that group when its input closes.
-pub(super) fn watchdog() -> io::Result<Child> {
-    let mut watchdog = Command::new(env::current_exe()?);
-    watchdog
-        .arg(WATCHDOG)
-        .process_group(0)
-        .stdin(Stdio::piped());
-    watchdog.stdout(Stdio::null()).stderr(Stdio::null()).spawn()
+/// A process that turns into `command`, as the leader of a new process group.
+pub(super) fn launcher(command: &[OsString]) -> io::Result<Command> {
+    let mut launcher = helper(LAUNCHER)?;
+    launcher.arg(std::process::id().to_string());
+    launcher.args(command).process_group(0);
+    Ok(launcher)
 }
 
 fn launch(mut args: impl Iterator<Item = OsString>) -> Option<ExitCode> {
     let (wrapper, program) = (parse_pid(args.next()?.to_str()?), args.next()?);
     // Covers a kill by name, which hits the watchdog too.
     #[cfg(target_os = "linux")]
-    let _ = rustix::process::set_parent_process_death_signal(Some(Signal::KILL));
+    let _ = rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL));
     if getppid() != wrapper {
         return Some(ExitCode::FAILURE);
     }
@@ -63,15 +65,6 @@ fn launch(mut args: impl Iterator<Item = OsString>) -> Option<ExitCode> {
     // The exit codes that shells use.
     let is_missing = error.kind() == io::ErrorKind::NotFound;
     Some(ExitCode::from(if is_missing { 127 } else { 126 }))
-}
-
-fn watch() -> ExitCode {
-    let input = io::read_to_string(io::stdin()).unwrap_or_default();
-    // To kill(2), group 1 means every process.
-    if let Some(group) = parse_pid(&input).filter(|group| !group.is_init()) {
-        let _ = kill_process_group(group, Signal::KILL);
-    }
-    ExitCode::SUCCESS
 }
 
 pub(super) fn parse_pid(text: &str) -> Option<Pid> {

@@ -4,6 +4,7 @@ mod arguments;
 mod calls;
 mod catalog;
 mod guard;
+mod leases;
 mod message;
 mod questions;
 mod reply;
@@ -20,8 +21,10 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use uuid::Uuid;
 
-use super::authority::Authority;
-use super::process::{Supervised, TICK};
+use super::authority::{Authority, TokenArgs};
+use super::lease::TICK;
+use super::process::{Launch, Supervised, not_started};
+use super::signals::Signals;
 use crate::commands::check::context_of;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
@@ -55,6 +58,8 @@ pub struct McpArgs {
     /// Take a context key from a tool's argument, such as path or amount=order.total. Repeatable.
     #[arg(long, value_name = "KEY[=ARGUMENT]")]
     map: Vec<String>,
+    #[command(flatten)]
+    token: TokenArgs,
     /// The MCP server's command and its arguments.
     #[arg(last = true, required = true)]
     command: Vec<OsString>,
@@ -64,27 +69,40 @@ pub struct McpArgs {
 pub fn run(args: &McpArgs, session: &CliSession) -> Result<ExitReason, CliError> {
     let context = context_of(&args.context, None)?;
     let mappings = Mappings::parse(&args.map, &context)?;
-    let (authority, _follower) = Authority::open(session)?;
-    let agent = args.agent.subject(GrantKind::Agent);
-    let guard = Arc::new(Guard {
-        authority,
-        agent,
-        context,
-        mappings,
-        own_id: format!("althing-{}-", Uuid::new_v4()),
-        calls: Mutex::default(),
-        questions: Mutex::default(),
-        tools: Mutex::default(),
-        examined: Mutex::default(),
-    });
+    Authority::with(session, &args.token, |authority| {
+        let guard = Arc::new(Guard {
+            authority: Arc::clone(authority),
+            agent: args.agent.subject(GrantKind::Agent),
+            context,
+            mappings,
+            own_id: format!("althing-{}-", Uuid::new_v4()),
+            calls: Mutex::default(),
+            admitting: Mutex::default(),
+            leases: Mutex::default(),
+            questions: Mutex::default(),
+            tools: Mutex::default(),
+            examined: Mutex::default(),
+        });
+        relay(args, &guard)
+    })
+}
 
-    let mut process = Supervised::start(&args.command, Stdio::piped)?;
+fn relay(args: &McpArgs, guard: &Arc<Guard>) -> Result<ExitReason, CliError> {
+    let launch = Launch {
+        command: &args.command,
+        streams: Stdio::piped,
+        hides_token: args.token.token_file.is_some(),
+        // No call reaches the server while this process is paused.
+        limits: None,
+    };
+    let signals = Signals::listen().map_err(not_started)?;
+    let mut process = Supervised::start(&launch, &signals).map_err(not_started)?;
     let no_pipes = || CliError::new(ExitReason::Failure, "run.start", "the server has no pipes");
     let (to_server, from_server) = process.take_pipes().ok_or_else(no_pipes)?;
     let (page_sender, pages) = channel();
-    let responses = Responses::new(Arc::clone(&guard), page_sender);
+    let responses = Responses::new(Arc::clone(guard), page_sender);
     let responses = thread::spawn(move || responses.relay(from_server));
-    let requests = Requests::new(Arc::clone(&guard), to_server, pages);
+    let requests = Requests::new(Arc::clone(guard), to_server, pages);
     let requests = thread::spawn(move || requests.relay());
     let mut closed_at = None;
     let code = loop {
@@ -94,10 +112,12 @@ pub fn run(args: &McpArgs, session: &CliSession) -> Result<ExitReason, CliError>
         if requests.is_finished() && closed_at.get_or_insert_with(Instant::now).elapsed() > GRACE {
             break 0;
         }
-        thread::sleep(TICK);
+        guard.authority.tick();
+        signals.wait(TICK);
     };
     guard.authority.flush();
     process.stop(GRACE)?;
+    guard.end_leases(&format!("exit code {code}"));
     let _ = responses.join();
     Ok(ExitReason::Command(code))
 }

@@ -3,7 +3,12 @@
 mod authority;
 mod denied_starts;
 pub mod helpers;
+mod lease;
 pub mod mcp;
 mod process;
 pub mod run;
+mod server;
+mod signals;
 mod terminal;
+pub mod warnings;
+mod watchdog;

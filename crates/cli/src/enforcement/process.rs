@@ -2,11 +2,8 @@
 
 use std::ffi::OsString;
 use std::fs;
-use std::io::{self, Write as _};
+use std::io;
 use std::process::{Child, ChildStdin, ChildStdout, Stdio};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::process::{
@@ -14,13 +11,15 @@ use rustix::process::{
     test_kill_process_group, wait, waitid,
 };
 
-use super::helpers::{launcher, parse_pid, watchdog};
+use super::helpers::{launcher, parse_pid};
+use super::signals::{FOR_GROUP, Signals};
 use super::terminal::{self, group_of};
+use super::watchdog::{Limits, Watchdog};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 
-/// How often to call [`Supervised::poll`].
-pub const TICK: Duration = Duration::from_millis(20);
+/// How often to look for processes whose exit sends no signal.
+const TICK: Duration = Duration::from_millis(20);
 
 /// How long to wait after SIGKILL. A process that is stuck in a driver may never exit.
 const KILL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -28,11 +27,16 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time that a command's other processes get to end by themselves, or to finish detaching.
 const SETTLING: Duration = Duration::from_millis(300);
 
-/// Signals that a terminal sends to the whole job.
-const FOR_GROUP: [Signal; 4] = [Signal::INT, Signal::QUIT, Signal::WINCH, Signal::TSTP];
-
-/// Signals that a server handles itself and passes to its workers as it sees fit.
-const FOR_LEADER: [Signal; 4] = [Signal::TERM, Signal::USR1, Signal::USR2, Signal::ALARM];
+/// What to run, and how.
+pub struct Launch<'a> {
+    pub command: &'a [OsString],
+    /// Makes its standard input and output.
+    pub streams: fn() -> Stdio,
+    /// True if it must not see `ALTHING_TOKEN`.
+    pub hides_token: bool,
+    /// With these, [`Supervised::poll`] has to be called regularly.
+    pub limits: Option<Limits>,
+}
 
 /// What still runs after the command has ended.
 pub enum Leftovers {
@@ -42,52 +46,59 @@ pub enum Leftovers {
 }
 
 /// A running command. Dropping it without [`stop`](Self::stop) kills its group.
-pub struct Supervised {
+pub struct Supervised<'a> {
     child: Child,
     leader: Pid,
-    watchdog: Child,
+    watchdog: Watchdog,
     /// Children from before the start, such as a sidecar of an entry-point script.
     unrelated: Vec<Pid>,
-    signals: Vec<(Signal, Arc<AtomicBool>)>,
+    signals: &'a Signals,
+    is_terminated: bool,
     exit_code: Option<u8>,
 }
 
-impl Supervised {
-    /// Starts a command. `streams` makes its standard input and output.
-    pub fn start(command: &[OsString], streams: fn() -> Stdio) -> Result<Self, CliError> {
-        Self::spawn(command, streams).map_err(|error| {
-            let message = format!("cannot start the command: {error}");
-            CliError::new(ExitReason::Failure, "run.start", message)
-        })
-    }
+pub fn not_started(error: io::Error) -> CliError {
+    let message = format!("cannot start the command: {error}");
+    CliError::new(ExitReason::Failure, "run.start", message)
+}
 
-    fn spawn(command: &[OsString], streams: fn() -> Stdio) -> io::Result<Self> {
+impl<'a> Supervised<'a> {
+    pub fn start(launch: &Launch<'_>, signals: &'a Signals) -> io::Result<Self> {
         // Descendants that leave the group come back to us as orphans.
         #[cfg(target_os = "linux")]
         let _ = rustix::process::set_child_subreaper(Some(getpid()));
-        // If the parent left SIGCHLD ignored, the kernel would discard the exit status. A handler undoes that.
-        listen_for(Signal::CHILD)?;
-        let mut watchdog = watchdog()?;
+        let watchdog = Watchdog::start(launch.limits)?;
         let unrelated = children();
-        let signals = FOR_GROUP.into_iter().chain(FOR_LEADER).map(listen_for);
-        let mut signals = signals.collect::<io::Result<Vec<_>>>()?;
-        let child = launcher(command)?
-            .stdin(streams())
-            .stdout(streams())
-            .spawn()?;
-        if let Some(pipe) = &mut watchdog.stdin {
-            pipe.write_all(child.id().to_string().as_bytes())?;
+        let mut launcher = launcher(launch.command)?;
+        if launch.hides_token {
+            launcher.env_remove("ALTHING_TOKEN");
         }
+        launcher
+            .stdin((launch.streams)())
+            .stdout((launch.streams)());
+        let child = launcher.spawn()?;
+        watchdog.guard(child.id())?;
         // Only now, so that the command inherits the effect of `nohup`.
-        signals.push(listen_for(Signal::HUP)?);
+        signals.add(Signal::HUP)?;
         Ok(Self {
             leader: Pid::from_child(&child),
             child,
             watchdog,
             unrelated,
             signals,
+            is_terminated: false,
             exit_code: None,
         })
+    }
+
+    /// Returns true once after the watchdog has given up on this process and signaled the command.
+    pub fn was_abandoned(&self) -> bool {
+        self.watchdog.has_fired()
+    }
+
+    /// Returns whether a SIGTERM has been passed on.
+    pub const fn is_terminated(&self) -> bool {
+        self.is_terminated
     }
 
     /// The command's standard input and output, if they are pipes.
@@ -97,16 +108,15 @@ impl Supervised {
 
     /// Forwards signals and reaps children. Returns the command's exit code once it has one.
     pub fn poll(&mut self) -> Option<u8> {
-        for (signal, received) in &self.signals {
-            if !received.swap(false, Ordering::Relaxed) {
-                continue;
-            }
-            if *signal == Signal::TSTP {
+        self.watchdog.feed();
+        for signal in self.signals.take() {
+            self.is_terminated |= signal == Signal::TERM;
+            if signal == Signal::TSTP {
                 self.suspend();
-            } else if FOR_GROUP.contains(signal) {
-                self.signal_group(*signal);
+            } else if FOR_GROUP.contains(&signal) {
+                self.signal_group(signal);
             } else if self.exit_code.is_none() {
-                let _ = kill_process(self.leader, *signal);
+                let _ = kill_process(self.leader, signal);
             }
         }
         match self.reap() {
@@ -140,7 +150,9 @@ impl Supervised {
     fn suspend(&self) {
         self.signal_group(Signal::STOP);
         terminal::take_from(self.leader);
+        self.watchdog.suspend();
         let _ = kill_process(getpid(), Signal::STOP);
+        self.watchdog.feed();
         self.signal_group(Signal::CONT);
     }
 
@@ -152,7 +164,7 @@ impl Supervised {
     pub fn leftovers(&mut self) -> Option<Leftovers> {
         let started = Instant::now();
         while started.elapsed() < SETTLING && !self.is_gone() {
-            thread::sleep(TICK);
+            self.signals.wait(TICK);
         }
         if self.is_gone() {
             return None;
@@ -173,6 +185,7 @@ impl Supervised {
     }
 
     fn is_gone(&mut self) -> bool {
+        self.watchdog.feed();
         self.reap();
         test_kill_process_group(self.leader) == Err(rustix::io::Errno::SRCH)
             && self.adopted().is_empty()
@@ -186,11 +199,7 @@ impl Supervised {
             self.signal_and_wait(Signal::KILL, if is_refused { TICK } else { KILL_TIMEOUT })
         };
         terminal::take_from(self.leader);
-        // The group's id may now be reused, so the watchdog must not fire.
-        if matches!(self.watchdog.try_wait(), Ok(None)) {
-            let _ = self.watchdog.kill();
-            let _ = self.watchdog.wait();
-        }
+        self.watchdog.dismiss();
         is_gone.then_some(()).ok_or_else(|| {
             let message = format!(
                 "process group {} is still there after SIGKILL",
@@ -219,15 +228,9 @@ impl Supervised {
             if started.elapsed() >= timeout {
                 return false;
             }
-            thread::sleep(TICK);
+            self.signals.wait(TICK);
         }
     }
-}
-
-fn listen_for(signal: Signal) -> io::Result<(Signal, Arc<AtomicBool>)> {
-    let received = Arc::default();
-    signal_hook::flag::register(signal.as_raw(), Arc::clone(&received))?;
-    Ok((signal, received))
 }
 
 /// The main thread's children, which include adopted orphans. Only Linux lists them.

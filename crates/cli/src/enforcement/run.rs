@@ -8,17 +8,21 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use uuid::Uuid;
+use rustix::process::Signal;
 
-use super::authority::{Authority, Decision, warn};
-use super::process::{Leftovers, Supervised, TICK};
+use super::authority::{Authority, Decision, TokenArgs};
+use super::lease::{self, Holder};
+use super::process::{Launch, Leftovers, Supervised, not_started};
+use super::signals::{Signals, Waker};
+use super::warnings::warn;
+use super::watchdog::Limits;
 use crate::artifact;
 use crate::commands::check::context_of;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::session::CliSession;
-use althing::records::EventKind;
-use althing::{Context, GrantKind, Subject, SubjectName};
+use althing::{Context, GrantKind, SubjectName};
+use althing_hosting::internal::{Point, RENEWAL};
 
 /// The time after which a check that has not returned counts as unavailable.
 const HUNG: Duration = Duration::from_secs(5);
@@ -31,6 +35,7 @@ const STARTUP: Duration = Duration::from_secs(30);
 #[command(after_long_help = help!(
     "  althing run triage -- python serve.py
   althing run qwen3:14b --artifact qwen3.gguf --grace 2 -- llama-server -m qwen3.gguf
+  althing run triage --resume --token-file /run/secrets/althing -- python serve.py
 
 A revocation, freeze, expiry or block stops the command, and the exit code is 3. Otherwise signals,
 standard streams and the command's exit code pass through.
@@ -51,12 +56,24 @@ pub struct RunArgs {
     /// The time between SIGTERM and SIGKILL.
     #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = seconds)]
     grace: Duration,
-    /// How long a running command may continue while no decision is available.
+    /// How long a running command may continue while no decision is available, or this wrapper is paused.
     #[arg(long, value_name = "SECONDS", default_value = "30", value_parser = seconds)]
     tolerance: Duration,
+    /// After a stop, wait and start the command again when it is allowed again. Also waits for the first start.
+    #[arg(long)]
+    resume: bool,
+    #[command(flatten)]
+    token: TokenArgs,
     /// The command and its arguments.
     #[arg(last = true, required = true)]
     command: Vec<OsString>,
+}
+
+impl RunArgs {
+    /// The longest time between two signs of life. A long tolerance needs few, which makes an idle wrapper cheap.
+    fn beat(&self) -> Duration {
+        (self.tolerance / 6).clamp(lease::TICK, RENEWAL)
+    }
 }
 
 fn seconds(text: &str) -> Result<Duration, &'static str> {
@@ -65,65 +82,241 @@ fn seconds(text: &str) -> Result<Duration, &'static str> {
     duration.ok_or("expected a number of seconds, such as 5 or 0.5")
 }
 
+/// A decision, or why there is none and since when.
+type News = Result<Decision, (CliError, Instant)>;
+
 enum Ending {
     Exited(u8),
     Daemonized,
     Denied(Decision),
     Unavailable(CliError),
+    /// The watchdog has signaled the command.
+    Paused,
+}
+
+impl Ending {
+    /// The cause for the records, and the wrapper's result.
+    fn report(self, tolerance: Duration) -> (String, Result<ExitReason, CliError>) {
+        match self {
+            Self::Exited(code) => (format!("exit code {code}"), Ok(ExitReason::Command(code))),
+            Self::Daemonized => {
+                let message = "the command ended and left a detached process, as a daemon does; that was stopped";
+                let error = CliError::new(ExitReason::Failure, "run.daemonized", message)
+                    .hint("keep a server in the foreground, with an option such as --foreground or nginx's -g 'daemon off;'");
+                ("daemonized".to_owned(), Err(error))
+            }
+            Self::Denied(decision) => {
+                let message = format!("stopped the command. {}", decision.sentence);
+                let error = CliError::new(ExitReason::Refused, "run.stopped", message);
+                (decision.cause().to_owned(), Err(error))
+            }
+            Self::Unavailable(mut error) => {
+                error.message = format!(
+                    "stopped the command, because no decision was available for {tolerance:?}: {}",
+                    error.message
+                );
+                ("unavailable".to_owned(), Err(error))
+            }
+            Self::Paused => {
+                let message = format!(
+                    "the watchdog stopped the command, because this wrapper was paused or hung for over {tolerance:?}"
+                );
+                let error = CliError::new(ExitReason::Failure, "run.paused", message).hint(
+                    "to suspend both, send SIGTSTP; a longer --tolerance allows longer pauses",
+                );
+                ("paused".to_owned(), Err(error))
+            }
+        }
+    }
 }
 
 /// Runs `althing run`.
 pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError> {
     let context = context_of(&args.context, args.artifact.as_deref())?;
-    let (authority, _follower) = Authority::open(session)?;
-    let authority = Arc::new(authority);
-    let kind = args
-        .kind
-        .map_or_else(|| kind_of(&args.subject, &authority), Ok)?;
-    let subject = args.subject.subject(kind);
-    let decision = authority.decide(kind, &subject, &context)?;
-    if !decision.allowed {
-        authority.count_denied_start(session.ledger_dir(), &decision, &context);
-        let mut error = CliError::new(ExitReason::Refused, "run.denied", decision.sentence);
-        if decision.outside.contains("artifact") {
-            error.hint = args.artifact.as_deref().and_then(artifact::mismatch_hint);
+    Authority::with(session, &args.token, |authority| {
+        let signals = Signals::listen().map_err(not_started)?;
+        let mut wrapper = Wrapper {
+            args,
+            session,
+            authority,
+            signals: &signals,
+            context,
+        };
+        wrapper.run()
+    })
+}
+
+struct Wrapper<'a> {
+    args: &'a RunArgs,
+    session: &'a CliSession,
+    authority: &'a Arc<Authority>,
+    signals: &'a Signals,
+    context: Context,
+}
+
+impl Wrapper<'_> {
+    fn run(&mut self) -> Result<ExitReason, CliError> {
+        // While the wrapper waits to resume: whether for a denial or for an outage.
+        let mut obstacle = None;
+        loop {
+            let mut asked = self.ask();
+            if obstacle.is_some() && self.args.artifact.is_some() && is_allowed(&asked) {
+                // The files may have been replaced meanwhile.
+                self.context = context_of(&self.args.context, self.args.artifact.as_deref())?;
+                asked = self.ask();
+            }
+            if let Some(code) = self.termination() {
+                return Ok(ExitReason::Command(code));
+            }
+            let error = match asked {
+                Ok((kind, decision)) if decision.allowed => {
+                    obstacle = None;
+                    match self.run_once(kind, &decision)? {
+                        (Err(error), true) => error,
+                        (outcome, _) => return outcome,
+                    }
+                }
+                Ok((_, decision)) => self.refuse(decision, obstacle.is_none()),
+                Err(error) if error.exit == ExitReason::Usage => return Err(error),
+                Err(error) => error,
+            };
+            if !self.args.resume {
+                return Err(error);
+            }
+            if obstacle.replace(error.exit) != Some(error.exit) {
+                warn("waiting until the command may run", &error.message);
+            }
+            self.authority.tick();
+            self.signals.wait(lease::TICK);
         }
-        return Err(error);
     }
 
-    let mut process = Supervised::start(&args.command, Stdio::inherit)?;
-    let decisions = follow(Arc::clone(&authority), kind, subject.clone(), context);
-    let run = Uuid::new_v4();
-    let ending = thread::scope(|scope| {
-        // A slow disk or server must not delay a stop.
-        scope.spawn(|| authority.record_event(EventKind::Started, run, &subject, "run"));
-        let ending = supervise(&mut process, &decisions, args.tolerance);
-        process.stop(args.grace).map(|()| ending)
-    })?;
-    let (detail, outcome) = match ending {
-        Ending::Exited(code) => (format!("exit code {code}"), Ok(ExitReason::Command(code))),
-        Ending::Daemonized => {
-            let message =
-                "the command ended and left a detached process, as a daemon does; that was stopped";
-            let error = CliError::new(ExitReason::Failure, "run.daemonized", message)
-                .hint("keep a server in the foreground, with an option such as --foreground or nginx's -g 'daemon off;'");
-            ("daemonized".to_owned(), Err(error))
+    fn ask(&self) -> Result<(GrantKind, Decision), CliError> {
+        let name = &self.args.subject;
+        let kind = (self.args.kind).map_or_else(|| kind_of(name, self.authority), Ok)?;
+        let decision = self
+            .authority
+            .decide(kind, &name.subject(kind), &self.context)?;
+        Ok((kind, decision))
+    }
+
+    /// The exit code for a signal that asks the wrapper to end while no command runs.
+    fn termination(&self) -> Option<u8> {
+        let ends = |signal: &Signal| [Signal::TERM, Signal::INT, Signal::QUIT].contains(signal);
+        let signal = self.signals.take().into_iter().find(ends)?;
+        u8::try_from(128 + signal.as_raw()).ok()
+    }
+
+    fn refuse(&self, decision: Decision, is_attempt: bool) -> CliError {
+        self.authority.deliver_spool();
+        let mut error = CliError::new(ExitReason::Refused, "run.denied", decision.sentence.clone());
+        if is_attempt {
+            let dir = self.session.ledger_dir();
+            self.authority
+                .count_denied_start(dir, &decision, &self.context);
+            if decision.outside.contains("artifact") {
+                error.hint = self
+                    .args
+                    .artifact
+                    .as_deref()
+                    .and_then(artifact::mismatch_hint);
+            }
         }
-        Ending::Denied(decision) => {
-            let message = format!("stopped the command. {}", decision.sentence);
-            let error = CliError::new(ExitReason::Refused, "run.stopped", message);
-            (decision.cause().to_owned(), Err(error))
-        }
-        Ending::Unavailable(mut error) => {
-            error.message = format!(
-                "stopped the command, because no decision was available for {:?}: {}",
-                args.tolerance, error.message
+        error
+    }
+
+    /// Runs the command under a lease. Returns the wrapper's result, and whether `--resume` applies to it.
+    fn run_once(
+        &self,
+        kind: GrantKind,
+        decision: &Decision,
+    ) -> Result<(Result<ExitReason, CliError>, bool), CliError> {
+        let args = self.args;
+        let mut holder = Holder::take(self.authority, (Point::Run, kind), &self.context, decision);
+        let lease = holder.lease().clone();
+        let launch = Launch {
+            command: &args.command,
+            streams: Stdio::inherit,
+            hides_token: args.token.token_file.is_some(),
+            limits: Some(Limits {
+                silence: args.tolerance.saturating_add(args.beat()),
+                grace: args.grace,
+            }),
+        };
+        // A stop that was confirmed before the lease was there has not counted it, so the command must not start.
+        let (ending, is_terminated) = match holder.decide() {
+            Ok(decision) if !decision.allowed => (Ending::Denied(decision), false),
+            Err(error) => {
+                lease::end(self.authority, lease, "not started", false);
+                return Ok((Err(error), true));
+            }
+            Ok(_) => {
+                let mut process = Supervised::start(&launch, self.signals).map_err(|error| {
+                    lease::end(self.authority, lease.clone(), "not started", false);
+                    not_started(error)
+                })?;
+                // The lease is renewed for as long as this receiver lives.
+                let decisions = follow(holder, args.beat(), self.signals.waker());
+                let ending = self.supervise(&mut process, &decisions);
+                let is_terminated = process.is_terminated();
+                // If this fails, the lease stays open: the command is still there.
+                process.stop(args.grace)?;
+                (ending, is_terminated)
+            }
+        };
+        let is_denied = matches!(ending, Ending::Denied(_));
+        let resumes = !is_terminated && !matches!(ending, Ending::Exited(_) | Ending::Daemonized);
+        let (cause, outcome) = ending.report(args.tolerance);
+        lease::end(self.authority, lease, &cause, is_denied);
+        Ok((outcome, resumes))
+    }
+
+    fn supervise(&self, process: &mut Supervised<'_>, decisions: &Receiver<News>) -> Ending {
+        let (started, beat, tolerance) = (Instant::now(), self.args.beat(), self.args.tolerance);
+        let (mut silence, mut outage) = (Duration::ZERO, None::<(CliError, Instant)>);
+        loop {
+            let exit_code = process.poll();
+            if process.was_abandoned() {
+                return Ending::Paused;
+            }
+            if let Some(code) = exit_code {
+                return after_exit(process, code, started.elapsed());
+            }
+            for decision in decisions.try_iter() {
+                silence = Duration::ZERO;
+                outage = match decision {
+                    Ok(decision) if decision.allowed => None,
+                    Ok(decision) => return Ending::Denied(decision),
+                    Err((error, since)) => Some((error, outage.map_or(since, |(_, first)| first))),
+                };
+            }
+            if outage.is_none() && silence > beat + HUNG {
+                let message = "the check does not return";
+                let error = CliError::new(ExitReason::Failure, "run.unavailable", message);
+                outage = Some((
+                    error,
+                    Instant::now().checked_sub(silence).unwrap_or(started),
+                ));
+            }
+            let left = |(_, since): &(CliError, Instant)| tolerance.saturating_sub(since.elapsed());
+            if let Some((error, _)) = outage.take_if(|outage| left(outage).is_zero()) {
+                return Ending::Unavailable(error);
+            }
+            let slept = Instant::now();
+            self.signals.wait(
+                outage
+                    .as_ref()
+                    .map_or(beat, left)
+                    .clamp(Duration::from_millis(1), beat),
             );
-            ("unavailable".to_owned(), Err(error))
+            // The time of a suspended job is no outage.
+            silence += slept.elapsed().min(beat);
         }
-    };
-    authority.record_event(EventKind::Stopped, run, &subject, &detail);
-    outcome
+    }
+}
+
+fn is_allowed(asked: &Result<(GrantKind, Decision), CliError>) -> bool {
+    asked.as_ref().is_ok_and(|(_, decision)| decision.allowed)
 }
 
 /// Found by asking, because a token for checks can't list grants.
@@ -143,18 +336,15 @@ fn kind_of(name: &SubjectName, authority: &Authority) -> Result<GrantKind, CliEr
     }
 }
 
-/// Polls rather than subscribes, because blocks, expiry and staleness add no ledger entry.
-fn follow(
-    authority: Arc<Authority>,
-    kind: GrantKind,
-    subject: Subject,
-    context: Context,
-) -> Receiver<Result<Decision, CliError>> {
+/// Asks again whenever the decision may have changed, and wakes the supervisor unless it is still a yes.
+fn follow(mut holder: Holder, beat: Duration, waker: Waker) -> Receiver<News> {
     let (sender, receiver) = channel();
     thread::spawn(move || {
         let mut was_available = true;
         loop {
-            let decision = authority.decide(kind, &subject, &context);
+            let asked_at = Instant::now();
+            holder.wait(if was_available { beat } else { Duration::ZERO });
+            let decision = holder.decide();
             if was_available && let Err(error) = &decision {
                 warn(
                     "no decision is available; the command stops if this lasts",
@@ -162,16 +352,25 @@ fn follow(
                 );
             }
             was_available = decision.is_ok();
-            if sender.send(decision).is_err() {
+            let is_news = !decision.as_ref().is_ok_and(|decision| decision.allowed);
+            // A server that hangs shows it only by a timeout, so its outage counts from the request.
+            let has_hung = asked_at.elapsed() > beat + lease::TICK;
+            let since = if has_hung { asked_at } else { Instant::now() };
+            if sender
+                .send(decision.map_err(|error| (error, since)))
+                .is_err()
+            {
                 return;
             }
-            thread::sleep(authority.poll_interval());
+            if is_news {
+                waker.wake();
+            }
         }
     });
     receiver
 }
 
-fn after_exit(process: &mut Supervised, code: u8, lifetime: Duration) -> Ending {
+fn after_exit(process: &mut Supervised<'_>, code: u8, lifetime: Duration) -> Ending {
     match process.leftovers() {
         Some(Leftovers::Detached) if code == 0 && lifetime < STARTUP => return Ending::Daemonized,
         Some(_) => warn(
@@ -181,45 +380,4 @@ fn after_exit(process: &mut Supervised, code: u8, lifetime: Duration) -> Ending 
         None => {}
     }
     Ending::Exited(code)
-}
-
-fn supervise(
-    process: &mut Supervised,
-    decisions: &Receiver<Result<Decision, CliError>>,
-    tolerance: Duration,
-) -> Ending {
-    // Counted in ticks, so that the time of a suspended job is no outage.
-    let (mut silence, mut outage_since) = (Duration::ZERO, None);
-    let started = Instant::now();
-    loop {
-        if let Some(code) = process.poll() {
-            return after_exit(process, code, started.elapsed());
-        }
-        let error = match decisions.try_recv() {
-            Ok(Ok(decision)) if decision.allowed => {
-                (silence, outage_since) = (Duration::ZERO, None);
-                continue;
-            }
-            Ok(Ok(decision)) => return Ending::Denied(decision),
-            Ok(Err(error)) => {
-                silence = Duration::ZERO;
-                error
-            }
-            Err(_) => {
-                thread::sleep(TICK);
-                silence += TICK;
-                if silence < HUNG {
-                    continue;
-                }
-                CliError::new(
-                    ExitReason::Failure,
-                    "run.unavailable",
-                    "the check does not return",
-                )
-            }
-        };
-        if outage_since.get_or_insert_with(Instant::now).elapsed() >= tolerance {
-            return Ending::Unavailable(error);
-        }
-    }
 }

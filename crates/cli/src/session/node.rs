@@ -59,6 +59,19 @@ impl CliSession {
         Ok(node)
     }
 
+    /// As [`node`](Self::node), once this installation has confirmed the recent stops and has the others' confirmations.
+    pub fn confirming_node(&self) -> Result<&Arc<Node>, CliError> {
+        self.sync_once(SyncOptions {
+            is_brief: false,
+            asks_everyone: true,
+        })?;
+        let node = self.node()?;
+        if let Err(error) = node.confirm() {
+            self.warn(&escaped(&format!("stops were not confirmed: {error}")));
+        }
+        Ok(node)
+    }
+
     /// As [`node`](Self::node), but after a rollback its answers are unavailable instead: uses are still recorded.
     pub fn node_for_records(&self) -> Result<&Arc<Node>, CliError> {
         self.sync_once(SyncOptions::default())?;

@@ -89,7 +89,7 @@ fn a_report_shows_its_own_period_however_long_ago() {
     ] {
         assert!(old.contains(text) && !new.contains(text), "{text}");
     }
-    for text in [">revoked<", "no stop recorded"] {
+    for text in [">revoked<", "no confirmation from"] {
         assert!(new.contains(text) && !old.contains(text), "{text}");
     }
     place

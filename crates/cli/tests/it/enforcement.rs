@@ -1,5 +1,6 @@
 //! `althing run` and `althing mcp` around real processes, on the machine's clock.
 
+mod leases;
 mod mcp;
 
 use std::io::{BufRead as _, BufReader, Read, Write as _};
@@ -182,7 +183,7 @@ fn one_stop_does_not_hide_a_process_that_still_runs() {
         assert!(Instant::now() < deadline, "{}", group.stop_report());
     }
     let report = group.run("report --since 2020-01-01 --out -").stdout;
-    assert!(report.contains("no stop recorded for 1 more"));
+    assert!(report.contains("still running at ada"));
     slow.send("done");
     slow.exit_code();
     assert_eq!(group.stop_report()["unstopped"], 0);

@@ -4,7 +4,6 @@
 //! results in the directory.
 
 use std::collections::BTreeMap;
-use std::os::unix::fs::MetadataExt as _;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Weak};
 use std::thread;
@@ -15,7 +14,8 @@ use crate::error::CopyError;
 use crate::node::{Node, NodeError, Peer};
 use crate::peers::{Parcel, Summary};
 use crate::place::Lock;
-use althing::side_files::{HOST, PEERS, PEERS_LOCK, PENDING_STOPS};
+use crate::time::{self, Stamp};
+use althing::side_files::{CONFIRMATIONS, HOST, PEERS, PEERS_LOCK, PENDING_STOPS};
 use althing::{Digest, Head};
 
 /// How often the directory is examined for what other processes have stored.
@@ -115,18 +115,12 @@ pub(super) fn run(node: Weak<Node>, is_stopped: impl Fn() -> bool) {
     }
 }
 
-/// A file's inode and change time.
-type FileStamp = (u64, i64, i64);
-
 /// Changes whenever the summary or the list of peers may have.
-fn stamp(node: &Node) -> (Option<Head>, [Option<FileStamp>; 3]) {
-    let of = |file: althing::side_files::SideFile| {
-        let found = file.path(node.dir()).metadata().ok()?;
-        Some((found.ino(), found.ctime(), found.ctime_nsec()))
-    };
+fn stamp(node: &Node) -> (Option<Head>, [Option<Stamp>; 4]) {
+    let files = [PENDING_STOPS, PEERS, HOST, CONFIRMATIONS];
     (
         node.ledger().view().ok().map(|view| view.head),
-        [PENDING_STOPS, PEERS, HOST].map(of),
+        files.map(|file| time::stamp(&file.path(node.dir()))),
     )
 }
 

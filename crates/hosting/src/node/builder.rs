@@ -247,6 +247,7 @@ impl NodeBuilder {
             gate: Mutex::default(),
             changing: Mutex::default(),
             peers: super::gossip::Peers::default(),
+            confirming: super::confirm::Confirming::default(),
             server: None,
             settings,
             options,
@@ -355,6 +356,7 @@ impl NodeBuilder {
             on_news: serving.on_news,
         });
         node.start_serving()?;
+        node.begin_confirming();
         Ok(Arc::new(node))
     }
 }

@@ -32,6 +32,7 @@ const RECENT: Seconds = Seconds::days(30);
 impl Node {
     /// Answers a peer's request with what the peer lacks.
     pub fn exchange(&self, request: &PeerRequest) -> Result<Parcel, NodeError> {
+        let host_time = self.is_host().then(|| self.now());
         let view = self.ledger.view()?;
         let (header, state) = (request.header.content(), &view.state);
         let key = state
@@ -74,6 +75,7 @@ impl Node {
         Ok(Parcel {
             visitors: lock(&self.gate).roster.peers(&view.state),
             ticket: self.ticket(header.from),
+            host_time,
             ..self.pack(&view, Some(&parcel), header.from)
         })
     }
@@ -107,8 +109,10 @@ impl Node {
             Some((_, upstream)) => Some(upstream),
             None => self.sign_announcement(None, &view.state),
         };
+        let summary = self.summary(&view, &stops, &self.stored_book());
         Ok(StopFeed {
-            tag: stops.complete_tag,
+            tag: summary.with_confirmations(stops.complete_tag),
+            confirmations: summary.confirmations,
             statements: statements.filter(|command| budget.fits(command)).collect(),
             upstream,
         })
@@ -135,6 +139,7 @@ impl Node {
             head: view.head.hash,
             stops: stops.tag,
             addresses: tag_of(book.addresses(&view.state)),
+            confirmations: self.confirmations_tag(),
         }
     }
 
@@ -151,6 +156,9 @@ impl Node {
             addresses: Vec::new(),
             stops: Vec::new(),
             ballots: Vec::new(),
+            confirmed: None,
+            confirmations: Vec::new(),
+            host_time: None,
             visitors: Vec::new(),
             ticket: None,
             answered: None,
@@ -228,6 +236,13 @@ impl Node {
             });
             parcel.entries = entries.filter(|entries| budget.fits(entries));
         }
+        let own = parcel.summary.confirmations;
+        if let Some(theirs) = theirs.filter(|theirs| theirs.summary.confirmations != own) {
+            parcel.confirmed = Some(self.holdings()).filter(|has| budget.fits(has));
+            if let Some(has) = &theirs.confirmed {
+                parcel.confirmations = self.missing_from(has, &mut budget);
+            }
+        }
         parcel
     }
 
@@ -273,6 +288,7 @@ impl Node {
             self.refresh_stops();
         }
         self.receive_stops(&parcel.stops);
+        self.receive_confirmations(&parcel.confirmations);
         if let Some(view) = self
             .ledger
             .last_view()

@@ -17,6 +17,7 @@ use crate::peers::{
     SharedStops, StopFeed, Summary,
 };
 use crate::place::{followed_host, is_same_url};
+use crate::time::difference;
 use crate::{keyring, lock, transport};
 use althing::authorization::Role;
 use althing::ledger::LedgerView;
@@ -26,7 +27,7 @@ use althing::side_files::{PEERS, PEERS_LOCK};
 use althing::{Digest, NodeId, Signed, SigningKey, State, Statement};
 
 /// How long someone who is waiting for an answer gives a peer.
-const TIMEOUT: Duration = Duration::from_millis(1_500);
+pub(super) const TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// The most requests of one exchange. A long history takes several exchanges.
 const MAX_ROUNDS: usize = 6;
@@ -144,7 +145,7 @@ impl Node {
         touched.is_ok_and(|touched| touched.elapsed().is_ok_and(|age| age < POLLER_SILENCE))
     }
 
-    fn followed_url(&self) -> Option<String> {
+    pub(super) fn followed_url(&self) -> Option<String> {
         followed_host(self.dir()).ok()?
     }
 
@@ -322,15 +323,39 @@ impl Node {
                 && next.summary != reply.summary;
             // A peer that takes nothing of what it is sent would be sent the same again.
             let is_stuck = last.replace(reply.summary) == Some(reply.summary);
-            let owes = (next.has_content() || next.is_diverged) && !is_stuck;
+            let has_more = next.has_content() || next.is_diverged || next.confirmed.is_some();
+            let owes = has_more && !is_stuck;
             if !(has_gained || owes) || rounds.next().is_none() {
                 // Only what describes the peer is worth keeping.
                 (reply.elections, reply.entries, reply.addresses, reply.stops) = Default::default();
+                (reply.confirmed, reply.confirmations) = Default::default();
                 reply.answered = Some(next.summary).filter(|_| !(has_gained || owes));
                 return Ok(reply);
             }
             parcel = next;
         }
+    }
+
+    /// At least what the host's clock is ahead of this one, in microseconds, and at most a round trip more.
+    pub(super) fn clock_offset(&self) -> Option<i64> {
+        if self.is_host() {
+            return Some(0);
+        }
+        let view = self.ledger.last_view()?;
+        let mut peers = self.peer_list(false);
+        peers.retain(|peer| peer.member == view.state.host.node);
+        peers.iter().find_map(|peer| {
+            let connection = self.connect_to_peer(peer, TIMEOUT).ok()?;
+            let request = self.sign_request(&self.pack(&view, None, peer.member), peer.member);
+            let request = request.ok()?;
+            let sample = |_| {
+                let sent_at = self.now();
+                let host_time = connection.exchange(&request).ok()?.host_time?;
+                Some(difference(host_time, sent_at))
+            };
+            // The first includes the handshake.
+            (0..2).map_while(sample).min()
+        })
     }
 
     fn sign_request(&self, parcel: &Parcel, to: NodeId) -> Result<PeerRequest, NodeError> {
@@ -380,6 +405,10 @@ impl Node {
             })?;
             self.replica().copy.check_membership(&view)?;
         }
+        if feed.confirmations.is_some() && feed.confirmations != self.confirmations_tag() {
+            // The next feed is another chance.
+            let _ = self.fetch_confirmations(&self.compared_stops());
+        }
         Ok(feed.tag)
     }
 
@@ -390,7 +419,7 @@ impl Node {
         let view = self.ledger.view().ok()?;
         let stops = self.shared_stops(&view);
         let summary = self.summary(&view, &stops, &self.stored_book());
-        let news = (summary, stops.complete_tag);
+        let news = (summary, summary.with_confirmations(stops.complete_tag));
         if known.replace(news) != Some(news)
             && let Some(notify) = self
                 .server
@@ -472,7 +501,7 @@ impl Node {
         lock(&self.peers.book).load(self.dir())
     }
 
-    fn sign<T: StatementContent>(
+    pub(super) fn sign<T: StatementContent>(
         &self,
         member: NodeId,
         state: &State,
@@ -484,7 +513,9 @@ impl Node {
     }
 
     /// The current member whose installation this is. A replica that also holds the host's key is the other member's.
-    pub(crate) fn own_member(&self, state: &State) -> Option<NodeId> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn own_member(&self, state: &State) -> Option<NodeId> {
         let keys = self.machine_keys(state);
         let present = keys
             .iter()

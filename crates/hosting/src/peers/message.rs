@@ -6,7 +6,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::MAX_BYTES;
+use crate::confirmations::Holdings;
 use crate::history::RestoredEntries;
+use althing::receipts::confirmation::Confirmation;
 use althing::rules::statement::StatementContent;
 use althing::rules::statements::HostElection;
 use althing::values::label::Label;
@@ -73,6 +75,8 @@ pub struct Summary {
     pub(crate) head: Digest,
     pub(crate) stops: Digest,
     pub(crate) addresses: Digest,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) confirmations: Option<Digest>,
 }
 
 impl Summary {
@@ -86,7 +90,14 @@ impl Summary {
     /// Changes whenever the summary does.
     #[must_use]
     pub fn tag(&self) -> Digest {
-        Digest::of(format!("{} {} {}", self.head, self.stops, self.addresses).as_bytes())
+        let tags = format!("{} {} {}", self.head, self.stops, self.addresses);
+        self.with_confirmations(Digest::of(tags.as_bytes()))
+    }
+
+    /// A tag that changes with `tag` and with the confirmations.
+    pub(crate) fn with_confirmations(&self, tag: Digest) -> Digest {
+        self.confirmations
+            .map_or(tag, |own| Digest::of(format!("{tag} {own}").as_bytes()))
     }
 }
 
@@ -105,6 +116,14 @@ pub struct Parcel {
     pub(crate) stops: Vec<Command>,
     /// For the host: the ballots in the sender's outbox.
     pub(crate) ballots: Vec<Command>,
+    /// The confirmations that the sender has, if the summaries show that they differ from the recipient's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) confirmed: Option<Holdings>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) confirmations: Vec<Signed<Confirmation>>,
+    /// In the host's reply: its time when the request arrived.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) host_time: Option<Timestamp>,
     /// In a reply: the members that exchange with this server.
     pub(crate) visitors: Vec<NodeId>,
     /// In a reply: lets the sender of the request poll this server process for news.
@@ -119,6 +138,7 @@ impl Parcel {
         !(self.elections.is_empty()
             && self.entries.is_none()
             && self.addresses.is_empty()
+            && self.confirmations.is_empty()
             && self.stops.is_empty())
     }
 }
@@ -130,10 +150,13 @@ pub struct StopFeed {
     pub(crate) statements: Vec<Command>,
     /// The member whose server this is.
     pub(crate) upstream: Option<Signed<Announcement>>,
+    /// The tag of its confirmations, which are fetched separately.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) confirmations: Option<Digest>,
 }
 
 impl StopFeed {
-    /// Changes whenever the statements do.
+    /// Changes whenever the statements or the confirmations do.
     #[must_use]
     pub const fn tag(&self) -> Digest {
         self.tag
@@ -146,6 +169,7 @@ impl StopFeed {
             tag: self.tag,
             statements: Vec::new(),
             upstream: None,
+            confirmations: self.confirmations,
         }
     }
 }

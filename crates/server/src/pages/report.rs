@@ -8,9 +8,10 @@ use super::{Content, PageContent, PageSource};
 use crate::error::HttpError;
 use crate::invitations::Invitations;
 use crate::parameters::{Parameters, bad};
-use crate::service::Asker;
+use crate::service::{Asker, Service};
 use althing::authorization::Authorizer;
 use althing::records::{UseCounts, day_before};
+use althing_views::board::integrity::Integrity;
 use althing_views::board::report::{Period, Report};
 use althing_views::input;
 use althing_views::pages::{NavItem, links};
@@ -30,13 +31,23 @@ fn with_report<T>(
     let until = until.transpose().map_err(|error| bad("until", error))?;
     let period =
         Period::new(since, until, authorizer.now()).map_err(|error| bad("since", error))?;
-    let count = || UseCounts::between(&asker.service.dir, period.first, period.last.next());
-    let uses = asker.client.is_own.then(count).transpose()?;
+    let (Service { dir, node, .. }, state) = (&*asker.service, authorizer.state());
+    let verify = || Integrity::of(dir, state, node.own_member(state), period.first);
+    let integrity = asker.client.is_own.then(verify);
+    let intact = integrity.iter().find(|records| records.failure.is_none());
+    let uses = intact.map(|_| UseCounts::between(dir, period.first, period.last.next()));
+    let uses = uses.transpose()?;
+    let stops = node.stops_where(authorizer, |_, at| period.contains(at));
     Ok(show(&Report {
         authorizer,
         names: &Invitations::new(&asker.service.dir, authorizer.state(), authorizer.now()).names(),
         period,
         uses: uses.as_ref(),
+        integrity: integrity.as_ref(),
+        outcomes: stops
+            .into_iter()
+            .map(|stop| (stop.proposal, stop.members))
+            .collect(),
     }))
 }
 

@@ -7,6 +7,7 @@ use crate::error::HttpError;
 use crate::group::take_context;
 use crate::parameters::{Parameters, bad};
 use althing::authorization::Question;
+use althing::rules::grants::CheckReason;
 use althing::values::scope::ScopeDimension;
 use althing::{Grant, GrantId, GrantKind, State, Subject, SubjectName};
 use althing_views::answer::AnswerView;
@@ -19,6 +20,9 @@ use althing_views::text::escaped;
 use althing_views::why::WhyView;
 
 const LINKS: LinkStyle = LinkStyle::Paths;
+
+/// The most stops, and the most enforcement points, that the page lists.
+const SHOWN: usize = 20;
 
 fn take_subject(
     state: &State,
@@ -81,6 +85,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         details.terms { summary { "The name that programs use" } p { code.hash { (subject) } } }
         @if !is_unaddressed { (answer(source, Question::new(kind, &subject, &context))) }
         @if let Some(report) = uses.as_ref().and_then(|uses| StopReport::of(state, uses, &subject)) { p.notice #stopped { "On this server: " (report) "." } }
+        (enforcement(source, &subject)?)
         (stop::notices(source, &subject))
         (stop::block_notice(source, &subject))
         (stop::unblock_button(source, &subject))
@@ -114,6 +119,28 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     Ok(PageContent {
         title: name.to_owned(),
         ..PageContent::of(NavItem::Authorizations, twin, body)
+    })
+}
+
+/// What the members have confirmed of the subject's recent stops, and where it runs under this server.
+fn enforcement(source: &PageSource<'_>, subject: &Subject) -> Result<Markup, HttpError> {
+    let mut stops = source.asker.service.node.recent_stops(source.authorizer);
+    stops.retain(|stop| stop.subject.covers(subject));
+    let mut leases = source.asker.leases()?;
+    leases.retain(|lease| lease.subject == *subject);
+    Ok(html! {
+        @for stop in stops.iter().take(SHOWN) {
+            p.notice.confirmations.good[stop.members.is_complete()].bad[!stop.members.is_complete()] {
+                "The group " (if stop.cause == CheckReason::Frozen { "froze" } else { "revoked" }) " it on "
+                (parts::utc(stop.decided_at)) ": " (stop.sentence) "."
+            }
+        }
+        @if !leases.is_empty() {
+            div.card #leases {
+                h3.label { "Running under this server: " (leases.len()) }
+                ul { @for lease in leases.iter().take(SHOWN) { li { (escaped(&lease.to_string())) } } }
+            }
+        }
     })
 }
 

@@ -173,6 +173,8 @@ fn every_route_answers_as_it_is_described() {
                 ("post", "/v1/blocks" | "/v1/blocks/remove") => {
                     (path.clone(), json!({"subject": "triage"}).to_string())
                 }
+                ("post", "/v1/leases") => (path.clone(), json!({"leases": []}).to_string()),
+                ("post", "/v1/confirmations") => (path.clone(), json!({"has": {}}).to_string()),
                 ("post", "/v1/statements") => (path.clone(), ballot.clone()),
                 ("post", "/v1/restore") => (
                     path.clone(),

@@ -5,6 +5,7 @@ pub mod columns;
 pub mod facts;
 pub mod hazards;
 pub mod import;
+pub mod integrity;
 pub mod inventory;
 pub mod names;
 pub mod progress;

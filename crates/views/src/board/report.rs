@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::card::Card;
+use super::integrity::Integrity;
 use super::inventory::systems;
 use super::names::Names;
 use super::table::{COLUMNS, sort, table};
@@ -15,11 +16,12 @@ use crate::text::{escaped, plural, time};
 use crate::uses::{ChartDay, date, denied_of, in_words, sum};
 use althing::GrantKind;
 use althing::authorization::Authorizer;
+use althing::receipts::confirmation::{GroupOutcome, duration};
 use althing::records::{UseCounts, day_before};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{Action, ProposalStatus, Subject, Timestamp};
+use althing::{Action, ProposalId, ProposalStatus, Subject, Timestamp};
 
 /// Whole days in UTC, because uses are counted by day.
 #[derive(Debug, Clone, Copy)]
@@ -30,6 +32,11 @@ pub struct Period {
 }
 
 impl Period {
+    /// Returns whether it includes an instant.
+    pub fn contains(self, at: Timestamp) -> bool {
+        (self.first..=self.last).contains(&at)
+    }
+
     /// From the day of `since` through the day of `until`, but not beyond `now`.
     ///
     /// # Errors
@@ -53,12 +60,16 @@ impl Period {
     }
 }
 
-/// A report. `uses` covers its period, and is `None` if the reader may not see this installation's records.
+/// A report. `uses` covers its period, and is `None` if the records are not for the reader, or are not intact.
 pub struct Report<'a> {
     pub authorizer: &'a Authorizer,
     pub names: &'a Names<'a>,
     pub period: Period,
     pub uses: Option<&'a UseCounts>,
+    /// `None` if the reader may not see the records.
+    pub integrity: Option<&'a Integrity>,
+    /// What the members have confirmed of each stop in the period.
+    pub outcomes: BTreeMap<ProposalId, GroupOutcome>,
 }
 
 type Decided<'a> = (Timestamp, &'a ProposalState);
@@ -95,14 +106,13 @@ impl Report<'_> {
     }
 
     pub fn body(&self) -> Markup {
-        let (state, Period { first, last }) = (self.authorizer.state(), self.period);
+        let (state, last) = (self.authorizer.state(), self.period.last);
         let ended = state
             .proposals
             .iter()
             .filter_map(|proposal| Some((proposal.ended.as_ref()?.at, proposal)));
-        let mut decided: Vec<Decided<'_>> = ended
-            .filter(|(at, _)| (first..=last).contains(at))
-            .collect();
+        let mut decided: Vec<Decided<'_>> =
+            ended.filter(|(at, _)| self.period.contains(*at)).collect();
         decided.sort_by_key(|(at, _)| *at);
         let mut systems = systems(self.authorizer, self.uses, last, None);
         sort(state, &mut systems, "name", false);
@@ -113,6 +123,9 @@ impl Report<'_> {
             div.report {
                 p { (plural(systems.len(), "system")) " and " (plural(decided.len(), "decision")) ". Made on " (time(self.authorizer.now())) ". All times are UTC." }
                 @if let Some(warning) = self.authorizer.health().warning() { p.notice.bad { (escaped(&warning)) } }
+                @for problem in self.integrity.iter().flat_map(|it| it.failure.iter().chain(&it.warnings)) {
+                    p.notice.bad { strong { "Warning: " } (escaped(problem)) "." }
+                }
                 h3 { "Inventory on " (date(last)) }
                 (table(self.names, &systems, &headings, false))
                 h3 { "Decisions" }
@@ -121,12 +134,14 @@ impl Report<'_> {
                 }
                 h3 { "Revocations and freezes" }
                 (listed("Revocations and freezes", &["System", "Proposed", "Decided", "Time to decide", "Time to stop", "Calls denied"], &self.stops(&decided)))
-                p.quiet { "Time to stop runs from the decision to the last stop that this installation recorded in the period, before the system was allowed again." }
+                p.quiet { "Time to stop runs from the recorded decision until the last enforcement point had ended. It comes from the members' signed confirmations, whose signatures were verified for this report. They show what each member signed, not that it is true." }
                 h3 { "Use" }
                 @match self.uses {
                     Some(uses) => (usage(uses, self.names, self.period)),
-                    None => p.notice.open { "Use and stops are not included: your login can't read this server's records." },
+                    None if self.integrity.is_some() => p.notice.bad { "Use is not included, because the records fail verification." },
+                    None => p.notice.open { "Use is not included: your login can't read this server's records." },
                 }
+                @if let Some(integrity) = self.integrity { p.quiet { (integrity.coverage) } }
                 h3 { "Verifying this report" }
                 (self.head())
             }
@@ -183,45 +198,27 @@ impl Report<'_> {
                 later.status == ProposalStatus::Passed && undoes(&later.content.action)
             });
             let end = undone.map_or(end, |(undone, _)| end.min(*undone));
-            let (stopped, unstopped, denied) =
-                self.enforced(|subject| target.covers(subject), at, end);
+            let denied = self.denied(|subject| target.covers(subject), at, end);
             rows.push(html! {
                 tr {
                     th scope="row" { @if target == FreezeTarget::Everything { "Everything" } @else { (said(&self.names.system(&target.to_string()))) } br; small { (cause) } }
                     td { (time(proposal.opened_at)) }
                     td { (time(at)) }
                     td { (elapsed(proposal.opened_at, at)) }
-                    @if self.uses.is_some() {
-                        td {
-                            @match stopped { Some(stopped) => (elapsed(at, stopped)), None => "no stop recorded" }
-                            @if stopped.is_some() && unstopped > 0 { br; small { "no stop recorded for " (unstopped) " more" } }
-                        }
-                        td { (denied) }
-                    } @else { td colspan="2" { "not included" } }
+                    td { @if let Some(outcome) = self.outcomes.get(&proposal.id) { (outcome) } }
+                    td { @if self.uses.is_some() { (denied) } @else { "not included" } }
                 }
             });
         }
         html! { @for row in rows { (row) } }
     }
 
-    /// Between two times: the last stop, the number of processes without a stop, and the number of denied calls.
-    fn enforced(
-        &self,
-        covers: impl Fn(&Subject) -> bool,
-        from: Timestamp,
-        end: Timestamp,
-    ) -> (Option<Timestamp>, usize, u64) {
-        let (mut stopped, mut unstopped, mut denied) = (None, 0, 0_u64);
+    /// The number of calls that this installation denied between two times.
+    fn denied(&self, covers: impl Fn(&Subject) -> bool, from: Timestamp, end: Timestamp) -> u64 {
         let all = self.uses.into_iter().flat_map(|uses| uses.enforcements());
-        for (_, events) in all.filter(|(subject, _)| covers(subject)) {
-            let stops = std::iter::successors(events.first_stop_since(from), |stop| {
-                events.first_stop_since(stop.next())
-            });
-            stopped = stopped.max(stops.take_while(|stop| *stop < end).last());
-            unstopped += events.unstopped().filter(|start| *start < end).count();
-            denied = denied.saturating_add(events.denied_since(from) - events.denied_since(end));
-        }
-        (stopped, unstopped, denied)
+        all.filter(|(subject, _)| covers(subject))
+            .map(|(_, events)| events.denied_since(from) - events.denied_since(end))
+            .fold(0, u64::saturating_add)
     }
 
     fn head(&self) -> Markup {
@@ -289,13 +286,9 @@ fn usage(uses: &UseCounts, names: &Names<'_>, period: Period) -> Markup {
 }
 
 fn elapsed(from: Timestamp, to: Timestamp) -> String {
-    let tenths = to
-        .as_micros()
-        .saturating_sub(from.as_micros())
-        .div_ceil(100_000);
-    match tenths / 10 {
-        seconds @ ..60 => format!("{seconds}.{} s", tenths % 10),
-        seconds @ 60..3_600 => format!("{} min {} s", seconds / 60, seconds % 60),
-        seconds => format!("{} h {} min", seconds / 3_600, seconds % 3_600 / 60),
-    }
+    duration(
+        to.as_micros()
+            .saturating_sub(from.as_micros())
+            .div_ceil(1_000),
+    )
 }

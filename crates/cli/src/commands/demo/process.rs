@@ -53,6 +53,8 @@ impl DemoStage<'_> {
             "\n   The process was gone {millis} ms after the vote. The records say:"
         ))?;
         let (session, mut uses) = (self.session()?, UseCounts::default());
+        // The server may not have recorded the stop yet.
+        session.confirming_node()?;
         uses.update(session.ledger_dir(), session.now())
             .map_err(failed)?;
         let reports = StopReport::all(&session.state(PastArgs::default())?.settled(), &uses);

@@ -14,6 +14,10 @@ pub(super) enum DemoScene {
     Stops,
     /// Somebody runs a command, which ends like this. `LAST` is the last proposal, `DIR` the story's directory.
     Runs(&'static str, ExitReason),
+    /// The host starts its server, and these members replicate the ledger.
+    Joins(&'static [&'static str]),
+    /// These members confirm the stop.
+    Confirms(&'static [&'static str]),
     /// Somebody makes a key.
     MakesKey(&'static str),
     /// Somebody copies Coast's key.
@@ -22,7 +26,9 @@ pub(super) enum DemoScene {
     FlipsByte,
 }
 
-use DemoScene::{CopiesKeys, FlipsByte, MakesKey, Quietly, Runs, Says, Starts, Stops};
+use DemoScene::{
+    Confirms, CopiesKeys, FlipsByte, Joins, MakesKey, Quietly, Runs, Says, Starts, Stops,
+};
 use ExitReason::{ChainBroken, NoAuthority, Ok, Refused};
 
 /// Everything happens on a real ledger, with real keys.
@@ -59,7 +65,10 @@ pub(super) const STORY: &[DemoScene] = &[
     Quietly("vote LAST reject --as coast --keys DIR/copied --out DIR/ballot.json"),
     Quietly("vote LAST approve --as coast"),
     Runs("submit DIR/ballot.json", Refused),
-    Says("4  The model starts. A shell command stands in for a model server."),
+    Says(
+        "4  The others replicate Aurora's ledger, and Aurora starts the model. A shell stands in for it.",
+    ),
+    Joins(&["birch", "coast", "university"]),
     Starts(
         "run did:example:sepsis-warning --context environment=prod -- sh -c 'echo Serving as process $$; exec cat'",
     ),
@@ -77,4 +86,10 @@ pub(super) const STORY: &[DemoScene] = &[
         "verify --ledger DIR/copy --state DIR/elsewhere",
         ChainBroken,
     ),
+    Says(
+        "7  Each member signs what became of its processes. Coast is offline, and silence is no success:",
+    ),
+    Confirms(&["birch", "university"]),
+    Says("   Coast comes back:"),
+    Confirms(&["coast"]),
 ];

@@ -1,24 +1,29 @@
 //! Judges calls, and holds what the two directions of a connection share.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::arguments::{Input, Mappings, limited, states};
 use super::calls::Calls;
 use super::catalog::Declared;
+use super::leases::Leases;
 use super::questions::Questions;
-use crate::enforcement::authority::{Authority, Decision, warn};
+use crate::enforcement::authority::{Authority, Decision};
+use crate::enforcement::warnings::warn;
 use crate::error::CliError;
 use althing::{Context, GrantKind, Subject};
 
 pub struct Guard {
-    pub authority: Authority,
+    pub authority: Arc<Authority>,
     pub agent: Subject,
     pub context: Context,
     pub mappings: Mappings,
     /// Starts the ids of the guard's own requests, whose responses the client must not see.
     pub own_id: String,
     pub calls: Mutex<Calls>,
+    /// Held from the check of a request until it is among the `calls`.
+    pub admitting: Mutex<()>,
+    pub leases: Mutex<Leases>,
     pub questions: Mutex<Questions>,
     pub tools: Mutex<BTreeMap<String, Declared>>,
     /// The limits that have been compared with the tools, so that each gets at most one warning.
@@ -51,16 +56,17 @@ impl Guard {
     /// Only a decision tells which limits apply, and an amount can select another grant with other limits, so this
     /// asks until no new limit appears. `declared` is called only if there is one.
     pub fn judge(
-        &self,
+        self: &Arc<Self>,
         base: &Context,
         mut input: Input<'_>,
         mut declared: impl FnMut() -> Option<Declared>,
     ) -> Result<Context, String> {
-        let (mut limits, mut allowed) = (BTreeSet::new(), None);
+        let (mut limits, mut allowed) = (BTreeSet::new(), None::<(Context, Decision)>);
         loop {
             let found = self.mappings.context(base, &input, &limits);
             let (context, advice) = found.map_err(|problem| failed("check", &problem))?;
-            if allowed.as_ref() == Some(&context) {
+            if let Some((_, decision)) = allowed.filter(|(known, _)| *known == context) {
+                self.hold(&context, &decision);
                 return Ok(context);
             }
             let decision = self.decide(&context);
@@ -79,8 +85,8 @@ impl Guard {
                     self.warn_if_unreached(limit, lock(&self.tools).values());
                 }
             }
-            limits.extend(decision.obligations.into_keys());
-            allowed = Some(context);
+            limits.extend(decision.obligations.keys().cloned());
+            allowed = Some((context, decision));
         }
     }
 

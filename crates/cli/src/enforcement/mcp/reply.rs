@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::message::single_line;
-use crate::enforcement::authority::warn;
+use crate::enforcement::warnings::warn;
 
 pub enum Refusal {
     Invalid(String),

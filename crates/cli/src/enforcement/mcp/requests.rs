@@ -87,6 +87,8 @@ impl Requests {
 
     /// Returns the line for the server.
     fn admit(&mut self, line: &[u8]) -> Result<String, Refusal> {
+        let guard = Arc::clone(&self.guard);
+        let _admitting = lock(&guard.admitting);
         let text = str::from_utf8(line).map_err(|error| error.to_string())?;
         let message = Object::parse(text)?;
         check_keys(text)?;

@@ -15,6 +15,7 @@ use super::catalog;
 use super::guard::{Guard, lock};
 use super::message::Object;
 use super::reply::Refusal;
+use crate::enforcement::lease::POLL;
 use althing::Context;
 
 /// How long results wait for a decision, so that a restart of the Althing server does not lose them.
@@ -158,7 +159,7 @@ impl Responses {
                 {
                     break format!("No decision is available: {}", error.message);
                 }
-                Err(_) => thread::sleep(self.guard.authority.poll_interval()),
+                Err(_) => thread::sleep(POLL),
             }
         };
         Some(format!(

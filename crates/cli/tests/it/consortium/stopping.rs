@@ -14,8 +14,13 @@ const CHECK: &str = "check urn:m:x";
 
 /// The host `a` and the members `b`, `c` and `d`, who have granted `urn:m:x`. Besides the host, only `b` has a server.
 fn four_members() -> Year {
+    let group = Year::begin(&["a", "b", "c", "d"]);
+    found_four(&group);
+    group
+}
+
+pub(super) fn found_four(group: &Year) {
     let names = ["a", "b", "c", "d"];
-    let group = Year::begin(&names);
     let mut founders = String::new();
     for name in names {
         group.ok(name, &format!("key new {name}"));
@@ -44,7 +49,6 @@ fn four_members() -> Year {
                 .contains("\"b\"")
         });
     }
-    group
 }
 
 fn signal_host(group: &Year, signal: Signal) {

@@ -1,0 +1,190 @@
+//! A wrapper's lease: taking it, renewing it while waiting for the next decision, and ending it.
+
+use std::sync::Arc;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use uuid::Uuid;
+
+use super::authority::{Authority, Decision};
+use super::server::Server;
+use super::warnings::warn;
+use crate::error::CliError;
+use althing::{Context, GrantKind};
+use althing_hosting::HostError;
+use althing_hosting::internal::{Changes, Lease, Point, RENEWAL};
+
+/// Expiry and staleness change no file, so a local ledger is asked again this often.
+pub const TICK: Duration = Duration::from_secs(1);
+
+/// The shortest time between two questions to a server that does not hold a request until it has news.
+pub const POLL: Duration = Duration::from_millis(250);
+
+/// Keeps a lease alive. It belongs to the thread that asks for decisions.
+pub struct Holder {
+    authority: Arc<Authority>,
+    lease: Lease,
+    context: Context,
+    changes: Option<Changes>,
+    /// When the next renewal is due. A server's requests renew the lease anyway, unless it has refused one.
+    due: Instant,
+    /// Whether the last renewal failed, and whether the installation warned then.
+    troubles: [bool; 2],
+    has_spool: bool,
+    was_denied: bool,
+}
+
+impl Holder {
+    /// Takes a lease on the grant in `decision`. A failure is only a warning, so that enforcement works on a full disk.
+    pub fn take(
+        authority: &Arc<Authority>,
+        (point, kind): (Point, GrantKind),
+        context: &Context,
+        decision: &Decision,
+    ) -> Self {
+        let lease = Lease {
+            id: Uuid::new_v4(),
+            point,
+            kind,
+            subject: decision.subject.clone(),
+            context: Lease::pairs(context),
+            grant: decision.grant,
+            entry: decision.as_of_seq,
+            machine: machine_name(),
+            started_at: authority.now(),
+            is_recorded: true,
+            end: None,
+        };
+        let mut holder = Self {
+            authority: Arc::clone(authority),
+            lease,
+            context: context.clone(),
+            changes: None,
+            due: Instant::now(),
+            troubles: [false; 2],
+            has_spool: true,
+            was_denied: false,
+        };
+        match &**authority {
+            Authority::Local { node, .. } => {
+                holder.changes = Some(node.changes());
+                holder.renew_locally();
+            }
+            Authority::Remote(server) => {
+                if holder
+                    .renew_at(server, None)
+                    .is_err_and(|error| error.is_unknown_route())
+                {
+                    server.record(holder.lease.start_event());
+                }
+            }
+        }
+        holder
+    }
+
+    pub const fn lease(&self) -> &Lease {
+        &self.lease
+    }
+
+    pub fn decide(&mut self) -> Result<Decision, CliError> {
+        let decision = (self.authority).decide(self.lease.kind, &self.lease.subject, &self.context);
+        if let Ok(decision) = &decision
+            && decision.allowed
+            && decision.grant != self.lease.grant
+        {
+            (self.lease.grant, self.due) = (decision.grant, Instant::now());
+        }
+        // Other wrappers may have stopped during an outage, or before this one started.
+        if std::mem::replace(&mut self.has_spool, decision.is_err()) && decision.is_ok() {
+            let authority = Arc::clone(&self.authority);
+            let _ = thread::Builder::new().spawn(move || authority.deliver_spool());
+        }
+        decision
+    }
+
+    /// Renews the lease, and returns once the decision may have changed. A server may hold the request for `longest`.
+    pub fn wait(&mut self, longest: Duration) {
+        let (authority, started) = (Arc::clone(&self.authority), Instant::now());
+        let Authority::Remote(server) = &*authority else {
+            authority.tick();
+            if started >= self.due {
+                self.renew_locally();
+            }
+            return self
+                .changes
+                .iter_mut()
+                .for_each(|changes| changes.wait(TICK));
+        };
+        let renewed = (started >= self.due).then(|| self.renew_at(server, Some(longest)));
+        // News of a denial is acted on at once, but a server that keeps reporting it is not asked in a tight loop.
+        let is_denied = matches!(renewed, Some(Ok(false)));
+        if std::mem::replace(&mut self.was_denied, is_denied) || !is_denied {
+            thread::sleep(POLL.saturating_sub(started.elapsed()));
+        }
+    }
+
+    fn renew_locally(&mut self) {
+        let Authority::Local { node, .. } = &*self.authority else {
+            return;
+        };
+        self.due = Instant::now() + RENEWAL;
+        let failure = node.hold(self.lease.clone(), None).err();
+        let warning = node
+            .authorizer()
+            .ok()
+            .and_then(|now| now.health().warning());
+        self.report(failure.map(|error| error.to_string()), warning);
+    }
+
+    /// Returns whether the lease is still allowed.
+    fn renew_at(&mut self, server: &Server, wait: Option<Duration>) -> Result<bool, HostError> {
+        let reply = server.hold(&self.lease, wait);
+        match &reply {
+            Ok(reply) => self.report(None, reply["warning"].as_str().map(str::to_owned)),
+            // The check that follows reports an outage.
+            Err(HostError::Unreachable { .. }) if wait.is_some() => {}
+            Err(error) => {
+                self.due = Instant::now() + RENEWAL;
+                self.report(Some(error.to_string()), None);
+            }
+        }
+        reply.map(|reply| reply["allowed"] == true)
+    }
+
+    /// Warns of each kind of trouble when it begins.
+    fn report(&mut self, failure: Option<String>, warning: Option<String>) {
+        let kinds = [
+            (
+                "this wrapper has no lease, so its stop can't be confirmed",
+                failure,
+            ),
+            ("a stop may not reach this wrapper", warning),
+        ];
+        for ((what, cause), was_told) in kinds.into_iter().zip(&mut self.troubles) {
+            if let Some(cause) = cause.as_ref().filter(|_| !*was_told) {
+                warn(what, cause);
+            }
+            *was_told = cause.is_some();
+        }
+    }
+}
+
+/// Ends a lease. Call this only once nothing runs under it any more.
+pub fn end(authority: &Authority, lease: Lease, cause: &str, is_denied: bool) {
+    let lease = lease.ended(authority.now(), cause, is_denied);
+    match authority {
+        Authority::Remote(server) => server.end(&lease),
+        Authority::Local { node, .. } => {
+            if let Err(error) = node.hold(lease, None) {
+                warn("the stop was not recorded", &error.to_string());
+            }
+        }
+    }
+}
+
+fn machine_name() -> String {
+    rustix::system::uname()
+        .nodename()
+        .to_string_lossy()
+        .into_owned()
+}

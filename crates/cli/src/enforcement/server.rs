@@ -1,0 +1,176 @@
+//! The server in `ALTHING_URL`, and the ends of leases that wait on disk until it takes them.
+
+use std::env;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use zeroize::Zeroizing;
+
+use super::warnings::warn;
+use crate::commands::join::read_token;
+use crate::error::CliError;
+use crate::exit::ExitReason;
+use althing::Digest;
+use althing::ledger::clock::system_time;
+use althing::records::RecordEvent;
+use althing::storage::files;
+use althing_hosting::internal::Lease;
+use althing_hosting::{HostError, ServiceClient};
+
+/// How long the server may take to store leases.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+pub struct Server {
+    client: ServiceClient,
+    token_file: Option<PathBuf>,
+    token: Mutex<Option<Zeroizing<String>>>,
+    /// `None` without a state directory.
+    spool: Option<PathBuf>,
+}
+
+impl Server {
+    pub fn new(
+        url: &str,
+        token_file: Option<&Path>,
+        state: Option<&Path>,
+    ) -> Result<Self, CliError> {
+        let client = ServiceClient::new(url)
+            .map_err(|error| CliError::usage(error.code(), format!("ALTHING_URL: {error}")))?;
+        let token = match token_file {
+            Some(path) if path == Path::new("-") => {
+                let message =
+                    "--token-file needs a file, because standard input belongs to the command";
+                return Err(CliError::usage("usage", message));
+            }
+            Some(path) => Some(read_token(path)?),
+            None => env::var("ALTHING_TOKEN").ok().map(Zeroizing::new),
+        };
+        let name = Digest::of(url.trim_end_matches('/').as_bytes()).to_string();
+        Ok(Self {
+            client,
+            token_file: token_file.map(Path::to_owned),
+            token: Mutex::new(token),
+            spool: state.map(|state| files::resolve(state).join("leases-v1").join(name)),
+        })
+    }
+
+    /// The file is read for every request. While it is being replaced, the last token stays in use.
+    fn token(&self) -> Option<Zeroizing<String>> {
+        let mut known = self.token.lock().unwrap_or_else(PoisonError::into_inner);
+        // Opening a pipe again would wait for ever.
+        let file = self.token_file.as_deref().filter(|path| path.is_file());
+        if let Some(read) = file.and_then(|path| read_token(path).ok()) {
+            *known = Some(read)
+                .filter(|read| !read.trim().is_empty())
+                .or(known.take());
+        }
+        let token = known.as_ref()?.trim_start_matches('\u{feff}').trim();
+        (!token.is_empty()).then(|| Zeroizing::new(token.to_owned()))
+    }
+
+    fn authorized<T>(&self, send: impl FnOnce(Option<(&str, &str)>) -> T) -> T {
+        let bearer = self
+            .token()
+            .map(|token| Zeroizing::new(format!("Bearer {}", *token)));
+        send(
+            bearer
+                .as_ref()
+                .map(|bearer| ("authorization", bearer.as_str())),
+        )
+    }
+
+    pub fn send(
+        &self,
+        path: &str,
+        query: &[(&str, String)],
+        body: Option<&Value>,
+    ) -> Result<Value, CliError> {
+        let sent = self.authorized(|header| self.client.request(path, query, header, body));
+        sent.map_err(|error| {
+            CliError::new(ExitReason::Failure, error.code(), error.to_string())
+                .hint("check ALTHING_URL, the token (scope record) and the server's /readyz")
+        })
+    }
+
+    /// The gate counts what it denies, for all of the server's clients together.
+    pub fn count_denial(&self, query: &[(&str, String)]) {
+        let token = self.token();
+        let header = token
+            .as_ref()
+            .map(|token| ("x-althing-token", token.as_str()));
+        let _ = self.client.request("/v1/gate", query, header, None);
+    }
+
+    /// Stores a lease. With `wait`, the server answers early only if the lease is no longer allowed.
+    pub fn hold(&self, lease: &Lease, wait: Option<Duration>) -> Result<Value, HostError> {
+        let mut query = vec![("clock", system_time().to_string())];
+        query.extend(wait.map(|wait| ("wait", wait.as_secs().to_string())));
+        let timeout = wait.map_or(TIMEOUT, |wait| wait + Duration::from_secs(1));
+        let body = json!({"leases": [lease]});
+        self.authorized(|header| {
+            (self.client).request_within("/v1/leases", &query, header, Some(&body), timeout)
+        })
+    }
+
+    /// For a server of 0.1.0, which takes events but no leases.
+    pub fn record(&self, event: Option<RecordEvent>) {
+        let sent = event.map(|event| self.send("/v1/records/event", &[], Some(&json!(event))));
+        if let Some(Err(error)) = sent {
+            warn("a start or stop was not recorded", &error.message);
+        }
+    }
+
+    /// Reports the end of a lease. It is on disk first, so that neither an outage nor a crash loses it.
+    pub fn end(&self, lease: &Lease) {
+        let spooled = self.spool(lease);
+        match (self.deliver(lease), spooled) {
+            (Ok(()), spooled) => drop(spooled.map(|path| files::remove_if_there(&path))),
+            (Err(error), Ok(_)) => warn(
+                "the stop is spooled, and the next wrapper with this state directory delivers it",
+                &error.to_string(),
+            ),
+            (Err(error), Err(unspooled)) => warn(
+                "the stop was not recorded, so the server will show this wrapper as lost",
+                &format!("{error}; {unspooled}"),
+            ),
+        }
+    }
+
+    fn spool(&self, lease: &Lease) -> io::Result<PathBuf> {
+        let missing = || io::Error::other("there is no state directory for a spool");
+        let dir = self.spool.as_ref().ok_or_else(missing)?;
+        let path = dir.join(format!("{}.json", lease.id));
+        files::create_private_dirs(dir)?;
+        files::replace(&path, 0o600, &serde_json::to_vec(lease)?).map(|()| path)
+    }
+
+    fn deliver(&self, lease: &Lease) -> Result<(), HostError> {
+        match self.hold(lease, None) {
+            Err(error) if error.is_unknown_route() => self.record(lease.stop_event()),
+            sent => drop(sent?),
+        }
+        Ok(())
+    }
+
+    /// Delivers what earlier wrappers have spooled, unless another is doing so. `None` if some remain.
+    pub fn deliver_spool(&self) -> Option<()> {
+        let dir = self.spool.as_ref()?;
+        let lock = files::open_lock(&dir.join("lock"), 0o600).ok()?;
+        lock.try_lock().ok()?;
+        for name in files::list(dir)
+            .ok()?
+            .iter()
+            .filter(|name| name.ends_with(".json"))
+        {
+            let text = files::read_if_there(&dir.join(name), 1 << 20).ok()?;
+            if let Some(lease) = text.and_then(|text| serde_json::from_str(&text).ok()) {
+                self.deliver(&lease).ok()?;
+                files::remove_if_there(&dir.join(name)).ok()?;
+            }
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,45 @@
+//! A wrapper's messages. It shares standard error with the command, and must go on enforcing if nobody reads that.
+
+use std::io::Write as _;
+use std::sync::OnceLock;
+use std::thread;
+use std::time::Duration;
+
+use crate::error::CliError;
+use crate::exit::ExitReason;
+use crate::log_writer::{self, LogWriter};
+use crate::style::escaped;
+
+/// How long the last error may take to be written.
+const LAST_WORDS: Duration = Duration::from_secs(5);
+
+static QUEUE: OnceLock<LogWriter> = OnceLock::new();
+
+/// Runs a wrapper, whose warnings are queued from now on.
+pub fn queued(
+    wrapper: impl FnOnce() -> Result<ExitReason, CliError>,
+) -> Result<ExitReason, CliError> {
+    let (writer, _drain) = log_writer::start(256);
+    QUEUE.get_or_init(|| writer);
+    wrapper().inspect_err(|error| {
+        // A supervisor has to see the exit.
+        let code = error.exit.code();
+        thread::spawn(move || {
+            thread::sleep(LAST_WORDS);
+            std::process::exit(code.into())
+        });
+    })
+}
+
+/// Writes to standard error. What nobody reads is lost.
+pub fn write(text: &str) {
+    let _ = match QUEUE.get() {
+        Some(queue) => queue.clone().write_all(text.as_bytes()),
+        None => std::io::stderr().write_all(text.as_bytes()),
+    };
+}
+
+/// Standard output belongs to the wrapped command.
+pub fn warn(what: &str, cause: &str) {
+    write(&format!("althing: warning: {what}: {}\n", escaped(cause)));
+}

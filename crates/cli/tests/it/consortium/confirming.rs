@@ -1,0 +1,228 @@
+//! Confirmations of a stop among four members with real processes, an auditor and a fleet.
+
+use std::fs;
+use std::process::{Child, Stdio};
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Value, json};
+
+use super::Year;
+use super::following::eventually;
+use crate::harness::copy_dir;
+
+/// A wrapper that is killed with its command if the test fails.
+struct Model(Child);
+
+impl Drop for Model {
+    fn drop(&mut self) {
+        let _ = (self.0.kill(), self.0.wait());
+    }
+}
+
+impl Year {
+    /// The host `a`, the peer `b`, `c` and `d` without servers, `auditor` following `a` and `fleet` following `b`.
+    fn with_replicas() -> Self {
+        let group = Self::begin(&["a", "b", "c", "d", "auditor", "fleet"]);
+        super::stopping::found_four(&group);
+        for (name, upstream) in [("auditor", "a"), ("fleet", "b")] {
+            let token = group.json(upstream, &format!("token create {name} --scope read"));
+            let (url, secret) = (group.url(upstream), token["secret"].as_str().unwrap());
+            group.ok(name, &format!("join {url} --token {secret}"));
+        }
+        group
+    }
+
+    fn start_model(&self, name: &str) -> Model {
+        let line = "run urn:m:x --tolerance 600 -- sh -c 'touch started; exec sleep 600'";
+        let model = Model(
+            self.command(name, line)
+                .stderr(Stdio::null())
+                .spawn()
+                .unwrap(),
+        );
+        eventually(|| self.one(name).home.join("started").exists());
+        model
+    }
+
+    fn latest_stop(&self, name: &str) -> Value {
+        self.json(name, "--offline status")["confirmations"][0].clone()
+    }
+
+    /// Waits until the installation has these outcomes. It is only read, so they have to arrive by themselves.
+    fn await_outcomes(&self, name: &str, expected: [&str; 4]) {
+        eventually(|| {
+            let members = &self.latest_stop(name)["members"];
+            (0..4).all(|index| members[index]["outcome"] == expected[index])
+        });
+    }
+}
+
+#[test]
+fn everyone_names_the_one_member_that_is_paused_and_a_stranger_can_verify_it() {
+    let group = Year::with_replicas();
+    group.set_clock("c", 40);
+    let models = ["a", "fleet", "c", "d"].map(|name| group.start_model(name));
+    eventually(|| group.json("b", "leases")["leases"][0]["point"] == "run");
+    // A second installation of the paused member, on which nothing runs, must not answer for the first.
+    group.ok("d", "status");
+    group.ok(
+        "d",
+        &format!(
+            "--ledger laptop --state laptop-state join {}",
+            group.url("a")
+        ),
+    );
+    kill_process(Pid::from_child(&models[3].0), Signal::STOP).unwrap();
+    let started = std::time::Instant::now();
+    for name in ["a", "b"] {
+        group.run(name, "stop urn:m:x --reason Incident");
+    }
+    group.ok("d", "--ledger laptop --state laptop-state status");
+    for name in ["a", "b"] {
+        group.await_outcomes(name, ["stopped", "stopped", "stopped", "unconfirmed"]);
+    }
+    // A wrapper may have confirmed the stop while it was pending, without a time.
+    group.ok("c", "status");
+    let has_time = |name| {
+        group.latest_stop(name)["members"].as_array().unwrap()[..3]
+            .iter()
+            .all(|member| member["within_ms"].is_u64())
+    };
+    eventually(|| has_time("a") && has_time("b"));
+    let stop = group.latest_stop("a");
+    // Its clock is 40 s ahead, and its time to stop is still within what the test itself has seen.
+    assert!(
+        u128::from(stop["members"][2]["within_ms"].as_u64().unwrap())
+            <= started.elapsed().as_millis()
+    );
+    let sentence = stop["sentence"].as_str().unwrap();
+    assert!(
+        sentence.starts_with("stopped at 3 of 4 members ")
+            && sentence.ends_with("; no confirmation from d"),
+        "{sentence}"
+    );
+    for name in ["a", "b", "c", "auditor"] {
+        let report = group.ok(name, "report --since 2020-01-01 --out -").stdout;
+        assert!(
+            report.contains(&format!("<td>{sentence}</td>")),
+            "{name}: {report}"
+        );
+    }
+    a_stranger_verifies(&group, &stop);
+
+    kill_process(Pid::from_child(&models[3].0), Signal::CONT).unwrap();
+    group.await_outcomes("b", ["stopped"; 4]);
+}
+
+fn a_stranger_verifies(group: &Year, stop: &Value) {
+    for name in ["b", "c"] {
+        copy_dir(
+            &group.one(name).home.join(".local/share/althing/keys"),
+            &group.one("a").home.join("signers"),
+        );
+    }
+    copy_dir(
+        &group.one("a").home.join(".local/share/althing/keys"),
+        &group.one("a").home.join("signers"),
+    );
+    let id = stop["proposal"].as_str().unwrap();
+    let text = group
+        .ok(
+            "a",
+            &format!("--keys signers receipt create --stop {id} --as a --as b --as c"),
+        )
+        .stdout;
+    let receipt: Value = serde_json::from_str(&text).unwrap();
+    let ledger = receipt["confirmations"][0]["statement"]["ledger"]
+        .as_str()
+        .unwrap();
+    let show = |text: &str, ledger: &str| {
+        fs::write(group.one("fleet").home.join("receipt.json"), text).unwrap();
+        group.run(
+            "fleet",
+            &format!(
+                "--ledger none --state none receipt show receipt.json --group {ledger} --json"
+            ),
+        )
+    };
+    assert_eq!(
+        show(&text, ledger).exits(0).json()["sentence"],
+        stop["sentence"]
+    );
+    show(&text, &"0".repeat(64)).exits(12);
+    let forged = text.replace("\"running\":1", "\"running\":0");
+    assert_eq!(
+        show(&forged, ledger).exits(11).json()["error"]["code"],
+        "receipt.confirmation"
+    );
+}
+
+#[test]
+fn members_confirm_without_the_host_and_refuse_forged_and_replayed_confirmations() {
+    let group = Year::with_replicas();
+    let mut model = group.start_model("d");
+    group.stop("a");
+    kill_process(Pid::from_child(&model.0), Signal::STOP).unwrap();
+    for name in ["b", "c"] {
+        group.run(name, "stop urn:m:x --reason Incident");
+    }
+    for name in ["c", "d"] {
+        group.ok(name, "status");
+    }
+    group.await_outcomes(
+        "b",
+        [
+            "unconfirmed",
+            "nothing-running",
+            "nothing-running",
+            "still-running",
+        ],
+    );
+    let stop = group.latest_stop("b");
+    assert_eq!(
+        json!([stop["recorded"], stop["members"][3]["within_ms"]]),
+        json!([false, null])
+    );
+
+    let shelf = |name: &str| group.one(name).home.join("althing-ledger/confirmations-v1");
+    let files = |name: &str| {
+        let paths = fs::read_dir(shelf(name))
+            .unwrap()
+            .map(|file| file.unwrap().path());
+        Vec::from_iter(paths.map(|path| {
+            (
+                path.file_name().unwrap().to_str().unwrap().to_owned(),
+                fs::read_to_string(path).unwrap(),
+            )
+        }))
+    };
+    let (name, running) = files("b")
+        .into_iter()
+        .find(|(_, text)| text.contains("\"running\":1"))
+        .unwrap();
+    // `c` offers a forged success of `d`, and later the confirmation that `d` has replaced.
+    let forged = running
+        .replace("\"stopped\":0", "\"stopped\":1")
+        .replace("\"at\":\"2", "\"at\":\"3");
+    fs::write(shelf("c").join(format!("{name}9")), &forged).unwrap();
+    assert_eq!(
+        group.json("c", "status")["confirmations"][0]["members"][3]["outcome"],
+        "still-running"
+    );
+    assert!(files("b").iter().all(|(_, text)| *text != forged));
+
+    kill_process(Pid::from_child(&model.0), Signal::CONT).unwrap();
+    assert_eq!(model.0.wait().unwrap().code(), Some(3));
+    let stopped = [
+        "unconfirmed",
+        "nothing-running",
+        "nothing-running",
+        "stopped",
+    ];
+    group.await_outcomes("b", stopped);
+    group.ok("c", "status");
+    fs::write(shelf("c").join(&name), &running).unwrap();
+    group.ok("c", "status");
+    assert!(!shelf("b").join(&name).exists());
+    group.await_outcomes("c", stopped);
+}

@@ -1,0 +1,302 @@
+//! Leases, the spool, the watchdog and `--resume`, and what reports make of them.
+
+use std::fs;
+
+use super::*;
+
+const SERVER: &str = "sh -c 'echo up; exec sleep 600'";
+
+#[track_caller]
+fn eventually(mut holds: impl FnMut() -> bool) {
+    let deadline = Instant::now() + TIMEOUT;
+    while !holds() {
+        assert!(Instant::now() < deadline);
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
+impl Group {
+    fn status(&self) -> Value {
+        self.run("status --json").exits(0).json()
+    }
+
+    /// The only member's outcome of the latest stop, with the number of points that ran and that stopped.
+    fn outcome(&self) -> Value {
+        let member = &self.status()["confirmations"][0]["members"][0];
+        json!([member["outcome"], member["running"], member["stopped"]])
+    }
+
+    fn events(&self, kind: &str) -> Vec<Value> {
+        let records = self.run("records find").stdout;
+        let parse = |text: &str| serde_json::from_str::<Value>(text).unwrap();
+        let events = records
+            .lines()
+            .map(|line| parse(parse(line)["output"].as_str().unwrap()));
+        events.filter(|event| event["event"] == kind).collect()
+    }
+
+    /// Makes every lease look as if it had not been renewed for a minute.
+    fn age_leases(&self) {
+        for file in fs::read_dir(self.0.path("althing-ledger/leases-v1")).unwrap() {
+            let then = std::time::SystemTime::now() - Duration::from_secs(60);
+            fs::File::open(file.unwrap().path())
+                .unwrap()
+                .set_modified(then)
+                .unwrap();
+        }
+    }
+}
+
+impl Running {
+    fn says(&self, text: &str) {
+        while !self.stderr.recv_timeout(TIMEOUT).unwrap().contains(text) {}
+    }
+}
+
+#[test]
+fn a_stop_counts_the_revoked_version_and_delegates_and_names_its_decision() {
+    let group = Group::granting("authorize-agent booker --version 2");
+    let old = group.decide("authorize-agent booker --version 1");
+    group.decide(&format!("delegation helper --parent {old} --version 1"));
+    let [first, second, delegate] =
+        [("booker", 1), ("booker", 2), ("helper", 1)].map(|(name, version)| {
+            let running = group.start(&format!(
+                "run {name} --kind agent --context version={version} -- {SERVER}"
+            ));
+            assert_eq!(running.line(), "up");
+            running
+        });
+    let leases = group.status()["leases"].clone();
+    assert_eq!(
+        json!([
+            leases[0]["grant"],
+            leases[0]["context"],
+            leases[2]["subject"]
+        ]),
+        json!([old, {"version": "1"}, "urn:agent:helper"])
+    );
+    let revocation = group.decide(&format!("revoke-agent booker --grant {old}"));
+    assert_eq!([first.exit_code(), delegate.exit_code()], [Some(3); 2]);
+    assert_eq!(group.outcome(), json!(["stopped", 2, 2]));
+    let before = group.status()["confirmations"].clone();
+    second.signal(Signal::TERM);
+    second.exit_code();
+    assert_eq!(group.status()["confirmations"], before);
+    let decisions = Vec::from_iter(
+        group
+            .events("stopped")
+            .iter()
+            .map(|it| it["decision"].clone()),
+    );
+    assert_eq!(json!(decisions), json!([revocation, revocation, null]));
+    assert_eq!(
+        group.events("confirmed").pop().unwrap()["decision"],
+        revocation
+    );
+}
+
+#[test]
+fn a_lost_wrapper_counts_as_running_until_the_operator_clears_it() {
+    let group = Group::granting("authorize-model triage");
+    let model = group.start(&format!("run triage -- {SERVER}"));
+    assert_eq!(model.line(), "up");
+    model.signal(Signal::KILL);
+    model.exit_code();
+    group.decide("revoke-model triage");
+    let id = group.status()["leases"][0]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    group.age_leases();
+    assert!(
+        group
+            .run("status")
+            .stdout
+            .contains("still running at ada (1 lost)")
+    );
+    group.run("leases --clear 00000000").exits(2);
+    group.run(&format!("leases --clear {id}")).exits(0);
+    assert_eq!(group.outcome(), json!(["stopped", 1, 1]));
+
+    group.run("leases --confirm off").exits(0);
+    group.decide("emergency-freeze *");
+    assert_eq!(group.outcome(), json!(["unconfirmed", 0, 0]));
+}
+
+#[test]
+fn a_process_that_runs_through_a_freeze_is_not_counted_as_stopped() {
+    let group = Group::granting("authorize-model triage");
+    let model = group.start(&format!("run triage --tolerance 600 -- {SERVER}"));
+    assert_eq!(model.line(), "up");
+    model.signal(Signal::STOP);
+    group.decide("emergency-freeze triage");
+    group.decide("lift-freeze triage");
+    model.signal(Signal::CONT);
+    model.signal(Signal::TERM);
+    assert_eq!(model.exit_code(), Some(143));
+    assert_eq!(group.outcome(), json!(["outlasted", 1, 0]));
+}
+
+#[test]
+fn the_watchdog_stops_the_command_of_a_paused_wrapper() {
+    let group = Group::granting("authorize-model triage");
+    let model = group.start("run triage --tolerance 0 --grace 600 -- sh -c 'trap \"echo term; exit\" TERM; (echo up; exec sleep 600) & wait'");
+    assert_eq!(model.line(), "up");
+    model.signal(Signal::STOP);
+    assert_eq!(model.line(), "term");
+    model.signal(Signal::CONT);
+    model.says("run.paused");
+    assert_eq!(model.exit_code(), Some(1));
+}
+
+#[test]
+fn resume_starts_the_command_again_after_a_freeze_and_ends_on_sigterm() {
+    let group = Group::granting("authorize-model triage");
+    let model = group.start(&format!("run triage --resume -- {SERVER}"));
+    assert_eq!(model.line(), "up");
+    group.decide("emergency-freeze triage");
+    model.says("waiting until");
+    group.decide("lift-freeze triage");
+    assert_eq!(model.line(), "up");
+    assert_eq!(group.outcome(), json!(["stopped", 1, 1]));
+    group.decide("revoke-model triage");
+    model.says("waiting until");
+    model.signal(Signal::TERM);
+    assert_eq!(model.exit_code(), Some(143));
+}
+
+#[test]
+fn a_token_file_is_read_again_and_the_command_gets_no_token() {
+    let group = Group::granting("authorize-model triage");
+    let token = || group.run("token create fleet --scope record --json").json();
+    let (old, new, (_server, url)) = (token(), token(), group.serve());
+    group.0.file("token", old["secret"].as_str().unwrap());
+    let line = "run triage --token-file token --tolerance 600 -- sh -c 'echo up$ALTHING_TOKEN; exec sleep 600'";
+    let mut command = group.0.command(line);
+    let model = Running::start(
+        command
+            .env("ALTHING_URL", url)
+            .env("ALTHING_TOKEN", "other"),
+    );
+    assert_eq!(model.line(), "up");
+    group.0.file("token", new["secret"].as_str().unwrap());
+    group
+        .run(&format!("token revoke {}", old["id"].as_str().unwrap()))
+        .exits(0);
+    group.decide("revoke-model triage");
+    assert_eq!(model.exit_code(), Some(3));
+    assert_eq!(group.outcome(), json!(["stopped", 1, 1]));
+}
+
+#[test]
+fn a_standard_error_that_nobody_reads_delays_no_stop() {
+    let group = Group::granting("authorize-model triage");
+    let line = "run triage -- sh -c 'head -c 1000000 /dev/zero >&2 & sleep 1; echo up; wait'";
+    let mut model = group.0.command(line).spawn().unwrap();
+    let stdout = lines(model.stdout.take().unwrap());
+    assert_eq!(stdout.recv_timeout(TIMEOUT).unwrap(), "up");
+    group.decide("revoke-model triage");
+    eventually(|| model.try_wait().unwrap().is_some());
+    assert_eq!(model.wait().unwrap().code(), Some(3));
+}
+
+/// `ALTHING_WRAPPERS=100` makes it the long run.
+#[test]
+fn no_stop_is_lost_across_an_outage_of_the_server() {
+    let count = std::env::var("ALTHING_WRAPPERS").map_or(4, |count| count.parse().unwrap());
+    let group = Group::granting("authorize-model triage");
+    let serve = format!(
+        "serve --listen 127.0.0.1:{} --log off --json",
+        althing::testing::free_ports(1)
+    );
+    let server = group.start(&serve);
+    let url = server.json()["url"].as_str().unwrap().to_owned();
+    let start = |tolerance: usize| {
+        let model = group.start_remote(
+            &url,
+            &format!("run triage --tolerance {tolerance} -- {SERVER}"),
+        );
+        assert_eq!(model.line(), "up");
+        model
+    };
+    let [strict, tolerant] =
+        [2, 600].map(|tolerance| Vec::from_iter((0..count / 2).map(|_| start(tolerance))));
+    drop(server);
+    group.decide("revoke-model triage");
+    strict
+        .into_iter()
+        .for_each(|model| assert_eq!(model.exit_code(), Some(1)));
+    assert_eq!(group.outcome(), json!(["still-running", count, 0]));
+    let _server = group.start(&serve);
+    tolerant
+        .into_iter()
+        .for_each(|model| assert_eq!(model.exit_code(), Some(3)));
+    assert_eq!(
+        group.start_remote(&url, "run triage -- true").exit_code(),
+        Some(3)
+    );
+    eventually(|| group.status()["leases"] == json!([]));
+    assert_eq!(group.outcome()[0], "stopped");
+    assert_eq!(
+        [group.events("started").len(), group.events("stopped").len()],
+        [count; 2]
+    );
+}
+
+#[test]
+fn a_gate_and_an_mcp_session_hold_leases_until_they_deny() {
+    let group = Group::granting("authorize-agent booker");
+    let (_server, url) = group.serve();
+    let get = |path: &str| {
+        let mut stream = std::net::TcpStream::connect(&url["http://".len()..]).unwrap();
+        write!(
+            stream,
+            "GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n"
+        )
+        .unwrap();
+        std::io::read_to_string(stream).unwrap()
+    };
+    assert!(get("/v1/gate?subject=booker").starts_with("HTTP/1.1 200"));
+    let mut session = group.start("mcp booker -- cat");
+    session
+        .send(r#"{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"pay"}}"#)
+        .line();
+    eventually(|| get("/metrics").contains("althing_leases 2"));
+    group.decide("revoke-agent booker");
+    eventually(|| group.outcome() == json!(["still-running", 2, 1]));
+    eventually(|| get("/metrics").contains("outcome=\"still-running\"} 1"));
+    // `cat` sends this back as the call's result.
+    assert!(
+        session
+            .send(r#"{"jsonrpc":"2.0","id":1,"result":{}}"#)
+            .line()
+            .contains("withheld")
+    );
+    eventually(|| group.outcome() == json!(["stopped", 2, 2]));
+}
+
+#[test]
+fn a_report_does_not_count_records_that_were_edited_or_deleted() {
+    let place = Place::founded();
+    let line = format!(r#"{{"timestamp":"{}"}}"#, place.now());
+    place
+        .run_with("record prediction --subject shadow", line.as_bytes())
+        .exits(0);
+    place.ok("records anchor --as ada");
+    let report = || place.run("report --since 2020-01-01 --out -");
+    let intact = report().exits(0);
+    assert!(intact.stdout.contains("Not allowed: 1") && !intact.stdout.contains("Warning:"));
+
+    let file = place.path("althing-ledger/records/ledger/00000000000000000001.jsonl");
+    let original = fs::read_to_string(&file).unwrap();
+    fs::write(&file, original.replace("no-grant", "granted")).unwrap();
+    let edited = report().exits(12);
+    assert!(edited.stdout.contains("fail verification") && !edited.stdout.contains("Not allowed:"));
+
+    fs::write(&file, original).unwrap();
+    place.wait_days(60);
+    place.ok("records prune --before 2020-06-01");
+    assert!(report().exits(0).stdout.contains("before 2020-07-03"));
+    fs::remove_dir_all(place.path("althing-ledger/records")).unwrap();
+    assert!(report().exits(0).stderr.contains("`records` of ada"));
+}

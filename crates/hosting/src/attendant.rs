@@ -1,0 +1,177 @@
+//! The background work of a directory with enforcement points: following the host, recording stops and confirming them.
+//!
+//! One of the processes that share the directory does it for all, so a wrapper more costs almost nothing. It shows that
+//! by touching a file every second. If it exits, hangs or is paused, another takes over. Two at once do no harm.
+
+use std::fs::File;
+use std::os::unix::fs::MetadataExt as _;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+use std::{io, thread};
+
+use crate::follower::Follower;
+use crate::leases::RENEWAL;
+use crate::node::{Node, NodeError, SyncOptions};
+use crate::time::{age, stamp, touch};
+use althing::Seconds;
+use althing::side_files::{ATTENDANT, CONFIRMATIONS, LEASES, PENDING_STOPS};
+use althing::storage::files;
+
+/// The silence after which another process takes over.
+const SILENCE: Duration = Duration::from_secs(3);
+
+/// A healthy host signs at least once a minute. After this long, the process that should follow it may be failing to.
+const LAG: Seconds = Seconds::FIVE_MINUTES;
+
+/// How often the directory is examined for new leases and stops.
+const TICK: Duration = Duration::from_millis(100);
+
+/// The longest time between two rounds while nothing is under way.
+const IDLE: Duration = Duration::from_secs(60);
+
+type Warn = Arc<dyn Fn(&NodeError) + Send + Sync>;
+
+/// This process's share of the work. Call [`tick`](Self::tick) every second.
+pub struct Attendant {
+    node: Arc<Node>,
+    warn: Warn,
+    claim: Option<File>,
+    work: Option<(Option<Follower>, Sender<()>)>,
+    /// When the ledger's age was last looked at, and whether it was too old.
+    lag: (Instant, bool),
+}
+
+impl Attendant {
+    /// `warn` hears of each failure to record or confirm once, when it appears.
+    pub fn start(node: &Arc<Node>, warn: impl Fn(&NodeError) + Send + Sync + 'static) -> Self {
+        let mut attendant = Self {
+            node: Arc::clone(node),
+            warn: Arc::new(warn),
+            claim: None,
+            work: None,
+            lag: (Instant::now(), false),
+        };
+        attendant.tick();
+        attendant
+    }
+
+    /// Starts the work if nobody else does it, and ends it if somebody does.
+    pub fn tick(&mut self) {
+        if self.lag.0.elapsed() > RENEWAL {
+            let age = (self.node.authorizer().ok()).and_then(|now| now.health().host_age());
+            self.lag = (Instant::now(), age > Some(LAG));
+        }
+        // A server always follows, and the cache of a database is only as fresh as each process knows it to be.
+        let is_server = self.node.instance().is_some();
+        let is_needed = self.claim() || is_server || self.node.is_cache() || self.lag.1;
+        if !is_needed {
+            self.work = None;
+        } else if self.work.is_none() {
+            // The next tick tries again.
+            self.work = self.begin(is_server).ok();
+        }
+    }
+
+    fn begin(&self, is_server: bool) -> Result<(Option<Follower>, Sender<()>), NodeError> {
+        let follower = (!is_server).then(|| self.node.follow()).transpose()?;
+        let ((stop, stopped), warn) = (channel(), Arc::clone(&self.warn));
+        let node = Arc::downgrade(&self.node);
+        thread::Builder::new()
+            .name("leases".into())
+            .spawn(move || run(&node, &stopped, &warn))?;
+        Ok((follower, stop))
+    }
+
+    /// Returns false only if another process has a current claim.
+    fn claim(&mut self) -> bool {
+        if let Some(file) = self.claim.as_ref().filter(|_| self.holds_claim()) {
+            let _ = touch(file);
+            return true;
+        }
+        self.claim = None;
+        if self.is_claimed() {
+            return false;
+        }
+        let path = ATTENDANT.path(self.node.dir());
+        let _ = files::remove_if_there(&path);
+        match files::create_new(&path, 0o600) {
+            Ok(file) => drop(touch(self.claim.insert(file))),
+            Err(error) => return error.kind() != io::ErrorKind::AlreadyExists,
+        }
+        true
+    }
+
+    fn holds_claim(&self) -> bool {
+        let own = self.claim.as_ref().and_then(|file| file.metadata().ok());
+        own.is_some_and(|own| own.nlink() > 0)
+    }
+
+    fn is_claimed(&self) -> bool {
+        age(&ATTENDANT.path(self.node.dir())).is_some_and(|age| age < SILENCE)
+    }
+
+    /// Hands the work over before this process exits, or else finishes what is left of it.
+    pub fn finish(mut self) {
+        // The claim goes first: whoever has still seen it can rely on the round below.
+        let was_working = self.work.take().is_some();
+        self.release();
+        if was_working || !self.is_claimed() {
+            // A stop often arrives a moment before its entry, and only a recorded one has a time to stop.
+            if self
+                .node
+                .authorizer()
+                .is_ok_and(|now| !now.pending().is_empty())
+            {
+                let options = SyncOptions {
+                    is_brief: true,
+                    asks_everyone: false,
+                };
+                let _ = self.node.sync_with(options);
+            }
+            let confirmed = self.node.confirm();
+            confirmed.err().iter().for_each(&*self.warn);
+        }
+    }
+
+    fn release(&mut self) {
+        if self.holds_claim() {
+            let _ = ATTENDANT.remove(self.node.dir());
+        }
+    }
+}
+
+impl Drop for Attendant {
+    fn drop(&mut self) {
+        self.release();
+    }
+}
+
+fn run(node: &Weak<Node>, stopped: &Receiver<()>, warn: &Warn) {
+    let (mut seen, mut due, mut reported) = (None, Instant::now(), None);
+    while let Some(node) = node.upgrade() {
+        let started = Instant::now();
+        let files =
+            [LEASES, CONFIRMATIONS, PENDING_STOPS].map(|file| stamp(&file.path(node.dir())));
+        let current = Some((node.ledger().last_view().map(|view| view.head), files));
+        if current != seen || started >= due {
+            let round = node.attend(Duration::ZERO);
+            let pause = match &round {
+                Ok(None) => TICK,
+                Ok(Some(false)) => IDLE,
+                Ok(Some(true)) | Err(_) => RENEWAL,
+            };
+            (seen, due) = (current, started + pause);
+            let problem = round.as_ref().err().map(ToString::to_string);
+            if std::mem::replace(&mut reported, problem.clone()) != problem {
+                round.err().iter().for_each(&**warn);
+            }
+        }
+        drop(node);
+        // However many leases there are, reading them takes a small share of a core.
+        let pause = (started.elapsed() * 4).clamp(TICK, TICK * 10);
+        if stopped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+            return;
+        }
+    }
+}

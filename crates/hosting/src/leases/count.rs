@@ -1,0 +1,184 @@
+//! Which leases a stop applies to, and what became of them. This is pure.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Lease, Stored};
+use crate::time::{TOLERANCE, difference, shifted};
+use althing::authorization::Authorizer;
+use althing::receipts::confirmation::PointCount;
+use althing::rules::action::FreezeTarget;
+use althing::rules::grants::CheckReason;
+use althing::{Action, GrantKind, ProposalId, ProposalStatus, Seconds, State, Timestamp};
+
+/// How long an installation keeps its confirmation of a stop up to date, and `status` shows it.
+const RECENT: Seconds = Seconds::days(30);
+
+/// A freeze or revocation that has enough approvals.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Stop {
+    pub(crate) proposal: ProposalId,
+    pub(crate) target: FreezeTarget,
+    pub(crate) reason: CheckReason,
+    /// When it was recorded, or else the date of the deciding ballot.
+    pub(crate) at: Timestamp,
+    /// The entry that decided it; `None` while it is pending.
+    pub(crate) entry: Option<u64>,
+}
+
+/// The time of a decision by this installation's clock. It errs on the early side.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Start {
+    pub(crate) at: Timestamp,
+    /// False if the clocks have not been compared, so that the whole permitted difference is assumed.
+    pub(crate) is_measured: bool,
+}
+
+/// The recorded stops, the last proposed first.
+pub(crate) fn recorded_stops(state: &State) -> impl Iterator<Item = Stop> {
+    let proposals = state.proposals.iter().rev();
+    let passed = proposals.filter(|vote| vote.status == ProposalStatus::Passed);
+    passed.filter_map(|vote| {
+        let (target, reason) = match &vote.content.action {
+            Action::EmergencyFreeze { target, .. } => (target.clone(), CheckReason::Frozen),
+            action => (
+                FreezeTarget::Subject(action.revokes()?.1.subject.clone()),
+                CheckReason::Revoked,
+            ),
+        };
+        let end = vote.ended.as_ref()?;
+        Some(Stop {
+            proposal: vote.id,
+            target,
+            reason,
+            at: end.at,
+            entry: Some(end.entry),
+        })
+    })
+}
+
+impl Stop {
+    /// The pending stops, then the recorded ones.
+    pub(crate) fn all(authorizer: &Authorizer) -> impl Iterator<Item = Self> {
+        let pending = authorizer.pending().into_iter().map(|pending| Self {
+            proposal: pending.proposal,
+            reason: pending.reason,
+            at: pending.since().unwrap_or(Timestamp::EARLIEST),
+            target: pending.target,
+            entry: None,
+        });
+        pending.chain(recorded_stops(&authorizer.view().state))
+    }
+
+    /// The pending stops, and those of the ledger's last 30 days.
+    pub(crate) fn recent(authorizer: &Authorizer) -> Vec<Self> {
+        let now = authorizer.view().state.now;
+        let is_recent = |stop: &Self| stop.entry.is_none() || now < stop.at.saturating_add(RECENT);
+        Self::all(authorizer).filter(is_recent).collect()
+    }
+
+    /// `offset` is at least what the host's clock is ahead of this one, in microseconds.
+    pub(crate) fn start(&self, offset: Option<i64>) -> Start {
+        // A ballot is dated by its signer's clock, which nobody here can compare.
+        let offset = offset.filter(|_| self.entry.is_some());
+        Start {
+            at: shifted(self.at, -offset.unwrap_or(TOLERANCE as i64 * 1_000_000)),
+            is_measured: offset.is_some(),
+        }
+    }
+
+    /// Returns whether the stop names the lease's subject, or an agent that delegated to it.
+    fn covers(&self, lease: &Lease, state: &State) -> bool {
+        let delegations = state.grants.of(GrantKind::Delegation, &lease.subject);
+        let mut lineages = delegations.iter().flat_map(|id| state.grants.lineage(*id));
+        self.target.covers(&lease.subject)
+            || lineages.any(|grant| self.target.covers(&grant.terms.subject))
+    }
+
+    /// Returns whether the lease's question is denied at `at`, by the host's clock. Another grant may still allow it.
+    fn is_denied(&self, lease: &Lease, authorizer: &Authorizer, at: Timestamp) -> bool {
+        lease.ask(|question| match self.entry {
+            Some(_) => !question.in_history(authorizer.state(), at).1.is_allowed(),
+            None => !(authorizer.authorize(question)).is_ok_and(|answer| answer.is_allowed()),
+        })
+    }
+
+    fn predates(&self, lease: &Lease) -> bool {
+        self.entry.is_some_and(|entry| entry <= lease.entry)
+    }
+
+    /// Returns whether this stop is a reason to deny the lease now.
+    pub(crate) fn ends(&self, lease: &Lease, authorizer: &Authorizer) -> bool {
+        let state = authorizer.state();
+        let now = authorizer.now().max(state.now);
+        let mut freezes = state.grants.freezes(now);
+        let is_in_force = self.entry.is_none()
+            || self.reason == CheckReason::Revoked
+            || freezes.any(|(target, _)| *target == self.target);
+        is_in_force
+            && !self.predates(lease)
+            && self.covers(lease, state)
+            && [self.at, now]
+                .iter()
+                .all(|at| self.is_denied(lease, authorizer, *at))
+    }
+
+    fn is_named_by(&self, lease: &Lease) -> bool {
+        lease.end.as_ref().and_then(|end| end.decision) == Some(self.proposal)
+    }
+
+    /// Returns whether the lease had to stop for it.
+    pub(crate) fn applies_to(&self, lease: &Lease, start: Start, authorizer: &Authorizer) -> bool {
+        // A failover can renumber the entries, so the time counts too.
+        let was_running = (!self.predates(lease) || lease.started_at < start.at)
+            && lease.end.as_ref().is_none_or(|end| end.at >= start.at);
+        self.is_named_by(lease)
+            || was_running
+                && self.covers(lease, authorizer.state())
+                && self.is_denied(lease, authorizer, self.at)
+    }
+
+    /// Counts the leases that it [applies to](Self::applies_to).
+    pub(crate) fn count(
+        &self,
+        leases: &[&Stored],
+        start: Start,
+        authorizer: &Authorizer,
+    ) -> PointCount {
+        let mut count = PointCount {
+            last_stopped_at: None,
+            lost: 0,
+            others: BTreeSet::new(),
+            outlasted: 0,
+            proposal: self.proposal,
+            running: 0,
+            stopped: 0,
+            within_ms: None,
+        };
+        let offset = if start.is_measured {
+            difference(self.at, start.at)
+        } else {
+            0
+        };
+        for Stored { lease, is_lost } in leases {
+            let ended_at = lease.end.as_ref().map(|end| end.at);
+            let last_seen = shifted(ended_at.unwrap_or(authorizer.now()), offset).max(self.at);
+            count.running += 1;
+            if !self.is_named_by(lease) && !self.is_denied(lease, authorizer, last_seen) {
+                count.outlasted += 1;
+            } else if ended_at.is_some() {
+                count.stopped += 1;
+                count.last_stopped_at = count.last_stopped_at.max(ended_at);
+            } else {
+                count.lost += u32::from(*is_lost);
+            }
+        }
+        count.within_ms = count
+            .last_stopped_at
+            .filter(|_| start.is_measured)
+            .map(|last| last.as_micros().saturating_sub(start.at.as_micros()))
+            .map(|micros| micros.div_ceil(1_000));
+        count
+    }
+}

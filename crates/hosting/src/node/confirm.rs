@@ -1,0 +1,468 @@
+//! Turning this installation's leases into records and signed confirmations.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::MetadataExt as _;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+use std::{io, thread};
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::gossip::TIMEOUT;
+use super::{Node, NodeError};
+use crate::confirmations::{ENROLMENTS, Shelf};
+use crate::error::CopyError;
+use crate::leases::{self, MAX_LEASES, Start, Stop, Stored};
+use crate::place::Lock;
+use althing::authorization::{Authorizer, Role};
+use althing::receipts::confirmation::{Confirmation, PointCount};
+use althing::records::{EventKind, RecordEvent};
+use althing::side_files::{CONFIRMING, CONFIRMING_LOCK, LEASES};
+use althing::storage::files;
+use althing::{Digest, NodeId, ProposalId, Records, Seconds, State, Timestamp};
+
+/// How long a command waits for another process's round.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long an ended lease is kept for a stop that has not arrived, in seconds. It exceeds the clock tolerance.
+const RETENTION: u64 = 120;
+
+/// What this process remembers.
+#[derive(Default)]
+pub(super) struct Confirming {
+    /// The number of leases at the last round, and those that were added since.
+    pub(super) lease_count: AtomicUsize,
+    /// True if it has signed something that it may not have passed on.
+    has_news: AtomicBool,
+    /// The confirmations that have been verified, by file name, with the fingerprint of the key.
+    pub(super) verified: Mutex<BTreeMap<String, (Digest, Confirmation)>>,
+}
+
+/// How far this installation has come with its leases. It is changed under [`CONFIRMING_LOCK`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+struct Progress {
+    seed: Uuid,
+    /// The last entry when it began to keep leases. It can't speak of earlier stops.
+    since: u64,
+    is_off: bool,
+    /// The fingerprint of the key that signed its confirmations.
+    key: Option<Digest>,
+    last_signed_at: Option<Timestamp>,
+    starts: BTreeMap<ProposalId, Start>,
+    /// The leases whose start is recorded, and whether their end is too.
+    recorded: BTreeMap<Uuid, bool>,
+    /// On a fleet: the ended leases that its member's server has.
+    forwarded: BTreeSet<Uuid>,
+    unrecorded: Vec<RecordEvent>,
+}
+
+/// Signs for one member at one time.
+struct Signer<'a> {
+    node: &'a Node,
+    state: &'a State,
+    member: NodeId,
+    installation: Uuid,
+    shelf: Shelf,
+}
+
+impl Signer<'_> {
+    /// The member's latest valid statements on a stop, by installation.
+    fn statements(&self, stop: ProposalId) -> BTreeMap<Uuid, Confirmation> {
+        let mut own = self.node.verified(&self.shelf, stop, self.state);
+        own.retain(|statement| statement.member == self.member);
+        own.into_iter().map(|it| (it.installation, it)).collect()
+    }
+
+    fn blank(&self) -> Confirmation {
+        Confirmation {
+            at: Timestamp::EARLIEST,
+            installation: self.installation,
+            ledger: self.state.ledger,
+            member: self.member,
+            since: None,
+            stop: None,
+        }
+    }
+
+    /// `content.at` is the date of the statement that it replaces.
+    fn sign(&mut self, mut content: Confirmation, progress: &mut Progress) -> io::Result<()> {
+        content.at = content.at.next().max(self.node.ledger.now());
+        let signed = self.node.sign(self.member, self.state, content.clone());
+        let signed = signed.ok_or_else(|| io::Error::other("the machine key can't sign"))?;
+        if !self.shelf.admit(&signed, self.state)? {
+            return Ok(());
+        }
+        self.node.confirming.has_news.store(true, Relaxed);
+        // An installation without records must not start a second log under its member's name.
+        let has_records = self.node.dir().join("records").exists();
+        if let Some(count) = content
+            .stop
+            .filter(|count| count.running > 0 || has_records)
+        {
+            let hash = Digest::of(signed.statement.as_str().as_bytes());
+            let detail = format!(
+                "{} of {} points have ended; {hash}",
+                count.stopped, count.running
+            );
+            let event = RecordEvent::new(EventKind::Confirmed, content.at).with_detail(detail);
+            progress
+                .unrecorded
+                .push(event.with_decision(count.proposal));
+            progress.last_signed_at = Some(content.at);
+        }
+        Ok(())
+    }
+
+    /// Only the current key counts, so after a rotation everything is signed again.
+    fn follow_rotation(&mut self, progress: &mut Progress) -> io::Result<()> {
+        let member = self.state.members.get(self.member);
+        let key = member.and_then(|member| Some(member.head_key()?.fingerprint()));
+        if progress.key.is_some() && progress.key != key {
+            let stops = leases::recorded_stops(self.state).map(|stop| stop.proposal);
+            let slot = format!("{}.{}", self.member.digest(), self.installation);
+            let names = stops.flat_map(|stop| self.shelf.names_of(stop));
+            let own = names.filter(|name| name.contains(&slot));
+            let own: Vec<_> = own.filter_map(|name| self.shelf.read(name)).collect();
+            for signed in own {
+                self.sign(signed.content().clone(), progress)?;
+            }
+        }
+        progress.key = key;
+        Ok(())
+    }
+
+    fn enrol(&mut self, progress: &mut Progress) -> io::Result<()> {
+        let known = self.statements(ENROLMENTS).remove(&self.installation);
+        let known = known.unwrap_or_else(|| self.blank());
+        if known.since.is_some() {
+            return Ok(());
+        }
+        let since = Some(self.state.entries);
+        self.sign(Confirmation { since, ..known }, progress)
+    }
+
+    fn report(
+        &mut self,
+        stop: &Stop,
+        count: PointCount,
+        progress: &mut Progress,
+    ) -> io::Result<()> {
+        let mut others = self.statements(ENROLMENTS);
+        others.retain(|id, other| *id != self.installation && other.enrols_for(stop.entry));
+        let others = others.into_keys().collect();
+        let count = Some(PointCount { others, ..count });
+        let known = self.statements(stop.proposal).remove(&self.installation);
+        let known = known.unwrap_or_else(|| self.blank());
+        if known.stop == count {
+            return Ok(());
+        }
+        let stop = count;
+        self.sign(Confirmation { stop, ..known }, progress)
+    }
+}
+
+#[doc(hidden)]
+impl Node {
+    /// Records what the enforcement points did, confirms the recent stops, and passes the confirmations on.
+    pub fn confirm(&self) -> Result<(), NodeError> {
+        let is_bare_copy = self.role() == Role::Copy && !LEASES.exists(self.dir());
+        if self.options.is_offline || is_bare_copy {
+            return Ok(());
+        }
+        let round = self.attend(LOCK_TIMEOUT);
+        if self.confirming.has_news.swap(false, Relaxed) {
+            self.gossip(false);
+        }
+        round?.map(drop).ok_or_else(|| self.is_busy().into())
+    }
+
+    /// Makes this installation confirm the stops that are decided from now on. A failure only makes it start later.
+    pub fn begin_confirming(&self) {
+        if !self.options.is_offline && !CONFIRMING.exists(self.dir()) {
+            let _ = self.change_progress(|_| Ok(()));
+        }
+    }
+
+    /// Switches confirmations on or off for every process that uses this directory.
+    pub fn set_confirming(&self, is_on: bool) -> Result<(), NodeError> {
+        let entries = self.ledger.view()?.head.seq;
+        self.change_progress(|progress| {
+            // It has not kept the leases for the stops in between.
+            if is_on && progress.is_off {
+                progress.since = entries;
+            }
+            progress.is_off = !is_on;
+            Ok(())
+        })
+    }
+
+    /// Returns whether confirmations are switched on.
+    #[must_use]
+    pub fn is_confirming(&self) -> bool {
+        !self.progress().is_ok_and(|progress| progress.is_off)
+    }
+
+    /// When this installation last signed a confirmation that goes into its records.
+    #[must_use]
+    pub fn last_confirmed_at(&self) -> Option<Timestamp> {
+        self.progress().ok()?.last_signed_at
+    }
+
+    /// The ids of the member's other installations that have to confirm its stops.
+    pub fn other_installations(&self) -> Result<Vec<Uuid>, NodeError> {
+        let view = self.ledger.view()?;
+        let Some(signer) = self.signer(&view.state, &self.progress()?) else {
+            return Ok(Vec::new());
+        };
+        let mut others = signer.statements(ENROLMENTS);
+        others.retain(|id, other| *id != signer.installation && other.since.is_some());
+        Ok(others.into_keys().collect())
+    }
+
+    /// Declares that another of the member's installations is gone, together with everything that it ran.
+    pub fn retire(&self, installation: Uuid) -> Result<(), NodeError> {
+        let authorizer = self.ledger.authorizer()?;
+        self.change_progress(|progress| {
+            let Some(mut signer) = self.signer(authorizer.state(), progress) else {
+                return Ok(());
+            };
+            let stops = Stop::recent(&authorizer).into_iter();
+            for stop in stops.map(|stop| stop.proposal).chain([ENROLMENTS]) {
+                let known = signer.statements(stop).remove(&installation);
+                let is_open =
+                    |known: &Confirmation| !known.stop.iter().any(PointCount::is_finished);
+                if let Some(mut known) = known.filter(is_open) {
+                    known.since = None;
+                    if let Some(count) = &mut known.stop {
+                        count.stopped = count.running.saturating_sub(count.outlasted);
+                        (count.lost, count.within_ms) = (0, None);
+                        count.last_stopped_at = Some(authorizer.now());
+                    }
+                    signer.sign(known, progress)?;
+                }
+            }
+            Ok(())
+        })
+    }
+}
+
+impl Node {
+    /// Does one round. Returns whether something is still under way, or `None` if another process kept the lock.
+    pub(crate) fn attend(&self, timeout: Duration) -> Result<Option<bool>, NodeError> {
+        self.change_progress_within(timeout, |progress| {
+            // In this order: a lease that is missing here was taken later, and its point checks again before it starts.
+            let authorizer = self.ledger.authorizer()?;
+            let leases = leases::load(self.dir(), authorizer.now())?;
+            self.confirming.lease_count.store(leases.len(), Relaxed);
+            let ids: BTreeSet<Uuid> = leases.iter().map(|stored| stored.lease.id).collect();
+            progress.recorded.retain(|id, _| ids.contains(id));
+            progress.forwarded.retain(|id| ids.contains(id));
+            queue_events(&leases, progress);
+
+            let mut kept = BTreeSet::new();
+            let signed = self.confirm_stops(&authorizer, &leases, progress, &mut kept);
+            let recorded = self.record_events(progress);
+            let is_forwarding = self.forward_leases(&leases, progress, &mut kept)?;
+            let is_unfinished = recorded.and(signed)?;
+            self.prune(&authorizer, &leases, &kept)?;
+            Ok(is_unfinished || is_forwarding)
+        })
+    }
+
+    /// Adds the leases that a stop counts to `kept`. Returns whether one of them has yet to stop.
+    fn confirm_stops(
+        &self,
+        authorizer: &Authorizer,
+        leases: &[Stored],
+        progress: &mut Progress,
+        kept: &mut BTreeSet<Uuid>,
+    ) -> Result<bool, NodeError> {
+        if progress.is_off {
+            return Ok(false);
+        }
+        let mut stops = Stop::recent(authorizer);
+        stops.retain(|stop| stop.entry.is_none_or(|entry| entry > progress.since));
+        let (known, mut offset) = (std::mem::take(&mut progress.starts), None);
+        let mut counts = Vec::new();
+        for stop in &stops {
+            let counted = |start| -> Vec<&Stored> {
+                let applies = |stored: &&Stored| stop.applies_to(&stored.lease, start, authorizer);
+                leases.iter().filter(applies).collect()
+            };
+            let start = known.get(&stop.proposal).copied().unwrap_or_else(|| {
+                let needs_clock = stop.entry.is_some() && !counted(stop.start(None)).is_empty();
+                let measure = || *offset.get_or_insert_with(|| self.clock_offset());
+                stop.start(needs_clock.then(measure).flatten())
+            });
+            if start.is_measured {
+                progress.starts.insert(stop.proposal, start);
+            }
+            let counted = counted(start);
+            kept.extend(counted.iter().map(|stored| stored.lease.id));
+            counts.push(stop.count(&counted, start, authorizer));
+        }
+        let is_unfinished = !counts.iter().all(PointCount::is_finished);
+        let has_work = progress.key.is_some() || !stops.is_empty() || !leases.is_empty();
+        // At the limit, points may have been turned away.
+        let signer = (has_work && leases.len() < MAX_LEASES)
+            .then(|| self.signer(&authorizer.view().state, progress));
+        let Some(mut signer) = signer.flatten() else {
+            return Ok(false);
+        };
+        signer.follow_rotation(progress)?;
+        if leases.iter().any(|stored| stored.lease.end.is_none()) {
+            signer.enrol(progress)?;
+        }
+        for (stop, count) in stops.iter().zip(counts) {
+            signer.report(stop, count, progress)?;
+        }
+        Ok(is_unfinished)
+    }
+
+    /// `None` for a copy, and for the cache of a database: other machines run the member's models unknown to it.
+    fn signer<'a>(&'a self, state: &'a State, progress: &Progress) -> Option<Signer<'a>> {
+        if self.is_cache || self.role() == Role::Copy {
+            return None;
+        }
+        // With the inode, a copy of the directory can't overwrite what the original says.
+        let inode = files::examine_dir(&files::resolve(self.dir())).ok()?.ino();
+        let hash = Digest::of(format!("{} {inode}", progress.seed).as_bytes());
+        Some(Signer {
+            node: self,
+            state,
+            member: self.own_member(state)?,
+            installation: Uuid::from_bytes(*hash.as_bytes().first_chunk()?),
+            shelf: Shelf::open(self.dir()),
+        })
+    }
+
+    fn record_events(&self, progress: &mut Progress) -> Result<(), NodeError> {
+        if !progress.unrecorded.is_empty() {
+            let failed = |error: &dyn ToString| io::Error::other(error.to_string());
+            let records = Records::open(&self.ledger).map_err(|error| failed(&error))?;
+            let appended = records.append_events(progress.unrecorded.clone());
+            appended.map_err(|error| failed(&error))?;
+            progress.unrecorded.clear();
+        }
+        Ok(())
+    }
+
+    /// Reports a fleet's leases to its member's server. Returns whether that has to be done again soon.
+    fn forward_leases(
+        &self,
+        leases: &[Stored],
+        progress: &mut Progress,
+        kept: &mut BTreeSet<Uuid>,
+    ) -> Result<bool, NodeError> {
+        let is_due = |stored: &&Stored| match stored.lease.end {
+            Some(_) => !progress.forwarded.contains(&stored.lease.id),
+            None => !stored.is_lost,
+        };
+        let due = leases.iter().filter(is_due);
+        let due: Vec<_> = due.map(|stored| stored.lease.clone()).collect();
+        let Some((_, server)) = (!due.is_empty()).then(|| self.upstream(TIMEOUT)).flatten() else {
+            return Ok(false);
+        };
+        kept.extend(due.iter().map(|lease| lease.id));
+        for some in due.chunks(100) {
+            match server.hold(some, self.ledger.now()) {
+                // An earlier release confirms nothing, so it needs no leases.
+                Err(error) if !error.is_unknown_route() => {
+                    return Err(CopyError::Host(error).into());
+                }
+                _ => {}
+            }
+            let ended = some.iter().filter(|lease| lease.end.is_some());
+            progress.forwarded.extend(ended.map(|lease| lease.id));
+        }
+        Ok(true)
+    }
+
+    /// Removes the leases that ended well before the ledger was last known to be complete.
+    fn prune(
+        &self,
+        authorizer: &Authorizer,
+        leases: &[Stored],
+        kept: &BTreeSet<Uuid>,
+    ) -> io::Result<()> {
+        let lag = authorizer.health().host_age().map_or(0, Seconds::get);
+        let retention = Seconds::new(lag.saturating_add(RETENTION)).unwrap_or(Seconds::DAY);
+        let is_old = |end: &leases::LeaseEnd| end.at.saturating_add(retention) < authorizer.now();
+        leases
+            .iter()
+            .map(|stored| &stored.lease)
+            .filter(|lease| lease.end.as_ref().is_some_and(is_old) && !kept.contains(&lease.id))
+            .try_for_each(|lease| leases::remove(self.dir(), lease.id))
+    }
+
+    fn progress(&self) -> Result<Progress, NodeError> {
+        Ok(match CONFIRMING.load(self.dir())? {
+            Some(progress) => progress,
+            None => Progress {
+                seed: Uuid::new_v4(),
+                since: self.ledger.view()?.head.seq,
+                is_off: false,
+                key: None,
+                last_signed_at: None,
+                starts: BTreeMap::new(),
+                recorded: BTreeMap::new(),
+                forwarded: BTreeSet::new(),
+                unrecorded: Vec::new(),
+            },
+        })
+    }
+
+    fn is_busy(&self) -> io::Error {
+        let path = CONFIRMING_LOCK.path(self.dir());
+        let message = format!("another process holds {}", path.display());
+        io::Error::new(io::ErrorKind::WouldBlock, message)
+    }
+
+    fn change_progress(
+        &self,
+        change: impl FnOnce(&mut Progress) -> Result<(), NodeError>,
+    ) -> Result<(), NodeError> {
+        let changed = self.change_progress_within(LOCK_TIMEOUT, change)?;
+        changed.ok_or_else(|| self.is_busy().into())
+    }
+
+    /// What `change` has done is stored even if it then fails.
+    fn change_progress_within<T>(
+        &self,
+        timeout: Duration,
+        change: impl FnOnce(&mut Progress) -> Result<T, NodeError>,
+    ) -> Result<Option<T>, NodeError> {
+        let started = Instant::now();
+        let _lock = loop {
+            match Lock::attempt(self.dir(), CONFIRMING_LOCK)? {
+                Some(lock) => break lock,
+                None if started.elapsed() >= timeout => return Ok(None),
+                None => thread::sleep((started.elapsed() / 4).max(Duration::from_millis(5))),
+            }
+        };
+        let before = self.progress()?;
+        if !CONFIRMING.exists(self.dir()) {
+            CONFIRMING.store(self.dir(), &before)?;
+        }
+        let mut progress = before.clone();
+        let outcome = change(&mut progress);
+        if progress != before {
+            CONFIRMING.store(self.dir(), &progress)?;
+        }
+        outcome.map(Some)
+    }
+}
+
+fn queue_events(leases: &[Stored], progress: &mut Progress) {
+    for Stored { lease, .. } in leases.iter().filter(|stored| stored.lease.is_recorded) {
+        let had_ended = progress.recorded.insert(lease.id, lease.end.is_some());
+        if had_ended.is_none() {
+            progress.unrecorded.extend(lease.start_event());
+        }
+        if had_ended != Some(true) {
+            progress.unrecorded.extend(lease.stop_event());
+        }
+    }
+}

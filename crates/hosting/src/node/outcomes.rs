@@ -1,0 +1,199 @@
+//! Collecting the members' confirmations, and what they say of each stop.
+
+use serde::Serialize;
+
+use super::gossip::TIMEOUT;
+use super::{Node, NodeError};
+use crate::confirmations::{ENROLMENTS, Holdings, Shelf, is_valid};
+use crate::leases::Stop;
+use crate::lock;
+use crate::peers::Budget;
+use althing::authorization::Authorizer;
+use althing::receipts::confirmation::{Confirmation, GroupOutcome, MemberOutcome};
+use althing::rules::action::FreezeTarget;
+use althing::rules::grants::CheckReason;
+use althing::{ProposalId, Signed, State, Timestamp};
+
+/// About how many confirmations peers compare in the background. Older ones are fetched when a report needs them.
+const COMPARED: usize = 2_000;
+
+/// A freeze or revocation, and what the members have confirmed.
+#[derive(Debug, Clone, Serialize)]
+pub struct ConfirmedStop {
+    /// The decision.
+    pub proposal: ProposalId,
+    /// The model or agent, or `*`.
+    pub subject: FreezeTarget,
+    /// `revoked` or `frozen`.
+    pub cause: CheckReason,
+    /// When it was decided.
+    pub decided_at: Timestamp,
+    /// False while it is pending.
+    pub recorded: bool,
+    /// The outcome in words.
+    pub sentence: String,
+    /// The outcome at each of those who were members then.
+    pub members: GroupOutcome,
+}
+
+#[doc(hidden)]
+impl Node {
+    /// The pending stops and those of the last 30 days, the newest first.
+    #[must_use]
+    pub fn recent_stops(&self, authorizer: &Authorizer) -> Vec<ConfirmedStop> {
+        self.outcomes(Stop::recent(authorizer), &authorizer.view().state)
+    }
+
+    /// The recorded stops that `is_wanted` accepts by id and time. A replica first fetches what it lacks of them.
+    #[must_use]
+    pub fn stops_where(
+        &self,
+        authorizer: &Authorizer,
+        is_wanted: impl Fn(ProposalId, Timestamp) -> bool,
+    ) -> Vec<ConfirmedStop> {
+        let is_wanted = |stop: &Stop| stop.entry.is_some() && is_wanted(stop.proposal, stop.at);
+        let stops: Vec<_> = Stop::all(authorizer).filter(is_wanted).collect();
+        let ids: Vec<_> = stops.iter().map(|stop| stop.proposal).collect();
+        // What can't be fetched shows as not confirmed.
+        let _ = ids
+            .chunks(100)
+            .try_for_each(|some| self.fetch_confirmations(some));
+        self.outcomes(stops, &authorizer.view().state)
+    }
+
+    /// The valid statements that bear on a stop, for a receipt.
+    #[must_use]
+    pub fn confirmations_of(&self, stop: ProposalId, state: &State) -> Vec<Signed<Confirmation>> {
+        let shelf = Shelf::open(self.dir());
+        let names = shelf.names_of(ENROLMENTS).chain(shelf.names_of(stop));
+        let stored = names.filter_map(|name| shelf.read(name));
+        stored.filter(|signed| is_valid(signed, state)).collect()
+    }
+
+    /// As many of the confirmations that `theirs` lacks as fit in a reply.
+    #[must_use]
+    pub fn confirmations_for(&self, theirs: &Holdings) -> Vec<Signed<Confirmation>> {
+        self.missing_from(theirs, &mut Budget::new())
+    }
+
+    /// Stores the confirmations that are valid, new and about a known stop. Returns their number.
+    pub fn receive_confirmations(&self, offered: &[Signed<Confirmation>]) -> usize {
+        let Some(authorizer) = (!offered.is_empty())
+            .then(|| self.authorizer().ok())
+            .flatten()
+        else {
+            return 0;
+        };
+        let stops: Vec<_> = Stop::all(&authorizer).map(|stop| stop.proposal).collect();
+        let (mut shelf, state) = (Shelf::open(self.dir()), &authorizer.view().state);
+        offered
+            .iter()
+            .filter(|signed| (signed.content().proposal()).is_none_or(|id| stops.contains(&id)))
+            .filter(|signed| shelf.admit(signed, state).unwrap_or(false))
+            .count()
+    }
+}
+
+impl Node {
+    fn outcomes(&self, mut stops: Vec<Stop>, state: &State) -> Vec<ConfirmedStop> {
+        stops.sort_by_key(|stop| std::cmp::Reverse(stop.at));
+        let shelf = Shelf::open(self.dir());
+        let enrolments = self.verified(&shelf, ENROLMENTS, state);
+        let outcome = |stop: Stop| {
+            let statements = self.verified(&shelf, stop.proposal, state);
+            let members = state.members.ever().filter(|(_, member)| match stop.entry {
+                Some(_) => {
+                    member.joined_at <= stop.at && member.left_at.is_none_or(|at| at >= stop.at)
+                }
+                None => member.is_present(),
+            });
+            let members = members.map(|(id, member)| {
+                let all = statements.iter().chain(&enrolments);
+                let own = all.filter(|statement| statement.member == id);
+                MemberOutcome::of(member.name.to_string(), (stop.proposal, stop.entry), own)
+            });
+            let members = GroupOutcome(members.collect());
+            ConfirmedStop {
+                proposal: stop.proposal,
+                subject: stop.target,
+                cause: stop.reason,
+                decided_at: stop.at,
+                recorded: stop.entry.is_some(),
+                sentence: members.to_string(),
+                members,
+            }
+        };
+        stops.into_iter().map(outcome).collect()
+    }
+
+    /// The statements on a stop whose signatures verify under the current keys, the oldest of an installation first.
+    pub(super) fn verified(
+        &self,
+        shelf: &Shelf,
+        stop: ProposalId,
+        state: &State,
+    ) -> Vec<Confirmation> {
+        let key_of = |statement: &Confirmation| {
+            let member = state.members.get(statement.member)?;
+            Some(member.head_key()?.fingerprint())
+        };
+        let mut known = lock(&self.confirming.verified);
+        let verify = |name: &String| {
+            let cached = known.get(name);
+            if let Some((_, statement)) = cached.filter(|(key, it)| key_of(it) == Some(*key)) {
+                return Some(statement.clone());
+            }
+            let signed = shelf.read(name).filter(|signed| is_valid(signed, state))?;
+            let statement = signed.content().clone();
+            known.insert(name.clone(), (key_of(&statement)?, statement.clone()));
+            Some(statement)
+        };
+        shelf.names_of(stop).filter_map(verify).collect()
+    }
+
+    /// What this installation has on the latest stops.
+    pub(super) fn holdings(&self) -> Holdings {
+        Shelf::open(self.dir()).holdings(self.compared_stops().into_iter())
+    }
+
+    /// Changes whenever the [holdings](Self::holdings) do.
+    pub(super) fn confirmations_tag(&self) -> Option<althing::Digest> {
+        let shelf = Some(Shelf::open(self.dir())).filter(|shelf| !shelf.is_empty())?;
+        crate::confirmations::tag_of(&shelf.holdings(self.compared_stops().into_iter()))
+    }
+
+    pub(super) fn compared_stops(&self) -> Vec<ProposalId> {
+        let Ok(authorizer) = self.authorizer() else {
+            return Vec::new();
+        };
+        let members = authorizer.state().members.iter().count();
+        let latest = Stop::all(&authorizer).take(COMPARED / members.max(1));
+        latest.map(|stop| stop.proposal).collect()
+    }
+
+    pub(super) fn missing_from(
+        &self,
+        theirs: &Holdings,
+        budget: &mut Budget,
+    ) -> Vec<Signed<Confirmation>> {
+        let shelf = Shelf::open(self.dir());
+        let missing = shelf.missing_from(theirs);
+        missing.take_while(|signed| budget.fits(signed)).collect()
+    }
+
+    /// Asks the followed server for what is missing here on these stops.
+    pub(super) fn fetch_confirmations(&self, stops: &[ProposalId]) -> Result<(), NodeError> {
+        let Some(url) = self.followed_url().filter(|_| !self.options.is_offline) else {
+            return Ok(());
+        };
+        let server = self.settings.within(TIMEOUT).connect(&url)?;
+        // A reply holds about 200, and a server that always has more must not keep the caller for ever.
+        for _ in 0..50 {
+            let has = Shelf::open(self.dir()).holdings(stops.iter().copied());
+            if self.receive_confirmations(&server.confirmations(&has)?) == 0 {
+                break;
+            }
+        }
+        Ok(())
+    }
+}

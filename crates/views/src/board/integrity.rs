@@ -1,0 +1,92 @@
+//! Whether the records that a report counts can be relied on.
+
+use std::path::Path;
+
+use crate::text::{plural, time};
+use althing::records::{RecordLog, RecordsError, StoredRecord, VerifyLogError};
+use althing::rules::statements::RecordsAnchor;
+use althing::storage::LedgerFiles;
+use althing::{NodeId, State, Timestamp};
+
+/// The result of verifying an installation's records against the ledger.
+#[derive(Debug, Default)]
+pub struct Integrity {
+    /// Why the records must not be counted.
+    pub failure: Option<String>,
+    /// Why the counts may be incomplete.
+    pub warnings: Vec<String>,
+    /// How much of them an anchor covers.
+    pub coverage: String,
+}
+
+impl Integrity {
+    /// Verifies the records in `dir`, for a report that starts at `since`. `owner` is the installation's member.
+    #[must_use]
+    pub fn of(dir: &Path, state: &State, owner: Option<NodeId>, since: Timestamp) -> Self {
+        let (log, mut found) = (RecordLog::at(dir), Self::default());
+        let verified = match log.verify(state, owner.as_slice(), None) {
+            Ok(verified) => Some(verified),
+            Err(VerifyLogError::Records(RecordsError::None(_))) => None,
+            Err(error) => {
+                found.failure = Some(format!(
+                    "the records fail verification, so nothing is counted: {error}"
+                ));
+                return found;
+            }
+        };
+        let held = verified.iter().flat_map(|verified| &verified.anchors);
+        let anchor = held.clone().max_by_key(|anchor| anchor.size);
+        // Without a key, only an anchor that matches says whose records these are.
+        let owner = owner.or(anchor.map(|anchor| anchor.node));
+        let own_name = verified.as_ref().and_then(|_| log.name(state).ok());
+        let is_here = |other: &RecordsAnchor| {
+            owner.is_some() && own_name.as_ref() == Some(&other.log)
+                || held.clone().any(|anchor| anchor == other)
+        };
+        let anchors = state.records.values().flat_map(|logs| logs.values());
+        let missing: Vec<String> = anchors
+            .filter(|other| owner.is_none_or(|owner| owner == other.node) && !is_here(other))
+            .map(|other| {
+                format!(
+                    "`{}` of {} ({})",
+                    other.log,
+                    state.members.name_of(other.node),
+                    plural(other.size as usize, "record")
+                )
+            })
+            .collect();
+        if !missing.is_empty() {
+            found.warnings.push(format!(
+                "anchored logs are not counted, because they were deleted or are on another machine: {}",
+                missing.join(", ")
+            ));
+        }
+        let Some(verified) = &verified else {
+            found.coverage = "This installation has no records.".to_owned();
+            return found;
+        };
+        if verified.deleted > 0 {
+            let kept_from = recorded_at(dir, verified.deleted + 1).unwrap_or(state.now);
+            if kept_from > since {
+                found.warnings.push(format!(
+                    "the records from before {} UTC were pruned, so that period is not counted",
+                    time(kept_from)
+                ));
+            }
+        }
+        let (all, anchored) = (verified.head.seq, anchor.map_or(0, |anchor| anchor.size));
+        found.coverage =
+            format!("The records are intact, and {anchored} of {all} are anchored in the ledger.");
+        if anchored < all {
+            found.coverage += " The others could have been rewritten without a trace.";
+        }
+        found
+    }
+}
+
+fn recorded_at(dir: &Path, record: u64) -> Option<Timestamp> {
+    let (_, line) = LedgerFiles::of_dir(&dir.join("records"))
+        .find(record)
+        .ok()??;
+    Some(StoredRecord::read(&line).ok()?.line.timestamp)
+}

@@ -1,0 +1,365 @@
+//! What members sign about a stop, and what that amounts to for the group (CONF-1).
+//!
+//! This is shared between Althing's own crates and is not part of the stable API.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use crate::rules::statement::{Signed, StatementContent};
+use crate::values::id::{LedgerId, NodeId, ProposalId};
+use crate::values::key::{PublicKey, SignatureVerifier};
+use crate::values::text::named_enum;
+use crate::values::time::Timestamp;
+
+/// The most installations of one member. One that reaches it may have more, so it is never confirmed.
+pub const MAX_INSTALLATIONS: usize = 64;
+
+/// A statement by one of a member's installations, signed with the member's machine key.
+///
+/// With `stop`, it reports on that stop. With `since`, it enrols the installation, so that the member's other
+/// installations can't confirm later stops without it. With neither, it retires the installation (CONF-2).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Confirmation {
+    /// When it was signed. It replaces the installation's earlier statements on the same matter.
+    pub at: Timestamp,
+    /// A random id, which says nothing about the machine.
+    pub installation: Uuid,
+    /// The ledger.
+    pub ledger: LedgerId,
+    /// The member.
+    pub member: NodeId,
+    /// The installation confirms the stops that are decided after this entry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<u64>,
+    /// What became of its enforcement points.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stop: Option<PointCount>,
+}
+
+/// The enforcement points that one stop applied to at one installation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PointCount {
+    /// When the last one stopped, by the installation's clock.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_stopped_at: Option<Timestamp>,
+    /// Those that have not stopped and no longer renew their leases.
+    pub lost: u32,
+    /// The member's other installations, which have to confirm too.
+    pub others: BTreeSet<Uuid>,
+    /// Those that ran on until the subject was allowed again.
+    pub outlasted: u32,
+    /// The freeze or revocation.
+    pub proposal: ProposalId,
+    /// Those that were running when it was decided, or started before it arrived.
+    pub running: u32,
+    /// Those that have stopped.
+    pub stopped: u32,
+    /// An upper bound on the time from the recorded decision to the last stop, if that is known (CONF-4).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub within_ms: Option<u64>,
+}
+
+impl PointCount {
+    /// Returns whether no point is left to stop. Counts that don't add up are never finished.
+    #[must_use]
+    pub fn is_finished(&self) -> bool {
+        self.lost == 0 && self.stopped.checked_add(self.outlasted) == Some(self.running)
+    }
+}
+
+impl StatementContent for Confirmation {
+    const DOMAIN: &'static str = "althing/confirmation/v1";
+    const MAX_BYTES: usize = 4096;
+}
+
+impl Confirmation {
+    /// Returns whether `signed` is for this ledger and was signed with `key`, its member's current machine key.
+    #[must_use]
+    pub fn is_valid(
+        signed: &Signed<Self>,
+        ledger: LedgerId,
+        key: Option<&PublicKey>,
+        verifier: &dyn SignatureVerifier,
+    ) -> bool {
+        signed.content().ledger == ledger
+            && key.is_some_and(|key| signed.is_signed_by(key, verifier))
+    }
+
+    /// The stop that it reports on; `None` if it enrols or retires.
+    #[must_use]
+    pub fn proposal(&self) -> Option<ProposalId> {
+        Some(self.stop.as_ref()?.proposal)
+    }
+
+    /// Returns whether it enrols its installation for a stop that was decided in `entry`, or is not recorded.
+    #[must_use]
+    pub fn enrols_for(&self, entry: Option<u64>) -> bool {
+        self.since
+            .is_some_and(|since| entry.is_none_or(|entry| since < entry))
+    }
+}
+
+named_enum! {
+    /// What is known of a stop at one member.
+    #[non_exhaustive]
+    Outcome, "the outcome of a stop", {
+        /// No enforcement point was running the subject.
+        NothingRunning = "nothing-running",
+        /// All have stopped.
+        Stopped = "stopped",
+        /// One ran on until the subject was allowed again.
+        Outlasted = "outlasted",
+        /// One of the member's installations has not confirmed.
+        Unconfirmed = "unconfirmed",
+        /// One has not stopped, or is lost.
+        StillRunning = "still-running",
+    }
+}
+
+/// The confirmations of one member, added up.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct MemberOutcome {
+    /// The member's name.
+    pub member: String,
+    /// What they amount to.
+    pub outcome: Outcome,
+    /// The points that were running.
+    pub running: u64,
+    /// Those that have stopped.
+    pub stopped: u64,
+    /// Those that are lost.
+    pub lost: u64,
+    /// When the last one stopped, by the member's clock.
+    pub last_stopped_at: Option<Timestamp>,
+    /// The longest time to stop, if all have stopped and every time is known.
+    pub within_ms: Option<u64>,
+}
+
+impl MemberOutcome {
+    /// Adds up the member's verified statements (CONF-3). `entry` decided the stop, if it is recorded.
+    #[must_use]
+    pub fn of<'a>(
+        name: String,
+        (proposal, entry): (ProposalId, Option<u64>),
+        statements: impl Iterator<Item = &'a Confirmation>,
+    ) -> Self {
+        let mut statements: Vec<_> = statements.collect();
+        statements.sort_by_key(|statement| statement.at);
+        let (mut enrolled, mut counts) = (BTreeMap::new(), BTreeMap::new());
+        for statement in statements {
+            match &statement.stop {
+                None => drop(enrolled.insert(statement.installation, statement.enrols_for(entry))),
+                Some(count) if count.proposal == proposal => {
+                    counts.insert(statement.installation, count);
+                }
+                Some(_) => {}
+            }
+        }
+        let is_awaited = |installation: &Uuid| {
+            !counts.contains_key(installation) && enrolled.get(installation) != Some(&false)
+        };
+        let named = counts.values().flat_map(|count| &count.others);
+        let is_silent = counts.is_empty()
+            || counts.len().max(enrolled.len()) >= MAX_INSTALLATIONS
+            || enrolled.keys().chain(named).any(is_awaited);
+        let sum = |field: fn(&PointCount) -> u32| -> u64 {
+            counts.values().map(|count| u64::from(field(count))).sum()
+        };
+        let running = sum(|count| count.running);
+        let outcome = if !counts.values().all(|count| count.is_finished()) {
+            Outcome::StillRunning
+        } else if is_silent {
+            Outcome::Unconfirmed
+        } else if sum(|count| count.outlasted) > 0 {
+            Outcome::Outlasted
+        } else if running > 0 {
+            Outcome::Stopped
+        } else {
+            Outcome::NothingRunning
+        };
+        let busy = || counts.values().filter(|count| count.running > 0);
+        Self {
+            member: name,
+            outcome,
+            running,
+            stopped: sum(|count| count.stopped),
+            lost: sum(|count| count.lost),
+            last_stopped_at: busy().filter_map(|count| count.last_stopped_at).max(),
+            within_ms: longest(busy().map(|count| count.within_ms))
+                .filter(|_| outcome == Outcome::Stopped),
+        }
+    }
+}
+
+/// `None` if there are no times, or one is unknown.
+fn longest(times: impl Iterator<Item = Option<u64>>) -> Option<u64> {
+    times.collect::<Option<Vec<_>>>()?.into_iter().max()
+}
+
+/// What is known of one stop across the group. It displays as the sentence that every interface shows.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(transparent)]
+pub struct GroupOutcome(pub Vec<MemberOutcome>);
+
+impl GroupOutcome {
+    /// The members with this outcome.
+    pub fn with(&self, outcome: Outcome) -> impl Iterator<Item = &MemberOutcome> {
+        self.0
+            .iter()
+            .filter(move |member| member.outcome == outcome)
+    }
+
+    /// Returns whether every member has confirmed that it stopped in time or ran nothing.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.0
+            .iter()
+            .all(|member| member.outcome <= Outcome::Stopped)
+    }
+
+    /// The longest time to stop of the members that have stopped, if each knows its own.
+    #[must_use]
+    pub fn within_ms(&self) -> Option<u64> {
+        longest(self.with(Outcome::Stopped).map(|member| member.within_ms))
+    }
+
+    fn clause(&self, f: &mut fmt::Formatter<'_>, outcome: Outcome, words: &str) -> fmt::Result {
+        let names = self.with(outcome).map(|member| match member.lost {
+            0 => member.member.clone(),
+            lost => format!("{} ({lost} lost)", member.member),
+        });
+        match names.collect::<Vec<_>>().join(", ").as_str() {
+            "" => Ok(()),
+            names => write!(f, "; {words} {names}"),
+        }
+    }
+}
+
+impl fmt::Display for GroupOutcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let stopped = self.with(Outcome::Stopped).count();
+        let (idle, all) = (self.with(Outcome::NothingRunning).count(), self.0.len());
+        let members = if all == 1 { "member" } else { "members" };
+        if stopped == 0 && idle > 0 {
+            write!(f, "nothing was running at {idle} of {all} {members}")?;
+        } else {
+            write!(f, "stopped at {} of {all} {members}", stopped + idle)?;
+            match self.within_ms() {
+                Some(0) => f.write_str(" before the decision was recorded")?,
+                Some(millis) => write!(f, " within {}", duration(millis))?,
+                None => {}
+            }
+            self.clause(f, Outcome::NothingRunning, "nothing was running at")?;
+        }
+        self.clause(f, Outcome::StillRunning, "still running at")?;
+        self.clause(f, Outcome::Outlasted, "ran until it was allowed again at")?;
+        self.clause(f, Outcome::Unconfirmed, "no confirmation from")
+    }
+}
+
+/// A length of time for people, rounded up.
+#[must_use]
+pub fn duration(millis: u64) -> String {
+    let (tenths, seconds) = (millis.div_ceil(100), millis.div_ceil(1_000));
+    let minutes = seconds.div_ceil(60);
+    match tenths {
+        ..600 => format!("{}.{} s", tenths / 10, tenths % 10),
+        600..36_000 => format!("{} min {} s", seconds / 60, seconds % 60),
+        _ => format!("{} h {} min", minutes / 60, minutes % 60),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::values::digest::Digest;
+
+    const STOP: ProposalId = ProposalId::from_uuid(Uuid::from_u128(7));
+
+    fn enrols(at: u64, installation: u128, since: Option<u64>) -> Confirmation {
+        Confirmation {
+            at: Timestamp::from_micros(at).unwrap(),
+            installation: Uuid::from_u128(installation),
+            ledger: LedgerId::of_founding(""),
+            member: NodeId::from_digest(Digest::of(b"")),
+            since,
+            stop: None,
+        }
+    }
+
+    fn counts(at: u64, installation: u128, points: [u32; 4], others: &[u128]) -> Confirmation {
+        let [running, stopped, lost, outlasted] = points;
+        let stop = Some(PointCount {
+            last_stopped_at: None,
+            lost,
+            others: others.iter().copied().map(Uuid::from_u128).collect(),
+            outlasted,
+            proposal: STOP,
+            running,
+            stopped,
+            within_ms: Some(301),
+        });
+        Confirmation {
+            stop,
+            ..enrols(at, installation, None)
+        }
+    }
+
+    fn member(name: &str, statements: &[Confirmation]) -> MemberOutcome {
+        MemberOutcome::of(name.to_owned(), (STOP, Some(10)), statements.iter())
+    }
+
+    #[test]
+    fn a_member_has_stopped_only_if_the_latest_word_of_each_installation_says_so() {
+        use Outcome::{NothingRunning, Outlasted, StillRunning, Stopped, Unconfirmed};
+        let (idle, done) = (counts(1, 1, [0; 4], &[]), counts(1, 2, [2, 2, 0, 0], &[]));
+        let mut other_stop = done.clone();
+        other_stop.stop.as_mut().unwrap().proposal = ProposalId::from_uuid(Uuid::nil());
+        for (statements, expected) in [
+            (vec![], Unconfirmed),
+            (vec![other_stop], Unconfirmed),
+            (vec![idle.clone()], NothingRunning),
+            (vec![idle.clone(), done.clone()], Stopped),
+            (vec![counts(1, 1, [2, 1, 0, 0], &[])], StillRunning),
+            (vec![counts(1, 1, [2, 2, 1, 0], &[])], StillRunning),
+            (vec![counts(1, 1, [1, 2, 0, 0], &[])], StillRunning),
+            (vec![counts(1, 1, [2, 1, 0, 1], &[])], Outlasted),
+            (vec![counts(2, 2, [3, 2, 0, 0], &[]), done], StillRunning),
+            (vec![counts(1, 1, [0; 4], &[2])], Unconfirmed),
+            (vec![idle.clone(), enrols(1, 2, Some(9))], Unconfirmed),
+            (vec![idle.clone(), enrols(1, 2, Some(10))], NothingRunning),
+            (
+                vec![idle, enrols(2, 2, None), enrols(1, 2, Some(9))],
+                NothingRunning,
+            ),
+        ] {
+            assert_eq!(member("a", &statements).outcome, expected, "{statements:?}");
+        }
+    }
+
+    #[test]
+    fn the_sentence_names_everyone_who_has_not_stopped_and_claims_only_known_times() {
+        let mut group = GroupOutcome(vec![
+            member("a", &[counts(1, 1, [1, 1, 0, 0], &[])]),
+            member("b", &[counts(1, 1, [0; 4], &[])]),
+            member("c", &[counts(1, 1, [2, 1, 1, 0], &[])]),
+            member("d", &[]),
+        ]);
+        let rest =
+            "; nothing was running at b; still running at c (1 lost); no confirmation from d";
+        assert_eq!(
+            group.to_string(),
+            format!("stopped at 2 of 4 members within 0.4 s{rest}")
+        );
+        group.0[0].within_ms = None;
+        assert_eq!(
+            group.to_string(),
+            format!("stopped at 2 of 4 members{rest}")
+        );
+    }
+}
