@@ -103,7 +103,7 @@ class Call:
             return result
         self._is_pending = True
         watch = Watch(self._question, math.inf if self._on_failure == "run" else TOLERANCE)
-        return guarded(result, watch, Transcript(self._convert, self._record))
+        return guarded(result, watch, Transcript(self._convert, self._record, watch.hold))
 
     async def _awaiting(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
         """Checks again, because the model runs only now, which can be long after the call."""

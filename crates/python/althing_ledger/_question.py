@@ -5,14 +5,13 @@ import os
 import time
 from collections.abc import Mapping
 from contextlib import suppress
-from datetime import datetime, timezone
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
 
-from ._server import NotAllowed, Rejected, Unreachable, ask, state_directory
-from ._spool import deliver_meanwhile, log, send_or_keep
+from ._server import NotAllowed, Rejected, Unreachable, ask, state_directory, timestamp
+from ._spool import deliver_leases_once, deliver_meanwhile, log, send_or_keep
 
 MAX_CONTEXTS = 1_000
 """The most denied contexts that are remembered for one model. Further denials apply to the whole model."""
@@ -33,6 +32,10 @@ class Question:
         if not str(subject).lower().startswith(("did:", "urn:")):
             subject = f"urn:{'model' if kind == 'model' else 'agent'}:{subject}"
         self.subject, self.kind = str(subject), kind
+        self.context = {str(key): f"{value}" for key, value in context.items()}
+        self.grant: str | None = None
+        self.entry = 0
+        """The last entry behind the latest yes."""
         pairs = sorted(("context", f"{key}={value}") for key, value in context.items())
         self.query = urlencode([("subject", subject), *pairs])
         self._query_with_kind = f"{urlencode({'kind': kind})}&{self.query}"
@@ -52,6 +55,7 @@ class Question:
         if self.kind == "delegation" and answer.get("allowed") is True:
             answer = self._unless_holder_is_revoked(answer)
         deliver_meanwhile()
+        deliver_leases_once()
         if answer.get("allowed") is not True:
             self._remember(for_all_contexts=answer.get("reason") not in (None, "out-of-scope"))
             sentence = answer.get("sentence") or answer.get("detail")
@@ -61,6 +65,7 @@ class Question:
             is_stopped = answer.get("local_denial") or " is frozen until " in str(sentence)
             raise (UnknownSubject if answer.get("reason") == "no-grant" and not is_stopped else NotAllowed)(sentence)
         self._forget(asked_at)
+        self.grant, self.entry = answer.get("grant"), answer.get("as_of_seq", 0)
         return dict(answer["obligations"])
 
     def _unless_holder_is_revoked(self, answer: dict[str, Any]) -> dict[str, Any]:
@@ -75,8 +80,7 @@ class Question:
 
     def record_stop(self) -> None:
         """Records that a running stream was cut."""
-        now = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-        event = {"event": "stopped", "at": now, "subject": self.subject, "detail": "stream cut"}
+        event = {"event": "stopped", "at": timestamp(), "subject": self.subject, "detail": "stream cut"}
         try:
             send_or_keep("/v1/records/event", json.dumps(event))
         except OSError as error:

@@ -6,6 +6,7 @@ import socket
 import ssl
 import time
 from contextlib import closing, suppress
+from datetime import datetime, timezone
 from hashlib import sha256
 from http.client import HTTPConnection, HTTPException, HTTPSConnection, InvalidURL
 from pathlib import Path
@@ -18,6 +19,8 @@ TIMEOUT = 2.0
 """The longest wait for the server, in seconds."""
 
 RESTART_ATTEMPTS = 10
+
+LEASES = "/v1/leases"
 
 _answered: set[str] = set()
 """The addresses at which this process has reached an Althing server."""
@@ -58,6 +61,10 @@ def use_ledger(directory: str | os.PathLike[str] | None) -> None:
     _endpoint()
 
 
+def timestamp() -> str:
+    return datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+
+
 def _state() -> Path:
     state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
     return Path(os.environ.get("ALTHING_STATE") or os.path.join(state, "althing"))
@@ -86,7 +93,10 @@ def _endpoint() -> tuple[str, str]:
 def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
     """Returns the server's answer, also where it says that the request itself is wrong."""
     try:
-        status, answer = _exchange_again(method, target, line)
+        if target == LEASES:  # The server converts a lease's times to its own clock.
+            status, answer = _exchange(method, f"{target}?clock={timestamp()}", line)
+        else:
+            status, answer = _exchange_again(method, target, line)
     except Rejected:
         raise
     except InvalidURL as error:  # A typo would otherwise be an outage that never ends.
@@ -104,12 +114,13 @@ def ask(method: str, target: str, line: str | None = None) -> dict[str, Any]:
     if status == 200 and ("allowed" in answer or "recorded" in answer):
         _answered.add(address())
         return answer
-    # A wrong or too long request stays so. All else passes: a token that is missing, a full disk, a proxy without a server.
+    # A wrong or too long request stays so. All else passes: a missing token, a full disk, a proxy without a server.
     # A proxy also answers 400 to plain HTTP on its TLS port, which says nothing about the request.
     kind = str(answer.get("type"))
     if status == 413 or (status == 400 and kind.startswith("urn:althing:problem:")):
         return answer
-    if answer.get("code") == "record.kind":  # An older server takes no events, and they must not block the spool.
+    # An older server takes no events or leases, and they must not block the spool.
+    if answer.get("code") == "record.kind" or (target, answer.get("code")) == (LEASES, "request.unknown-path"):
         return answer
     problem = "; ".join(str(answer[name]) for name in ("detail", "hint") if name in answer)
     # A server that is up and declines to decide may know that it has missed a revocation.

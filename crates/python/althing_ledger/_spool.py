@@ -3,6 +3,7 @@
 Each is a file of its own, so that processes can share the directory and none is ever half-written:
 
     STATE/spool/SERVER/waiting   in the order of their names, which begin with the time
+    STATE/spool/SERVER/leases    likewise, the ends of leases
     STATE/spool/SERVER/refused   what the server will never take as it is
 
 A waiting file that is locked is a `Reservation`, and is not delivered.
@@ -18,9 +19,12 @@ from threading import Thread
 from typing import TextIO
 from uuid import uuid4
 
-from ._server import Unreachable, ask, state_directory
+from ._server import LEASES, Unreachable, ask, state_directory
 
 log = logging.getLogger("althing_ledger")
+
+_swept: set[Path] = set()
+"""The queues of leases that this process has looked at since it last added to them."""
 
 
 class Refused(Exception):
@@ -30,9 +34,9 @@ class Refused(Exception):
 class Reservation:
     """A record that is delivered only if this process ends before it has sent a better one."""
 
-    def __init__(self, target: str, line: str) -> None:
+    def __init__(self, target: str, line: str, queue: str = "waiting") -> None:
         # Not synced: it has to outlast only the process, and is written on an event loop.
-        self._file, self._path = _write(target, line, is_synced=False)
+        self._file, self._path = _write(target, line, queue, is_synced=False)
 
     def cancel(self) -> None:
         with self._file:
@@ -42,12 +46,12 @@ class Reservation:
 def send(target: str, line: str) -> str | None:
     """Records a line of a log durably, and returns the record's hash unless the server is too old to tell."""
     answer = ask("POST", target, line)
-    if "recorded" not in answer:
+    if "recorded" not in answer and target != LEASES:
         raise Refused(answer.get("detail"))
     return answer.get("last_hash")
 
 
-def send_or_keep(target: str, line: str, problem: Exception | None = None) -> str | None:
+def send_or_keep(target: str, line: str, problem: Exception | None = None, queue: str = "waiting") -> str | None:
     """As `send`, but keeps the line on disk if that fails: at once, if the server is known to have a problem."""
     if problem is None:
         try:
@@ -56,7 +60,8 @@ def send_or_keep(target: str, line: str, problem: Exception | None = None) -> st
             return record_hash
         except (Unreachable, Refused) as error:
             problem = error
-    _keep(target, line)
+    _keep(target, line, queue)
+    _swept.clear()
     log.warning("A record was spooled to disk: %s", problem)
     return None
 
@@ -68,29 +73,38 @@ def deliver() -> int:
     """
     with suppress(FileNotFoundError, NotADirectoryError):
         os.listdir(_directory("waiting"))  # A search would take an unreadable directory for an empty one.
-    if _waiting():
-        _deliver(fcntl.LOCK_EX)
-    return len(_waiting())
+    for queue in ("waiting", "leases"):
+        if _waiting(queue):
+            _deliver(fcntl.LOCK_EX, queue)
+    return len(_waiting("waiting"))
 
 
-def deliver_meanwhile() -> None:
+def deliver_leases_once() -> None:
+    """Sends the ends of leases that an outage or a dead process has left."""
+    with suppress(RuntimeError):
+        if (directory := _directory("leases")) not in _swept:
+            _swept.add(directory)
+            deliver_meanwhile("leases")
+
+
+def deliver_meanwhile(queue: str = "waiting") -> None:
     """Sends what waits on a thread of its own, unless somebody does already."""
-    with suppress(OSError, RuntimeError), os.scandir(_directory("waiting")) as waiting:
+    with suppress(OSError, RuntimeError), os.scandir(_directory(queue)) as waiting:
         if any(waiting):
-            Thread(target=_deliver, args=(fcntl.LOCK_EX | fcntl.LOCK_NB,), daemon=True).start()
+            Thread(target=_deliver, args=(fcntl.LOCK_EX | fcntl.LOCK_NB, queue), daemon=True).start()
 
 
 def _directory(name: str) -> Path:
     return state_directory("spool") / name
 
 
-def _waiting() -> list[Path]:
-    return sorted(_directory("waiting").glob("[0-9]*"))
+def _waiting(queue: str) -> list[Path]:
+    return sorted(_directory(queue).glob("[0-9]*"))
 
 
-def _write(target: str, line: str, is_synced: bool) -> tuple[TextIO, Path]:
+def _write(target: str, line: str, queue: str, is_synced: bool) -> tuple[TextIO, Path]:
     """Adds a waiting record, which is not delivered until its file is closed."""
-    directory = _directory("waiting")
+    directory = _directory(queue)
     directory.mkdir(0o700, parents=True, exist_ok=True)  # Inputs and persons are in there in clear.
     name = f"{time.time_ns()}-{uuid4().hex}"
     with ExitStack() as on_failure:
@@ -105,8 +119,8 @@ def _write(target: str, line: str, is_synced: bool) -> tuple[TextIO, Path]:
     return file, directory / name
 
 
-def _keep(target: str, line: str) -> None:
-    file, path = _write(target, line, is_synced=True)
+def _keep(target: str, line: str, queue: str) -> None:
+    file, path = _write(target, line, queue, is_synced=True)
     with file:
         fcntl.flock(file, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
     entries = os.open(path.parent, os.O_RDONLY)
@@ -124,11 +138,11 @@ def _is_reserved(record: Path) -> bool:
         return True
 
 
-def _deliver(turn: int) -> None:
-    with open(_directory("turn"), "w") as lock, suppress(BlockingIOError):
+def _deliver(turn: int, queue: str) -> None:
+    with open(_directory("turn" if queue == "waiting" else f"{queue}-turn"), "w") as lock, suppress(BlockingIOError):
         fcntl.flock(lock, turn)
         try:
-            for record in _waiting():
+            for record in _waiting(queue):
                 if not _is_reserved(record):
                     _deliver_one(record)
         except Unreachable as problem:

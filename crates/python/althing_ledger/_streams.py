@@ -8,6 +8,7 @@ from contextlib import suppress
 from hashlib import sha256
 from typing import Any
 
+from ._leases import Hold
 from ._question import Question
 from ._server import NotAllowed, Rejected, Unreachable
 from ._spool import log
@@ -23,9 +24,10 @@ Record = Callable[[str, BaseException | None], None]
 
 
 class Watch:
-    """Repeats a question while a stream runs."""
+    """Repeats a question while a stream runs, and holds its lease."""
 
-    def __init__(self, question: Question, tolerance: float = TOLERANCE) -> None:
+    def __init__(self, question: Question, tolerance: float = TOLERANCE, point: str = "python") -> None:
+        self.hold = Hold(question, point)
         self._question, self._tolerance = question, tolerance
         self._due = time.monotonic() + INTERVAL
         self._outage_since: float | None = None
@@ -43,7 +45,7 @@ class Watch:
             self._outage_since = self._outage_since or started
             is_outage = isinstance(error, Unreachable) and not isinstance(error, Rejected)
             if not is_outage or started - self._outage_since >= self._tolerance:
-                self._question.record_stop()
+                self.hold.cut()
                 raise
         # A hung server must not take most of the stream's time.
         now = time.monotonic()
@@ -53,8 +55,8 @@ class Watch:
 class Transcript:
     """The delivered chunks as a JSON array, or only its hash once that is too long to send."""
 
-    def __init__(self, convert: Callable[[Any], object], record: Record) -> None:
-        self._convert = convert
+    def __init__(self, convert: Callable[[Any], object], record: Record, hold: Hold) -> None:
+        self._convert, self._hold = convert, hold
         self._record: Record | None = record
         self._parts: list[str] = []
         self._length, self._hash = 0, sha256(b"[")
@@ -68,6 +70,7 @@ class Transcript:
 
     def finish(self, error: BaseException | None = None) -> None:
         """Records the stream, once."""
+        self._hold.release()
         record, self._record = self._record, None
         if record is None:
             return

@@ -9,13 +9,15 @@ import os
 from collections.abc import AsyncGenerator, AsyncIterable, Callable, Iterable
 from contextlib import suppress
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from functools import partial
 from importlib import import_module
+from threading import Thread
 from typing import Any
 from urllib.parse import unquote
 
+from ._leases import Hold
 from ._model_names import deployments_in, erases_model, named_models, parsed
 from ._question import Question, UnknownSubject
 from ._server import NotAllowed, Unreachable
@@ -51,15 +53,22 @@ class _Use:
     model: str
     is_recorded: bool = False
     reservation: Reservation | None = None
+    holds: list[Hold] = field(default_factory=list)
 
     def reserve(self, target: str, line: str) -> None:
         with suppress(OSError, RuntimeError):  # Recording does not need a state directory while the server is up.
             self.reservation = self.reservation or Reservation(target, line)
 
     def send(self, target: str, line: str) -> None:
+        _release(self.holds)
         send_or_keep(target, line)
         if self.reservation:
             self.reservation.cancel()
+
+
+def _release(holds: list[Hold]) -> None:
+    for hold in holds:
+        hold.release()
 
 
 def _spellings(model: str) -> list[str]:
@@ -138,7 +147,7 @@ def _unrecorded(details: dict[str, Any], start_time: datetime, logged: dict[str,
     if not use or use.is_recorded:
         return None
     fields = ("call_type", "status", "prompt_tokens", "completion_tokens", "response_cost")
-    usage = {field: logged.get(field) for field in fields}
+    usage = {name: logged.get(name) for name in fields}
     # The provider may have used these too, as a fallback or a tool.
     if others := [name for name in details[_ALLOWED] if not _is_same(name, use.model)]:
         usage["other_models"] = others
@@ -276,7 +285,10 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         url = f"{unquote(str(sent.get('api_base')))}/"
         matches = [known for known in allowed if f"/{_without_providers(known)}/" in url]
         matches += [known for known in allowed if _is_same(known, str(name))]
-        _note(calls, allowed, _Use(matches[0]) if matches else chosen)
+        use = _Use(matches[0]) if matches else chosen
+        if use:
+            use.holds = [Hold(question, "litellm") for questions in allowed.values() for question in questions]
+        _note(calls, allowed, use)
         return type(call).pre_call(call, *args, **kwargs)
 
     async def async_post_call_streaming_iterator_hook(
@@ -304,19 +316,25 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
     async def _watched(self, response: Any, call: Any) -> AsyncGenerator[Any, None]:
         allowed: dict[str, list[Question]] = {}
         watches: list[tuple[str, Watch]] = []
-        async for chunk in response:
-            # A fallback can change the deployment in the middle of a stream.
-            if call and (current := call.model_call_details.get(_ALLOWED, allowed)) is not allowed:
-                allowed = current
-                watches = [(model, Watch(question)) for model in allowed for question in allowed[model]]
-            for model, watch in watches:
-                try:
-                    if watch.is_due():
-                        await asyncio.to_thread(watch.check)
-                except NotAllowed as denial:
-                    await _close(response)
-                    raise _client_error(denial, model) from denial
-            yield chunk
+        try:
+            async for chunk in response:
+                # A fallback can change the deployment in the middle of a stream.
+                if call and (current := call.model_call_details.get(_ALLOWED, allowed)) is not allowed:
+                    allowed = current
+                    watches = [(model, Watch(asked, point="litellm")) for model in allowed for asked in allowed[model]]
+                for model, watch in watches:
+                    try:
+                        if watch.is_due():
+                            await asyncio.to_thread(watch.check)
+                    except NotAllowed as denial:
+                        await _close(response)
+                        raise _client_error(denial, model) from denial
+                yield chunk
+        finally:
+            use = call and call.model_call_details.get(_CHOSEN)
+            holds = [watch.hold for _, watch in watches] + (use.holds if use else [])
+            # Not awaited, because a client that disconnects cancels this task.
+            Thread(target=_release, args=(holds,)).start()
 
     async def async_log_success_event(
         self, kwargs: dict[str, Any], response_obj: object, start_time: datetime, end_time: datetime

@@ -226,3 +226,43 @@ def test_an_array_is_returned_whole_and_recorded_as_a_summary(ledger, model):
     assert althing.summarize_array(mask, threshold=0.1)["positive_fraction"] == 0.75
     assert althing.summarize_array(np.array([]))["mean_confidence"] is None
     assert althing.summarize_array({"tonnes": 12}) == {"tonnes": 12}
+
+
+def await_outcome(ledger, expected):
+    deadline = time.monotonic() + 60
+    while True:
+        members = json.loads(ledger.run("status"))["confirmations"][0]["members"]
+        if (found := max((member["running"], member["stopped"]) for member in members)) == expected:
+            return
+        assert time.monotonic() < deadline, found
+
+
+def await_lease(ledger, model):
+    deadline = time.monotonic() + 60
+    while not (leases := [it for it in json.loads(ledger.run("leases"))["leases"] if model in it["subject"]]):
+        assert time.monotonic() < deadline
+    return leases[0]
+
+
+def test_a_stream_is_still_running_until_it_is_cut(ledger, model):
+    stream = althing.audited(model, ward=7)(lambda: itertools.count())()
+    lease = await_lease(ledger, model)
+    assert (lease["point"], lease["context"], bool(lease["grant"])) == ("python", {"ward": "7"}, True)
+    revoke(ledger, model)
+    await_outcome(ledger, (1, 0))
+    with pytest.raises(althing.NotAllowed):
+        list(stream)
+    await_outcome(ledger, (1, 1))
+    events = [json.loads(record["output"]) for record in ledger.records("--subject", f"urn:model:{model}")]
+    assert [bool(event["decision"]) for event in events if event.get("event") == "stopped"] == [True]
+
+
+def test_the_next_process_ends_the_lease_of_one_that_died(ledger, model):
+    program = f"import althing_ledger as a; stream = a.audited({model!r})(lambda: iter('ab'))(); input()"
+    with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE) as other:
+        await_lease(ledger, model)
+        revoke(ledger, model)
+        other.kill()
+    await_outcome(ledger, (1, 0))
+    assert_denied(model)
+    await_outcome(ledger, (1, 1))

@@ -1,0 +1,119 @@
+"""Leases, which tell the server what is running, so that it can confirm a stop to the group.
+
+Calls that ask the same question at the same time share one. Its end also waits on disk from the start, locked like a
+`Reservation`, so the next process reports it if this one dies.
+"""
+
+import json
+import os
+import socket
+from contextlib import suppress
+from threading import Event, RLock, Thread
+from typing import Any
+from uuid import uuid4
+
+from ._question import Question
+from ._server import LEASES, Unreachable, ask, timestamp
+from ._spool import Reservation, log, send_or_keep
+
+RENEWAL = 5.0
+"""Seconds between two renewals."""
+
+_open: dict[tuple[int, str, str], "_Lease"] = {}
+
+# Reentrant, because a finalizer can release a hold at any point.
+_lock = RLock()
+
+
+def _reset_lock() -> None:
+    global _lock
+    _lock = RLock()
+
+
+os.register_at_fork(after_in_child=_reset_lock)
+
+
+class _Lease:
+    def __init__(self, question: Question, point: str) -> None:
+        self.holds, self.cause = 0, ""
+        self._question, self._has_ended = question, Event()
+        self._fields: dict[str, Any] = {
+            "id": str(uuid4()),
+            "point": point,
+            "kind": question.kind,
+            "subject": question.subject,
+            "context": question.context,
+            "entry": question.entry,
+            "machine": socket.gethostname(),
+            "started_at": timestamp(),
+            "is_recorded": True,
+        }
+        self._reservation: Reservation | None = None
+        self._thread = Thread(target=self._renew, daemon=True)
+
+    def start(self) -> None:
+        # Without a time, the server dates the end on arrival, which is never too early.
+        line = self._line({"cause": "process ended", "denied": False})
+        with suppress(OSError, RuntimeError):
+            self._reservation = Reservation(LEASES, line, "leases")
+        with suppress(RuntimeError):  # The interpreter is shutting down.
+            self._thread.start()
+
+    def _line(self, end: dict[str, object] | None = None) -> str:
+        return json.dumps({"leases": [self._fields | {"grant": self._question.grant, "end": end}]})
+
+    def _renew(self) -> None:
+        while not self._has_ended.is_set():
+            with suppress(Unreachable):  # The checks report an outage.
+                if "allowed" not in ask("POST", LEASES, self._line()):
+                    return
+            self._has_ended.wait(RENEWAL)
+
+    def end(self) -> None:
+        self._has_ended.set()
+        line = self._line({"at": timestamp(), "cause": self.cause or "finished", "denied": bool(self.cause)})
+        try:
+            try:
+                is_stored = "allowed" in ask("POST", LEASES, line)
+            except Unreachable as problem:
+                is_stored = True
+                send_or_keep(LEASES, line, problem, "leases")
+            if self.cause and not is_stored:  # A server of 0.1.0 takes events, but no leases.
+                self._question.record_stop()
+        except OSError as error:
+            log.error("The end of %s was not recorded: %s", self._question.subject, error)
+        if self._reservation:
+            self._reservation.cancel()
+
+
+class Hold:
+    """One call's or stream's share of a lease. Taking it does not wait for the server."""
+
+    def __init__(self, question: Question, point: str) -> None:
+        self._key = (os.getpid(), point, question.query)
+        with _lock:
+            lease = _open.setdefault(self._key, _Lease(question, point))
+            lease.holds += 1
+            self._lease: _Lease | None = lease
+            if lease.holds == 1:
+                lease.start()
+
+    def cut(self) -> None:
+        """Notes that the work is being stopped."""
+        if self._lease:
+            self._lease.cause = "stream cut"
+
+    def release(self) -> None:
+        """Call this once the work has ended. The last hold reports that to the server."""
+        with _lock:
+            lease, self._lease = self._lease, None
+            if lease is None or self._key[0] != os.getpid():
+                return
+            lease.holds -= 1
+            if lease.holds:
+                return
+            del _open[self._key]
+        lease.end()
+
+    def __del__(self) -> None:
+        self.release()
