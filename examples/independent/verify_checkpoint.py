@@ -17,15 +17,20 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from ledger_format import (
     HASH,
     LINE,
+    NODE,
+    UUID,
     Fault,
     Record,
     canonical,
     cosigned_message,
     fits,
+    is_time,
     later,
     merkle_root,
+    message,
     need,
     node_id,
+    number,
     parse,
     sha,
     signed_by,
@@ -34,6 +39,9 @@ from verify_ledger import signing_key, verify
 
 TYPES = {"ML-DSA-44": b"\x06", "ML-DSA-65": b"\xffalthing/ml-dsa-65/subtree/v1",
          "ML-DSA-87": b"\xffalthing/ml-dsa-87/subtree/v1"}
+CONFIRMATION = {"at": is_time, "installation": UUID, "ledger": HASH, "member": NODE, "since?": number(0), "stop?": {
+    "last_stopped_at?": is_time, "lost": number(0), "others": [UUID], "outlasted": number(0), "proposal": UUID,
+    "running": number(0), "stopped": number(0), "within_ms?": number(0)}}
 
 
 def read_checkpoint(note, members):
@@ -149,6 +157,9 @@ def check_receipt(text, ledger, time):
     record = entries[-1]
     need(record.operation == "state_recorded" and record.seq == checkpoint.size, "receipt.proof", "no state at the end")
     need(sha(canonical(receipt["group"])).hex() == record.data["group"], "receipt.proof", "the group")
+    if receipt["format"] == "althing/stop-receipt/v1":
+        print(f"{', '.join(checkpoint.signers)} signed the state of {record.time}.")
+        return check_stop(receipt, entries, ledger)
     for held in receipt["held"]:
         root = root_by(canonical(held["grant"]), held["index"], record.data["grants_count"], held["path"])
         need(root.hex() == record.data["grants"], "receipt.proof", "the grants")
@@ -156,6 +167,45 @@ def check_receipt(text, ledger, time):
         print(read_record(receipt["record"], entries, key))
     print(f"{', '.join(checkpoint.signers)} signed the state of {record.time}.")
     answer(receipt, record.time, time)
+
+
+def outcome(statements, entry):
+    """What one member's statements say of a stop that was decided in an entry (CONF-3)."""
+    statements = sorted(statements, key=lambda one: one["at"])
+    counts = {one["installation"]: one["stop"] for one in statements if "stop" in one}
+    enrolled = {one["installation"]: one.get("since", entry) < entry for one in statements if "stop" not in one}
+    awaited = {other for count in counts.values() for other in count["others"]} | enrolled.keys()
+    if any(count["lost"] or count["stopped"] + count["outlasted"] != count["running"] for count in counts.values()):
+        return "still running"
+    if not counts or max(len(counts), len(enrolled)) >= 64 or any(enrolled.get(one, True) for one in awaited - counts.keys()):
+        return "no confirmation"
+    if any(count["outlasted"] for count in counts.values()):
+        return "ran until it was allowed again"
+    times = [count.get("within_ms") for count in counts.values() if count["running"]]
+    if not times:
+        return "nothing was running"
+    return "stopped" if None in times else f"stopped within {max(times)} ms"
+
+
+def check_stop(receipt, entries, ledger):
+    """The decision in a receipt for a stop, and what each member confirmed (CONF-5)."""
+    about = {entry.operation: entry for entry in entries if entry.data.get("proposal_id") == receipt["proposal"]}
+    effect, decision = about.get("freeze_imposed") or about.get("authorization_revoked"), about.get("consensus_reached")
+    need(effect and decision, "receipt.no-stop")
+    members = {member["node"]: member for member in receipt["group"]["members"]}
+    for signed in receipt["confirmations"]:
+        one = signed["statement"]
+        need(fits(one, CONFIRMATION) and one["member"] in members, "receipt.confirmation", "not a member's statement")
+        is_signed = signed_by(members[one["member"]]["key"], signed["signature"], message("confirmation", one))
+        need(is_signed, "receipt.confirmation", "its signature")
+        is_about = "stop" not in one or one["stop"]["proposal"] == receipt["proposal"]
+        need(one["ledger"] == ledger and is_about, "receipt.confirmation", "it is for another stop or ledger")
+    subject, cause = (effect.data["target"], "frozen") if "target" in effect.data else (effect.data["subject"], "revoked")
+    print(f"{subject} was {cause} at {decision.time}.")
+    for node, member in members.items():
+        own = [signed["statement"] for signed in receipt["confirmations"] if signed["statement"]["member"] == node]
+        print(f"  {member['name']}: {outcome(own, decision.seq)}")
+    print("This proves what the members signed, not that they told the truth.")
 
 
 def answer(receipt, recorded_at, time):
