@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use ml_dsa::{MlDsa44, MlDsa65, MlDsa87, MlDsaParams, Signer as _};
 
 use crate::keys::{MlDsaVerifier, SEED_BYTES, SigningKey};
+use crate::rules::consensus::{ConsensusChoice, ConsensusPlace, SignedChoice};
 use crate::rules::statement::{Signed, Statement, StatementContent, StatementError};
 use crate::values::digest::Digest;
 use crate::values::id::NodeId;
@@ -87,6 +88,30 @@ fn deterministically<P: MlDsaParams + 'static>(seed: &[u8; SEED_BYTES]) -> Arc<S
     Arc::new(move |message| key.sign(message).encode().to_vec())
 }
 
+/// The deterministic ML-DSA-44 signature of a seed's key.
+pub(super) fn sign_deterministically(seed: &[u8; SEED_BYTES], message: &[u8]) -> Vec<u8> {
+    deterministically::<MlDsa44>(seed)(message)
+}
+
+fn seed_of(index: usize) -> [u8; SEED_BYTES] {
+    *Digest::of(format!("althing test key {index}").as_bytes()).as_bytes()
+}
+
+/// The ML-DSA-44 key of [`SeededKey::nth`], for a key store or a journal. Until it is stored, it signs
+/// deterministically.
+///
+/// # Panics
+/// If the cryptographic library refuses the seed.
+#[doc(hidden)]
+#[must_use]
+pub fn nth_signing_key(index: usize) -> SigningKey {
+    let seed = seed_of(index);
+    let mut key =
+        SigningKey::from_seed(KeyAlgorithm::MlDsa44, &seed).expect("any seed gives a key");
+    key.public_seed = Some(seed);
+    key
+}
+
 /// A key with which a test signs.
 #[derive(Clone)]
 pub struct SeededKey {
@@ -118,13 +143,8 @@ impl SeededKey {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .entry((signatures, index))
-            .or_insert_with(|| Self::derive(signatures, index))
+            .or_insert_with(|| Self::of_seed(signatures, &seed_of(index)))
             .clone()
-    }
-
-    fn derive(signatures: SignatureMode, index: usize) -> Self {
-        let seed = Digest::of(format!("althing test key {index}").as_bytes());
-        Self::of_seed(signatures, seed.as_bytes())
     }
 
     /// The signer with the key of a seed.
@@ -147,6 +167,14 @@ impl SeededKey {
     pub const fn of(mut self, node: NodeId) -> Self {
         self.node = node;
         self
+    }
+
+    /// The same public key with stand-in signatures, so that what it signs can be signed for real later.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_stand_ins(self) -> Self {
+        let secret = Secret::StandIn;
+        Self { secret, ..self }
     }
 
     fn deterministic(algorithm: KeyAlgorithm, seed: &[u8; SEED_BYTES]) -> Self {
@@ -210,6 +238,26 @@ impl SeededKey {
             Secret::StandIn => Signature::new(&stand_in(&self.key, message)).expect("short enough"),
             Secret::MlDsa(key) => key.sign_message(message).expect("the key can sign"),
             Secret::Deterministic(sign) => Signature::new(&sign(message)).expect("short enough"),
+        }
+    }
+
+    /// Signs a consensus proposal or vote.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sign_choice(
+        &self,
+        place: &ConsensusPlace,
+        earlier_round: Option<u32>,
+        value: Option<Digest>,
+    ) -> SignedChoice {
+        let choice = ConsensusChoice {
+            earlier_round,
+            value,
+        };
+        SignedChoice {
+            earlier_round,
+            signature: self.sign_message(&place.message(&choice)),
+            value,
         }
     }
 

@@ -20,6 +20,9 @@ pub const SEED_BYTES: usize = 32;
 pub struct SigningKey {
     pair: PqdsaKeyPair,
     public_key: PublicKey,
+    /// The well-known seed of a simulated member, whose signatures must repeat.
+    #[cfg(feature = "seeded-keys")]
+    pub(super) public_seed: Option<[u8; SEED_BYTES]>,
 }
 
 /// The cryptographic library refused.
@@ -108,7 +111,12 @@ impl SigningKey {
 
     fn of_pair(algorithm: KeyAlgorithm, pair: PqdsaKeyPair) -> Result<Self, SigningKeyError> {
         let public_key = PublicKey::new(algorithm, pair.public_key().as_ref())?;
-        Ok(Self { pair, public_key })
+        Ok(Self {
+            pair,
+            public_key,
+            #[cfg(feature = "seeded-keys")]
+            public_seed: None,
+        })
     }
 
     /// The public key.
@@ -136,6 +144,11 @@ impl SigningKey {
         if super::seeded::stands_in_everywhere() {
             let digest = super::seeded::stand_in(&self.public_key, message);
             return Ok(Signature::new(&digest)?);
+        }
+        #[cfg(feature = "seeded-keys")]
+        if let Some(seed) = &self.public_seed {
+            let bytes = super::seeded::sign_deterministically(seed, message);
+            return Ok(Signature::new(&bytes)?);
         }
         let mut bytes = vec![0; self.public_key.algorithm().signature_bytes()];
         let written = self

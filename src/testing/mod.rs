@@ -30,6 +30,7 @@
 //! ```
 
 pub mod actions;
+mod evidence;
 mod group;
 mod history;
 mod ports;

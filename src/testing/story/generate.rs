@@ -80,7 +80,7 @@ impl Author<'_> {
     /// Adds a few related steps. Returns `None` if the chosen episode does not fit the state.
     fn episode(&mut self) -> Option<()> {
         let member = self.member()?;
-        let step = match self.dice.below(36) {
+        let step = match self.dice.below(38) {
             0..=19 => {
                 let motion = self.motion()?;
                 let label = self.propose(motion)?;
@@ -112,6 +112,9 @@ impl Author<'_> {
             29 => Step::WaitHours(self.dice.one_of([1, 24, 48, 192, 744])),
             30 | 31 => Step::Withdraw(self.open_proposal()?),
             32 | 33 => Step::Equivocate(member, self.open_proposal()?),
+            // It records a hundred entries, so it is rare.
+            36 if self.dice.one_in(5) => Step::SpendBudget(member, self.open_proposal()?),
+            36 | 37 => self.dice.one_of([Step::Fork, Step::DoubleVote(member)]),
             _ => self.dice.one_of([
                 Step::RotateKey(member),
                 Step::Anchor(member),

@@ -193,6 +193,30 @@ impl Player {
                 self.submit(&Command::Accuse(Box::new(evidence)))?;
                 format!("{name} is caught equivocating on proposal {number}")
             }
+            Step::Fork => {
+                let host = self.group.state.host.node;
+                let by = self
+                    .group
+                    .signers
+                    .iter()
+                    .position(|key| key.node() == host)?;
+                self.submit(&Command::Accuse(Box::new(self.group.two_heads(by))))?;
+                let name = self.group.state.members.name_of(host);
+                format!("{name} is caught signing two histories")
+            }
+            Step::DoubleVote(name) => {
+                let height = self.group.state.entries;
+                let evidence = self.group.double_vote(self.member(name)?, height);
+                self.submit(&Command::Accuse(Box::new(evidence)))?;
+                format!("{name} is caught voting twice in a consensus round")
+            }
+            Step::SpendBudget(name, label) => {
+                let (by, (id, number)) = (self.member(name)?, self.proposal(label)?);
+                self.spend_budget(by, id)?;
+                format!(
+                    "{name} uses up the day's statements by changing their vote on proposal {number}"
+                )
+            }
             Step::RotateKey(name) => {
                 let by = self.member(name)?;
                 self.group.rotate(by).ok()??;
@@ -222,6 +246,19 @@ impl Player {
                 "the host records the state".to_owned()
             }
         })
+    }
+
+    /// Returns `None` if not even the first ballot is recorded.
+    fn spend_budget(&mut self, by: usize, on: ProposalId) -> Option<()> {
+        self.group.vote(by, on, Decision::Abstain).ok()??;
+        for decision in [Decision::Reject, Decision::Abstain].into_iter().cycle() {
+            let submitted = self.group.submitted.len();
+            if !matches!(self.group.vote(by, on, decision), Ok(Some(_))) {
+                self.group.submitted.truncate(submitted);
+                break;
+            }
+        }
+        Some(())
     }
 
     fn action(&mut self, motion: Motion) -> Option<(Action, String)> {

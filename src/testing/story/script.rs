@@ -34,6 +34,11 @@ pub(super) enum Step {
     Vote(Name, Label, Decision),
     Withdraw(Label),
     Equivocate(Name, Label),
+    /// The host is caught signing two histories.
+    Fork,
+    DoubleVote(Name),
+    /// A member changes its ballot until the day's statements are used up.
+    SpendBudget(Name, Label),
     RotateKey(Name),
     Anchor(Name),
     Failover(Name),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use althing::rules::action::FreezeTarget;
 use althing::rules::event::OPERATIONS;
+use althing::rules::evidence::EvidencePlace;
 use althing::rules::grants::CheckReason;
 use althing::testing::strategies::stories;
 use althing::testing::{ExpectedCheck, Story};
@@ -244,12 +245,22 @@ fn every_proposal_kind_event_and_check_reason_is_in_a_tenth_of_all_stories() {
         for step in story.steps() {
             assert!(!step.entries().is_empty() || step.to_string().starts_with("the clock"));
             seen.extend(step.entries().iter().map(|entry| entry.event.operation()));
+            let mut members = step.state().members.iter();
+            if members.any(|(_, member)| member.statements_left(step.now()) == 0) {
+                seen.insert("a spent budget");
+            }
             seen.extend(
                 step.checks()
                     .iter()
                     .map(|check| check.verdict.reason.name()),
             );
         }
+        let evidence = story.group().state.evidence.iter();
+        seen.extend(evidence.map(|found| match found.place {
+            EvidencePlace::Ballot { .. } => "ballot evidence",
+            EvidencePlace::Consensus { .. } => "consensus evidence",
+            EvidencePlace::Head { .. } => "fork evidence",
+        }));
         seen.into_iter()
             .for_each(|name| *counts.entry(name).or_default() += 1);
     }
@@ -257,7 +268,18 @@ fn every_proposal_kind_event_and_check_reason_is_in_a_tenth_of_all_stories() {
     let kinds = ProposalKind::ALL.iter().map(|kind| kind.name());
     let statuses = ProposalStatus::ALL.iter().map(|status| status.name());
     let reasons = CheckReason::ALL.iter().map(|reason| reason.name());
-    for name in kinds.chain(statuses).chain(reasons).chain(OPERATIONS) {
+    assert!(
+        counts
+            .get("a spent budget")
+            .is_some_and(|count| count * 50 >= CASES)
+    );
+    let evidence = ["ballot evidence", "consensus evidence", "fork evidence"];
+    for name in kinds
+        .chain(statuses)
+        .chain(reasons)
+        .chain(OPERATIONS)
+        .chain(evidence)
+    {
         assert!(
             counts.get(name).is_some_and(|count| count * 10 >= CASES),
             "{name} is too rare"

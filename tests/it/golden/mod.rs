@@ -21,6 +21,7 @@ use std::path::{Path, PathBuf};
 use althing::replay::replay;
 use althing::rules::event::OPERATIONS;
 use althing::rules::evidence::Evidence;
+use althing::rules::tally::Shortfall;
 use althing::storage::MemoryStore;
 use althing::testing::{SignatureMode, TestGroup};
 use althing::{
@@ -129,10 +130,14 @@ fn the_golden_histories_have_everything_that_can_happen() {
     let mut kinds = BTreeSet::new();
     let mut statuses = BTreeSet::new();
     let mut evidence = BTreeSet::new();
+    let mut is_lost_on_assent = false;
     for story in STORIES {
         let group = story.told(SignatureMode::StandIn);
         for it in &group.history {
             operations.insert(it.event.operation());
+            if let Event::ConsensusReached(decision) = &it.event {
+                is_lost_on_assent |= matches!(decision.shortfalls[..], [Shortfall::Assent { .. }]);
+            }
             if let Event::ByzantineDetected(found) = &it.event {
                 evidence.insert(match **found {
                     Evidence::Ballots(_) => "ballots",
@@ -151,6 +156,7 @@ fn the_golden_histories_have_everything_that_can_happen() {
     let all: BTreeSet<_> = ProposalStatus::ALL.iter().copied().collect();
     assert_eq!(&all - &statuses, BTreeSet::from([ProposalStatus::Open]));
     assert_eq!(evidence.len(), 3);
+    assert!(is_lost_on_assent);
 }
 
 #[test]

@@ -2,15 +2,10 @@
 
 use althing::rules::Command;
 use althing::rules::action::{FreezeTarget, MemberChange, RevocationTerms};
-use althing::rules::consensus::{
-    ConsensusChoice, ConsensusEquivocation, ConsensusPlace, ConsensusStep, SignedChoice,
-};
-use althing::rules::evidence::{ContradictingHeads, Evidence, SignedHead};
+use althing::rules::evidence::Evidence;
 use althing::rules::kind::Decision::{Abstain, Approve, Reject};
 use althing::rules::statements::RecordsAnchor;
-use althing::rules::tree_head::{LedgerOrigin, TreeHead};
 use althing::testing::{TestGroup, actions};
-use althing::values::merkle::TreeRoot;
 use althing::values::time::Seconds;
 use althing::{Action, Digest, GrantTerms, Policy, Scope, Weight};
 use serde_json::json;
@@ -75,6 +70,21 @@ pub const STORIES: &[Story] = &[
                 for member in 0..approving {
                     group.vote(member, proposal, Approve).unwrap();
                 }
+            }
+            group.wait_days(7);
+        },
+    ),
+    story(
+        "lost-on-assent",
+        "Three of five are more than half, but less than two thirds of those who voted, so the grant fails.",
+        &[1, 1, 1, 1, 1],
+        |group| {
+            let proposal = group.propose(0, actions::authorize("triage"));
+            for (member, decision) in [Approve, Reject, Approve, Reject, Approve]
+                .into_iter()
+                .enumerate()
+            {
+                group.vote(member, proposal, decision).unwrap();
             }
             group.wait_days(7);
         },
@@ -227,62 +237,11 @@ fn contradictions(group: &mut TestGroup) {
     let ballots = group.contradiction(2, proposal);
     accuse(group, ballots);
     group.vote(2, proposal, Approve).unwrap();
-    let (heads, messages) = (two_heads(group, 0), two_messages(group, 1));
+    let (heads, messages) = (group.two_heads(0), group.double_vote(1, 7));
     accuse(group, heads);
     accuse(group, messages);
     let leaves = group.remove(2);
     group.pass(&[0, 1], leaves);
-}
-
-/// Two histories that a member has signed as the host.
-fn two_heads(group: &TestGroup, member: usize) -> Evidence {
-    let node = group.id(member);
-    let origin = LedgerOrigin {
-        ledger: group.state.ledger,
-        term: group.state.term,
-    };
-    let signed = |root: Digest| {
-        let tree = TreeRoot { size: 7, root };
-        let message = TreeHead { origin, tree }.message(node, 1);
-        SignedHead {
-            posix_seconds: 1,
-            root,
-            signature: group.signers[member].sign_message(&message),
-            size: 7,
-        }
-    };
-    let found = ContradictingHeads {
-        divergence: None,
-        first: signed(Digest::of(b"one")),
-        node,
-        origin,
-        second: signed(Digest::of(b"another")),
-    };
-    Evidence::Heads(found.ordered())
-}
-
-/// Two votes of a member in one step of consensus.
-fn two_messages(group: &TestGroup, member: usize) -> Evidence {
-    let place = ConsensusPlace {
-        height: 7,
-        ledger: group.state.ledger,
-        node: group.id(member),
-        round: 0,
-        step: ConsensusStep::Precommit,
-    };
-    let signed = |value: Option<Digest>| {
-        let choice = ConsensusChoice {
-            earlier_round: None,
-            value,
-        };
-        SignedChoice {
-            earlier_round: None,
-            signature: group.signers[member].sign_message(&place.message(&choice)),
-            value,
-        }
-    };
-    let (one, other) = (signed(None), signed(Some(Digest::of(b"a value"))));
-    Evidence::Consensus(ConsensusEquivocation::new(place, one, other))
 }
 
 fn delegation(group: &mut TestGroup) {
