@@ -1,6 +1,8 @@
 //! An open ledger: reads, checks, submissions and subscriptions.
 
 mod authorize;
+#[doc(hidden)]
+pub mod cluster;
 mod handle;
 mod live;
 mod moment;

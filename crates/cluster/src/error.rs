@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use althing::keys::{JournalError, KeyStoreError, SecretError};
 use althing::ledger::LedgerError;
+use althing::ledger::cluster::Objection;
 use althing::ledger::signing::SignError;
 use althing::rules::Refusal;
 use althing::rules::statement::StatementError;
@@ -85,6 +86,7 @@ errors_with_codes!(
     JournalError,
     KeyStoreError,
     LedgerError,
+    Objection,
     OpenError,
     Refusal,
     SecretError,

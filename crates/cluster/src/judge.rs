@@ -2,88 +2,24 @@
 
 use super::error::ClusterError;
 use super::value::ClusterValue;
+use althing::ledger::cluster::{self, Batch};
 use althing::ledger::{Decisions, LedgerWriter};
 use althing::storage::EntryStore;
-use althing::values::time::{Seconds, Timestamp};
-use althing::{Action, Command, State};
 
-/// Checks that a command would bring in nobody who could halt the cluster for good by being offline.
-pub fn check_newcomer(state: &State, command: &Command) -> Result<(), ClusterError> {
-    let Command::Propose(proposal) = command else {
-        return Ok(());
-    };
-    let Action::AddNode(newcomer) = &proposal.content().action else {
-        return Ok(());
-    };
-    let weight = newcomer.weight.get();
-    let total = state.members.total_weight().saturating_add(weight);
-    if u128::from(weight) * 3 >= u128::from(total) {
-        let problem = format!(
-            "with weight {weight} of {total} a newcomer could halt the cluster by being offline; propose it with less \
-             than a third, and change its weight once it takes part"
-        );
-        return Err(ClusterError::new("cluster.newcomer", problem));
-    }
-    Ok(())
-}
-
-/// The most that a value's time may lie ahead of a node's clock, and behind it.
-pub const MAX_LEAD: Seconds = Seconds::MINUTE;
-const MAX_LAG: Seconds = Seconds::FIVE_MINUTES;
-
-/// The first round in which a value's time may lie any time behind a node's clock: a value on which others are locked
-/// since long ago must be acceptable, or nothing is decided any more.
-const PATIENT_ROUND: u32 = 2;
-
-/// Checks the time of a value that is proposed in a round.
-pub fn check_time(found: Timestamp, now: Timestamp, round: u32) -> Result<(), ClusterError> {
-    let is_late = round < PATIENT_ROUND && found.saturating_add(MAX_LAG) < now;
-    if is_late || found > now.saturating_add(MAX_LEAD) {
-        let problem = format!("the value's time {found} is too far from this node's clock, {now}");
-        return Err(ClusterError::new("cluster.clock", problem));
-    }
-    Ok(())
-}
-
-/// Decides what follows from a value at `height`. All of its commands must lead to something; it may have none, where
-/// only time calls for something.
+/// Decides what follows from a value at `height`.
 pub fn judge<L: EntryStore>(
     writer: &LedgerWriter<L>,
     height: u64,
-    value: &ClusterValue,
+    ClusterValue { batch, .. }: &ClusterValue,
 ) -> Result<Decisions, ClusterError> {
-    let (batch, state, head) = (&value.batch, writer.state(), *writer.head());
-    if (batch.ledger, batch.height, batch.previous()) != (state.ledger, height, head) {
-        let found = format!(
-            "one of height {} that follows entry {}",
-            batch.height,
-            batch.previous()
-        );
-        let problem =
-            format!("expected a value of height {height} that follows entry {head}, found {found}");
-        return Err(ClusterError::new("cluster.place", problem));
-    }
-    for command in &batch.commands {
-        check_newcomer(state, command)?;
-    }
-    let decisions = writer.decide(&batch.commands, batch.time)?;
-    for (index, outcome) in decisions.outcomes().enumerate() {
-        let checked = match outcome {
-            Ok(0) => Err(ClusterError::new(
-                "cluster.nothing-new",
-                "it is recorded already",
-            )),
-            Ok(_) => Ok(()),
-            Err(refusal) => Err(refusal.clone().into()),
-        };
-        checked.map_err(|error| error.about(format!("command {index}")))?;
-    }
-    let decided = decisions.outcomes().count();
-    if decided < batch.commands.len() {
-        let problem = format!("only {decided} of the commands fit into one write");
-        return Err(ClusterError::new("cluster.too-much", problem));
-    }
-    Ok(decisions)
+    let batch = Batch {
+        commands: &batch.commands,
+        height: batch.height,
+        ledger: batch.ledger,
+        previous: batch.previous(),
+        time: batch.time,
+    };
+    Ok(cluster::judge(writer, height, batch)?)
 }
 
 #[cfg(test)]
@@ -92,6 +28,7 @@ mod tests {
 
     use super::*;
     use crate::value::CommandBatch;
+    use althing::Command;
     use althing::Decision::{Approve, Reject};
     use althing::testing::{TestGroup, actions};
     use althing::values::digest::Digest;
@@ -178,25 +115,6 @@ mod tests {
             ),
         ] {
             assert_eq!(code(&group, batch.clone()), expected, "{batch:?}");
-        }
-    }
-
-    #[test]
-    fn a_value_is_late_only_where_lateness_counts() {
-        let start = TestGroup::of(&[1]).now;
-        let at = |seconds| start.saturating_add(Seconds::new(seconds).unwrap());
-        // The value's time, the node's, the round.
-        for (found, now, round, is_good) in [
-            (0, 0, 0, true),
-            (60, 0, 0, true),
-            (61, 0, 0, false),
-            (61, 0, PATIENT_ROUND, false),
-            (0, 300, 0, true),
-            (0, 301, 1, false),
-            (0, 301, PATIENT_ROUND, true),
-        ] {
-            let checked = check_time(at(found), at(now), round);
-            assert_eq!(checked.is_ok(), is_good, "{found} {now} {round}");
         }
     }
 

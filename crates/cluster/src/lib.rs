@@ -42,4 +42,3 @@ pub mod run;
 mod setup;
 mod store;
 pub mod value;
-mod watch;

@@ -2,23 +2,23 @@
 
 use std::fs;
 use std::path::Path;
-use std::slice;
 use std::sync::Arc;
 
 use super::certificate::DecisionCertificate;
 use super::engine::{Height, ValidatorSet, ValueId};
 use super::error::ClusterError;
-use super::judge::{MAX_LEAD, check_newcomer, check_time, judge};
+use super::judge::judge;
 use super::mempool::{self, Mempool};
 use super::outcome::{CommandOutcome, RecordedEntry};
 use super::store::{DecisionStore, HeightDecision, UndecidedValues, put};
 use super::value::{ClusterValue, CommandBatch, MAX_COMMANDS, MAX_VALUE_BYTES};
 use althing::keys::MlDsaVerifier;
+use althing::ledger::cluster::{check_time, is_new, select};
 use althing::ledger::{Decisions, LedgerWriter};
 use althing::rules::due;
 use althing::storage::{EntryStore, FileStore, LockTimeout, MemoryStore};
 use althing::values::digest::Digest;
-use althing::values::time::{Seconds, Timestamp};
+use althing::values::time::Timestamp;
 use althing::{Command, Head, State};
 
 /// The name of the file with the lines that the cluster begins with.
@@ -116,35 +116,18 @@ impl ClusterReplica {
         due(self.state(), now).is_some()
     }
 
-    /// The time for a value with these commands: `now`, but neither before the last entry nor before a statement that a
-    /// clock a little ahead of this one has dated. Half of the bound, so that others find it good as well.
-    fn time_of(&self, commands: &[Command], now: Timestamp) -> Timestamp {
-        let patience = Seconds::new(MAX_LEAD.get() / 2).unwrap_or(Seconds::ZERO);
-        let soon = now.saturating_add(patience);
-        let dated = commands.iter().filter_map(Command::dated);
-        let latest = dated.filter(|at| *at <= soon).max();
-        now.max(self.state().now).max(latest.unwrap_or(now))
-    }
-
     /// The outcome of a command by itself now, where that is no new entry.
     pub fn foresee(&self, command: &Command, now: Timestamp) -> Option<CommandOutcome> {
         let height = self.decisions.height();
-        let commands = slice::from_ref(command);
-        let decided = check_newcomer(self.state(), command)
-            .and_then(|()| Ok(self.writer.decide(commands, self.time_of(commands, now))?));
-        let outcome = decided.and_then(|decisions| match decisions.outcomes().next() {
-            Some(Err(refusal)) => Err(refusal.clone().into()),
-            Some(Ok(0)) => Ok(Some(CommandOutcome::Unchanged { height })),
-            _ => Ok(None),
-        });
-        outcome.unwrap_or_else(|ClusterError { code, message }| {
-            let code = code.into_owned();
-            Some(CommandOutcome::Refused {
+        match is_new(&self.writer, command, now).map_err(ClusterError::from) {
+            Ok(true) => None,
+            Ok(false) => Some(CommandOutcome::Unchanged { height }),
+            Err(ClusterError { code, message }) => Some(CommandOutcome::Refused {
                 height,
-                code,
+                code: code.into_owned(),
                 message,
-            })
-        })
+            }),
+        }
     }
 
     /// A value of the next height, of what waits. It has no commands where only time calls for something, or nothing
@@ -158,13 +141,10 @@ impl ClusterReplica {
                 offered.push(waiting.command.clone());
             }
         }
-        let time = self.time_of(&offered, now);
-        let decisions = self.writer.decide(&offered, time)?;
-        let offered = offered.into_iter().zip(decisions.outcomes());
-        let good = offered.filter(|(_, outcome)| matches!(outcome, Ok(1..)));
+        let (commands, time) = select(&self.writer, offered, now)?;
         let head = self.head();
         ClusterValue::new(CommandBatch {
-            commands: good.map(|(command, _)| command).collect(),
+            commands,
             head: head.hash,
             height: self.next_height().0,
             ledger: self.state().ledger,

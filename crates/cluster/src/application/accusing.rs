@@ -4,7 +4,7 @@ use arc_malachitebft_app_channel::Channels;
 use tracing::warn;
 
 use super::ClusterApplication;
-use crate::engine::{AlthingContext, ConsensusMessage, ValuePart};
+use crate::engine::{AlthingContext, ConsensusMessage, ValuePart, message};
 use althing::Command;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::clock::system_time;
@@ -14,18 +14,18 @@ use althing::rules::evidence::Evidence;
 impl ClusterApplication {
     /// Compares a message with what is known of its node.
     pub(super) fn hear(&mut self, heard: &ConsensusMessage) {
-        let next = self.replica.next_height().0;
-        let found = self
-            .watch
-            .hear(heard, self.replica.state(), next, &MlDsaVerifier);
+        let (state, next) = (self.replica.state(), self.replica.next_height().0);
+        let heard = message::signed_choice(state.ledger, heard);
+        let found = self.watch.hear(&heard, state, next, &MlDsaVerifier);
         self.to_accuse.extend(found);
     }
 
     /// Compares a message that the engine has received. What comes late others may need as well.
     pub(super) fn overhear(&mut self, heard: ConsensusMessage) {
-        let was_news = self.watch.is_news(&heard);
+        let choice = message::signed_choice(self.replica.state().ledger, &heard);
+        let was_news = self.watch.is_news(&choice);
         self.hear(&heard);
-        if !was_news && self.watch.is_news(&heard) {
+        if !was_news && self.watch.is_news(&choice) {
             self.to_pass_on.push(heard);
         }
     }

@@ -23,14 +23,14 @@ use tracing::{debug, info};
 use crate::control::ApplicationRequest;
 use crate::engine::{
     AlthingContext, ConsensusMessage, Height, SharedSigner, SignedValue, ValidatorAddress, ValueId,
-    ValuePart,
+    ValuePart, message,
 };
 use crate::error::ClusterError;
 use crate::mempool::Mempool;
 use crate::replica::ClusterReplica;
-use crate::watch::MessageWatch;
 use althing::Member;
 use althing::ledger::clock::system_time;
+use althing::ledger::cluster::MessageWatch;
 use althing::rules::consensus::ConsensusEquivocation;
 
 /// Interval at which the application looks at what is due.
@@ -281,6 +281,7 @@ impl ClusterApplication {
             self.mempool.settle(name, outcome);
         }
         let against = self.watch.decide(height.0, round, value);
+        let against = against.into_iter().filter_map(message::of_choice);
         self.to_pass_on.extend(against);
         self.proposed.clear();
         self.round = Round::ZERO;

@@ -6,7 +6,11 @@
 
 use arc_malachitebft_app_channel::app::types::core::{NilOrVal, Round, VoteType};
 
-use super::types::{ConsensusMessage, ConsensusProposal, ConsensusVote, EngineSignature};
+use super::signing::Signed;
+use super::types::{
+    ConsensusMessage, ConsensusProposal, ConsensusVote, EngineSignature, Height, ValidatorAddress,
+    ValueId,
+};
 use althing::rules::consensus::{ConsensusChoice, ConsensusPlace, ConsensusStep, SignedChoice};
 use althing::values::id::LedgerId;
 
@@ -89,4 +93,33 @@ pub fn signed_choice(
         value: choice.value,
     };
     (place, said)
+}
+
+/// The reverse of [`signed_choice`]. A proposal without a value is no message.
+pub(crate) fn of_choice((place, said): (ConsensusPlace, SignedChoice)) -> Option<ConsensusMessage> {
+    let (height, round) = (Height(place.height), Round::new(place.round));
+    let (node, value) = (ValidatorAddress(place.node), said.value.map(ValueId));
+    let signature = EngineSignature(said.signature);
+    let kind = match place.step {
+        ConsensusStep::Prevote => VoteType::Prevote,
+        ConsensusStep::Precommit => VoteType::Precommit,
+        ConsensusStep::Propose => {
+            let proposal = ConsensusProposal {
+                height,
+                round,
+                value: value?,
+                pol_round: said.earlier_round.map_or(Round::Nil, Round::new),
+                proposer: node,
+            };
+            return Some(ConsensusMessage::Proposal(Signed::new(proposal, signature)));
+        }
+    };
+    let vote = ConsensusVote {
+        height,
+        round,
+        value: value.map_or(NilOrVal::Nil, NilOrVal::Val),
+        kind,
+        voter: node,
+    };
+    Some(ConsensusMessage::Vote(Signed::new(vote, signature)))
 }

@@ -4,6 +4,7 @@ use arc_malachitebft_app_channel::app::types::core::{self as core, Round, Voting
 
 use super::types::{AlthingContext, Height, ValidatorAddress};
 use althing::State;
+use althing::ledger::cluster::proposer_index;
 use althing::values::key::PublicKey;
 
 /// A member that takes part, with its voting key and its weight.
@@ -76,9 +77,8 @@ impl ValidatorSet {
     /// # Panics
     /// If the set is empty, which the rules don't allow.
     pub fn proposer(&self, height: Height, round: Round) -> &Validator {
-        let round = u64::from(round.as_u32().unwrap_or(0));
-        let turn = height.0.saturating_add(round) % (self.validators.len().max(1) as u64);
-        &self.validators[usize::try_from(turn).unwrap_or(0)]
+        let round = round.as_u32().unwrap_or(0);
+        &self.validators[proposer_index(height.0, round, self.validators.len())]
     }
 
     fn find(&self, address: &ValidatorAddress) -> Option<&Validator> {

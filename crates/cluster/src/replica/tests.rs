@@ -9,6 +9,7 @@ use althing::Decision::Approve;
 use althing::Policy;
 use althing::testing::{SignatureMode, TestGroup, actions};
 use althing::values::key::KeyAlgorithm;
+use althing::values::time::Seconds;
 
 /// A group that has decided for itself, and the directory of a node that goes on from there.
 fn node(group: &TestGroup) -> TempDir {

@@ -5,14 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use arc_malachitebft_app_channel::app::types::core::{NilOrVal, Round, VoteType};
-
-use super::engine::{ConsensusMessage, ValueId, message};
-use althing::State;
-use althing::rules::consensus::ConsensusEquivocation;
-use althing::values::digest::Digest;
-use althing::values::id::NodeId;
-use althing::values::key::{PublicKey, SignatureVerifier};
+use crate::rules::State;
+use crate::rules::consensus::{ConsensusEquivocation, ConsensusPlace, SignedChoice};
+use crate::values::digest::Digest;
+use crate::values::id::NodeId;
+use crate::values::key::{PublicKey, SignatureVerifier};
 
 /// The number of decided heights of which messages are kept.
 const KEPT_HEIGHTS: u64 = 8;
@@ -21,16 +18,14 @@ const KEPT_HEIGHTS: u64 = 8;
 const MAX_PER_NODE: usize = 256;
 const MAX_PASSED_ON: usize = 64;
 
-/// A place in the order in which messages are kept: node, height, round and step.
-type PlaceKey = (NodeId, u64, Round, u8);
+/// A signed proposal or vote.
+pub type ConsensusMessage = (ConsensusPlace, SignedChoice);
 
-fn key_of(message: &ConsensusMessage) -> PlaceKey {
-    let (node, step) = match message {
-        ConsensusMessage::Proposal(proposal) => (proposal.proposer.0, 0),
-        ConsensusMessage::Vote(vote) if vote.kind == VoteType::Prevote => (vote.voter.0, 1),
-        ConsensusMessage::Vote(vote) => (vote.voter.0, 2),
-    };
-    (node, message.height().0, message.round(), step)
+/// A place in the order in which messages are kept: node, height, round and step.
+type PlaceKey = (NodeId, u64, u32, u8);
+
+const fn key_of(place: &ConsensusPlace) -> PlaceKey {
+    (place.node, place.height, place.round, place.step as u8)
 }
 
 /// Messages of the last heights, each with a good signature.
@@ -51,46 +46,40 @@ impl MessageWatch {
         next: u64,
         verifier: &dyn SignatureVerifier,
     ) -> Option<ConsensusEquivocation> {
-        let (place, said) = message::signed_choice(state.ledger, message);
-        let is_recent = place.height + KEPT_HEIGHTS >= next && place.height <= next + 1;
+        let (place, said) = message;
+        let is_recent =
+            place.height.saturating_add(KEPT_HEIGHTS) >= next && place.height <= next + 1;
         let member = state.members.get(place.node).filter(|_| is_recent)?;
-        let key = key_of(message);
-        let known = self.heard.get(&key);
-        let known = known.map(|known| message::signed_choice(state.ledger, known).1);
-        if known
-            .as_ref()
-            .is_some_and(|known| known.value == said.value)
-        {
+        let key = key_of(place);
+        let known = self.heard.get(&key).map(|(_, known)| known);
+        if known.is_some_and(|known| known.value == said.value) {
             return None;
         }
-        if known.is_none() && self.count_of(place.node) >= MAX_PER_NODE {
+        if known.is_none() && self.is_full(place.node) {
             return None;
         }
         let keys: Vec<&PublicKey> = member.voting_keys().iter().collect();
-        if !place.is_signed_by(&said, &keys, verifier) {
+        if !place.is_signed_by(said, &keys, verifier) {
             return None;
         }
         let Some(known) = known else {
             self.heard.insert(key, message.clone());
             return None;
         };
-        let found = ConsensusEquivocation::new(place, known, said);
+        let found = ConsensusEquivocation::new(*place, known.clone(), said.clone());
         found.is_contradiction().then_some(found)
     }
 
-    fn count_of(&self, node: NodeId) -> usize {
-        let of_node = (node, 0, Round::Nil, 0)..=(node, u64::MAX, Round::Some(u32::MAX), u8::MAX);
-        self.heard.range(of_node).count()
+    fn is_full(&self, node: NodeId) -> bool {
+        let of_node = (node, 0, 0, 0)..=(node, u64::MAX, u32::MAX, u8::MAX);
+        self.heard.len() >= MAX_PER_NODE && self.heard.range(of_node).count() >= MAX_PER_NODE
     }
 
     /// The messages that others should hear of a height that decided a value in a round: those that speak against it.
     /// Forgets what is too old.
     pub fn decide(&mut self, height: u64, round: u32, value: Digest) -> Vec<ConsensusMessage> {
         self.decided.insert(height, (round, value));
-        let of_height = self
-            .heard
-            .values()
-            .filter(|heard| heard.height().0 == height);
+        let of_height = self.heard.values().filter(|heard| heard.0.height == height);
         let against = of_height.filter(|heard| self.is_against(heard));
         let passed_on = against.take(MAX_PASSED_ON).cloned().collect();
         (self.heard).retain(|(_, kept, ..), _| kept + KEPT_HEIGHTS > height);
@@ -99,48 +88,42 @@ impl MessageWatch {
     }
 
     /// Returns whether a message is for something else than its height has decided, in that round or before.
-    fn is_against(&self, heard: &ConsensusMessage) -> bool {
+    fn is_against(&self, (place, said): &ConsensusMessage) -> bool {
         self.decided
-            .get(&heard.height().0)
+            .get(&place.height)
             .is_some_and(|(round, value)| {
-                let is_for = match heard {
-                    ConsensusMessage::Proposal(proposal) => proposal.value.0 == *value,
-                    ConsensusMessage::Vote(vote) => vote.value == NilOrVal::Val(ValueId(*value)),
-                };
-                let decided_in = Round::new(*round);
-                heard.round() < decided_in || (heard.round() == decided_in && !is_for)
+                place.round < *round || (place.round == *round && said.value != Some(*value))
             })
     }
 
     /// Returns whether others should hear a message that comes late: it is known to be its node's, and speaks against
     /// what was decided.
+    #[must_use]
     pub fn is_news(&self, heard: &ConsensusMessage) -> bool {
-        self.is_against(heard) && self.heard.get(&key_of(heard)) == Some(heard)
+        self.is_against(heard) && self.heard.get(&key_of(&heard.0)) == Some(heard)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::{ConsensusVote, EngineSignature, Height, Signed, ValidatorAddress};
-    use althing::Command;
-    use althing::rules::evidence::Evidence;
-    use althing::testing::{StandInVerifier, TestGroup};
+    use crate::Command;
+    use crate::rules::consensus::ConsensusStep;
+    use crate::rules::evidence::Evidence;
+    use crate::testing::{StandInVerifier, TestGroup};
 
-    const VALUE: ValueId = ValueId(Digest::ZERO);
+    const VALUE: Digest = Digest::ZERO;
 
     /// A precommit of a member's in round 0.
-    fn vote(group: &TestGroup, by: usize, height: u64, value: Option<ValueId>) -> ConsensusMessage {
-        let vote = ConsensusVote {
-            height: Height(height),
-            round: Round::ZERO,
-            value: value.map_or(NilOrVal::Nil, NilOrVal::Val),
-            kind: VoteType::Precommit,
-            voter: ValidatorAddress(group.id(by)),
+    fn vote(group: &TestGroup, by: usize, height: u64, value: Option<Digest>) -> ConsensusMessage {
+        let place = ConsensusPlace {
+            height,
+            ledger: group.state.ledger,
+            node: group.id(by),
+            round: 0,
+            step: ConsensusStep::Precommit,
         };
-        let message = message::bytes(&vote.choice(group.state.ledger));
-        let signature = group.signers[by].sign_message(&message);
-        ConsensusMessage::Vote(Signed::new(vote, EngineSignature(signature)))
+        (place, group.signers[by].sign_choice(&place, None, value))
     }
 
     fn hear(watch: &mut MessageWatch, group: &TestGroup, heard: &ConsensusMessage) -> bool {
@@ -174,12 +157,10 @@ mod tests {
         let group = TestGroup::of(&[1, 1, 1, 1]);
         let mut watch = MessageWatch::default();
         let [one, other] = [None, Some(VALUE)].map(|value| vote(&group, 2, 7, value));
-        let (ConsensusMessage::Vote(said), ConsensusMessage::Vote(signed)) = (&one, &other) else {
-            unreachable!();
-        };
-        let forged = Signed::new(said.message.clone(), signed.signature.clone());
+        let signature = other.1.signature;
+        let forged = (one.0, SignedChoice { signature, ..one.1 });
         let stranger = TestGroup::of(&[1, 1, 1, 1, 1]);
-        assert!(!hear(&mut watch, &group, &ConsensusMessage::Vote(forged)));
+        assert!(!hear(&mut watch, &group, &forged));
         assert!(!hear(&mut watch, &group, &vote(&stranger, 4, 7, None)));
         for height in [9, 100] {
             assert!(!hear(&mut watch, &group, &vote(&group, 1, height, None)));
@@ -199,16 +180,16 @@ mod tests {
         ] {
             assert!(!hear(&mut watch, &group, heard));
         }
-        assert_eq!(watch.decide(7, 0, VALUE.0), std::slice::from_ref(&nothing));
+        assert_eq!(watch.decide(7, 0, VALUE), std::slice::from_ref(&nothing));
         // In a round that decided nothing everything speaks against it.
-        assert_eq!(watch.decide(7, 1, VALUE.0).len(), 2);
+        assert_eq!(watch.decide(7, 1, VALUE).len(), 2);
         // The other half may come late, and so may what others should hear.
         assert!(hear(&mut watch, &group, &vote(&group, 1, 7, Some(VALUE))));
         let late = vote(&group, 0, 7, None);
         assert!(!watch.is_news(&late));
         assert!(!hear(&mut watch, &group, &late));
         assert!(watch.is_news(&late));
-        assert!(watch.decide(7 + KEPT_HEIGHTS, 0, VALUE.0).is_empty());
+        assert!(watch.decide(7 + KEPT_HEIGHTS, 0, VALUE).is_empty());
         assert_eq!(watch.heard.len(), 1);
     }
 
@@ -219,7 +200,7 @@ mod tests {
         assert!(!hear(&mut watch, &group, &vote(&group, 1, 7, None)));
         let (key, heard) = watch.heard.pop_first().unwrap();
         for round in 0..MAX_PER_NODE as u32 {
-            let key = (key.0, key.1, Round::new(round), key.3);
+            let key = (key.0, key.1, round, key.3);
             watch.heard.insert(key, heard.clone());
         }
         assert!(!hear(&mut watch, &group, &vote(&group, 1, 8, None)));

@@ -1,0 +1,223 @@
+//! What a cluster node decides without its consensus engine: which commands it proposes, and which values it votes for.
+//! `althing-cluster` and the simulator share this. It is not part of the stable API.
+
+mod watch;
+
+use std::slice;
+
+use super::{Decisions, LedgerError, LedgerWriter};
+use crate::chain::line::Head;
+use crate::rules::action::Action;
+use crate::rules::{Command, Refusal, State};
+use crate::storage::EntryStore;
+use crate::values::id::LedgerId;
+use crate::values::time::{Seconds, Timestamp};
+
+pub use watch::{ConsensusMessage, MessageWatch};
+
+/// The maximum number of commands in a value.
+pub const MAX_COMMANDS: usize = 1000;
+
+/// The most that a value's time may lie ahead of a node's clock, and behind it.
+const MAX_LEAD: Seconds = Seconds::MINUTE;
+const MAX_LAG: Seconds = Seconds::FIVE_MINUTES;
+
+/// The first round in which a value's time may lie any time behind a node's clock: a value on which others are locked
+/// since long ago must be acceptable, or nothing is decided any more.
+const PATIENT_ROUND: u32 = 2;
+
+/// The content of a proposed value.
+#[derive(Debug, Clone, Copy)]
+pub struct Batch<'a> {
+    /// The commands, in order.
+    pub commands: &'a [Command],
+    /// The height.
+    pub height: u64,
+    /// The ledger.
+    pub ledger: LedgerId,
+    /// The entry that the commands follow.
+    pub previous: Head,
+    /// The timestamp of their entries.
+    pub time: Timestamp,
+}
+
+/// Why a node refuses a command or votes against a value.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe them")]
+pub enum Objection {
+    #[error(
+        "with weight {weight} of {total} a newcomer could halt the cluster by being offline; propose it with less \
+         than a third, and change its weight once it takes part"
+    )]
+    Newcomer { weight: u64, total: u64 },
+    #[error("the value's time {found} is too far from this node's clock, {now}")]
+    Clock { found: Timestamp, now: Timestamp },
+    #[error(
+        "expected a value of height {} that follows entry {}, found one of height {} that follows entry {}",
+        expected.0, expected.1, found.0, found.1
+    )]
+    Place {
+        expected: (u64, Head),
+        found: (u64, Head),
+    },
+    #[error("command {0}: it is recorded already")]
+    NothingNew(usize),
+    #[error("command {0}: {1}")]
+    Command(usize, Refusal),
+    #[error("only {0} of the commands fit into one write")]
+    TooMuch(usize),
+    #[error(transparent)]
+    Ledger(#[from] LedgerError),
+}
+
+impl Objection {
+    /// The stable code.
+    #[must_use]
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::Newcomer { .. } => "cluster.newcomer",
+            Self::Clock { .. } => "cluster.clock",
+            Self::Place { .. } => "cluster.place",
+            Self::NothingNew(_) => "cluster.nothing-new",
+            Self::Command(_, refusal) => refusal.code(),
+            Self::TooMuch(_) => "cluster.too-much",
+            Self::Ledger(error) => error.code(),
+        }
+    }
+}
+
+/// The index of a round's proposer among `count` validators in the order of their ids.
+#[must_use]
+pub fn proposer_index(height: u64, round: u32, count: usize) -> usize {
+    let turn = height.saturating_add(round.into()) % (count.max(1) as u64);
+    usize::try_from(turn).unwrap_or(0)
+}
+
+/// Checks that a command would bring in nobody who could halt the cluster for good by being offline.
+fn check_newcomer(state: &State, command: &Command) -> Result<(), Objection> {
+    let Command::Propose(proposal) = command else {
+        return Ok(());
+    };
+    let Action::AddNode(newcomer) = &proposal.content().action else {
+        return Ok(());
+    };
+    let weight = newcomer.weight.get();
+    let total = state.members.total_weight().saturating_add(weight);
+    if u128::from(weight) * 3 >= u128::from(total) {
+        return Err(Objection::Newcomer { weight, total });
+    }
+    Ok(())
+}
+
+/// Checks the time of a value that is proposed in a round.
+///
+/// # Errors
+/// [`Objection::Clock`] if it is too far from `now`.
+pub fn check_time(found: Timestamp, now: Timestamp, round: u32) -> Result<(), Objection> {
+    let is_late = round < PATIENT_ROUND && found.saturating_add(MAX_LAG) < now;
+    if is_late || found > now.saturating_add(MAX_LEAD) {
+        return Err(Objection::Clock { found, now });
+    }
+    Ok(())
+}
+
+/// Decides what follows from a value at `height`. All of its commands must lead to something; it may have none, where
+/// only time calls for something.
+///
+/// # Errors
+/// The first [`Objection`].
+pub fn judge<L: EntryStore>(
+    writer: &LedgerWriter<L>,
+    height: u64,
+    batch: Batch<'_>,
+) -> Result<Decisions, Objection> {
+    let (expected, found) = ((height, *writer.head()), (batch.height, batch.previous));
+    if batch.ledger != writer.state().ledger || found != expected {
+        return Err(Objection::Place { expected, found });
+    }
+    for command in batch.commands {
+        check_newcomer(writer.state(), command)?;
+    }
+    let decisions = writer.decide(batch.commands, batch.time)?;
+    for (index, outcome) in decisions.outcomes().enumerate() {
+        match outcome {
+            Ok(0) => return Err(Objection::NothingNew(index)),
+            Ok(_) => {}
+            Err(refusal) => return Err(Objection::Command(index, refusal.clone())),
+        }
+    }
+    let decided = decisions.outcomes().count();
+    if decided < batch.commands.len() {
+        return Err(Objection::TooMuch(decided));
+    }
+    Ok(decisions)
+}
+
+/// The time for a value with these commands: `now`, but neither before the last entry nor before a statement that a
+/// clock a little ahead of this one has dated. Half of the bound, so that others find it good as well.
+fn time_of(state: &State, commands: &[Command], now: Timestamp) -> Timestamp {
+    let soon = now.saturating_add(Seconds::new(MAX_LEAD.get() / 2).unwrap_or(Seconds::ZERO));
+    let dated = commands.iter().filter_map(Command::dated);
+    let latest = dated.filter(|at| *at <= soon).max();
+    now.max(state.now).max(latest.unwrap_or(now))
+}
+
+/// Returns whether a command by itself would lead to a new entry now.
+///
+/// # Errors
+/// Why it would be refused.
+pub fn is_new<L: EntryStore>(
+    writer: &LedgerWriter<L>,
+    command: &Command,
+    now: Timestamp,
+) -> Result<bool, Objection> {
+    check_newcomer(writer.state(), command)?;
+    let commands = slice::from_ref(command);
+    let decisions = writer.decide(commands, time_of(writer.state(), commands, now))?;
+    let outcome = decisions.outcomes().next();
+    match outcome {
+        Some(Err(refusal)) => Err(LedgerError::Refused(refusal.clone()).into()),
+        outcome => Ok(!matches!(outcome, Some(Ok(0)))),
+    }
+}
+
+/// Those of the offered commands that can be decided one after the other, and the time for their value.
+///
+/// # Errors
+/// [`LedgerError`] if an event can't be written.
+pub fn select<L: EntryStore>(
+    writer: &LedgerWriter<L>,
+    offered: Vec<Command>,
+    now: Timestamp,
+) -> Result<(Vec<Command>, Timestamp), LedgerError> {
+    let time = time_of(writer.state(), &offered, now);
+    let decisions = writer.decide(&offered, time)?;
+    let offered = offered.into_iter().zip(decisions.outcomes());
+    let good = offered.filter(|(_, outcome)| matches!(outcome, Ok(1..)));
+    Ok((good.map(|(command, _)| command).collect(), time))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::TestGroup;
+
+    #[test]
+    fn a_value_is_late_only_where_lateness_counts() {
+        let start = TestGroup::of(&[1]).now;
+        let at = |seconds| start.saturating_add(Seconds::new(seconds).unwrap());
+        // The value's time, the node's, the round.
+        for (found, now, round, is_good) in [
+            (0, 0, 0, true),
+            (60, 0, 0, true),
+            (61, 0, 0, false),
+            (61, 0, PATIENT_ROUND, false),
+            (0, 300, 0, true),
+            (0, 301, 1, false),
+            (0, 301, PATIENT_ROUND, true),
+        ] {
+            let checked = check_time(at(found), at(now), round);
+            assert_eq!(checked.is_ok(), is_good, "{found} {now} {round}");
+        }
+    }
+}
