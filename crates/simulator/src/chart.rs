@@ -8,6 +8,7 @@ use maud::{Markup, html};
 
 use crate::founding::START;
 use crate::report::Report;
+use crate::setup::Mode;
 use crate::timing::{Exposure, in_words, seconds};
 
 const DAY: u64 = 86_400;
@@ -65,6 +66,8 @@ pub(crate) fn timeline(report: &Report) -> Markup {
         .exposures
         .iter()
         .flat_map(|exposure| &exposure.periods);
+    let reaches = report.stops.iter().flat_map(|stop| &stop.members);
+    let allowed = allowed.chain(reaches.flat_map(|reach| &reach.periods));
     let Some(end) = decided.chain(allowed.map(|period| period.end)).max() else {
         return html! {};
     };
@@ -83,6 +86,15 @@ pub(crate) fn timeline(report: &Report) -> Markup {
                     }
                 }
             }
+            @for stop in &report.stops {
+                tbody {
+                    tr { th colspan="3" scope="rowgroup" { "Still allowed after the proposal: " (report.votes[stop.vote].title) } }
+                    @for reach in &stop.members {
+                        @let length = reach.seconds.map_or("never stopped".to_owned(), in_words);
+                        (axis.row(reach.member.as_str(), &length, &reach.periods, ALLOWING))
+                    }
+                }
+            }
             @for members in report.exposures.chunk_by(Exposure::has_same_revocation) {
                 tbody {
                     tr { th colspan="3" scope="rowgroup" { "Still allowed after revocation: " (members[0].subject) } }
@@ -92,6 +104,9 @@ pub(crate) fn timeline(report: &Report) -> Markup {
                 }
             }
         }
-        p.quiet { "Simulated members act and replicate every three to six hours." }
+        p.quiet {
+            "Simulated members " @if report.mode == Mode::Rules { "act and replicate" } @else { "propose and vote" }
+            " every three to six hours."
+        }
     }
 }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use althing::keys::seeded::SeededKey;
-use althing::rules::consensus::{ConsensusChoice, ConsensusPlace, ConsensusStep, SignedChoice};
+use althing::rules::consensus::{ConsensusPlace, ConsensusStep};
 use althing::rules::evidence::{ContradictingBallots, Evidence};
 use althing::rules::state::ProposalState;
 use althing::values::label::Prose;
@@ -162,16 +162,7 @@ fn lie(turn: &mut Turn<'_>) {
         step: ConsensusStep::Precommit,
     };
     for value in [None, Some(Digest::ZERO)] {
-        let choice = ConsensusChoice {
-            earlier_round: None,
-            value,
-        };
-        let signature = turn.key.sign_message(&place.message(&choice));
-        let said = SignedChoice {
-            earlier_round: None,
-            signature,
-            value,
-        };
+        let said = turn.key.sign_choice(&place, None, value);
         let (to, after) = (turn.below(turn.members as u64), turn.below(100));
         turn.whisper(to as usize, after, Heard::Choice(place, said));
     }

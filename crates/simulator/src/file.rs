@@ -1,29 +1,62 @@
 //! Reads scenario files, with errors that name the line and field.
 
+use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
 
-use serde::Deserialize as _;
+use serde::{Deserialize as _, Serialize};
 use toml::Spanned;
-use toml::de::{DeTable, DeValue, Deserializer, ValueDeserializer};
+use toml::de::{DeTable, DeValue, Deserializer};
 
-use crate::host_rule::HostRule;
+use crate::founding::found;
 use crate::scenario::{Scenario, ScenarioError, expect};
+use crate::setup::{Mode, Setup};
 
-/// A [`Scenario`] together with the attacks in its `host` list. Parse it from TOML and pass it to
-/// [`Simulation::run_file`](crate::Simulation::run_file).
-#[derive(Debug, Clone)]
+/// A [`Scenario`] together with its mode and the faults of that mode. Parse it from TOML and pass it to
+/// [`Simulation::run_file`](crate::Simulation::run_file). It displays as TOML.
+#[derive(Clone)]
 pub struct ScenarioFile {
-    scenario: Scenario,
-    pub(crate) host: Vec<HostRule>,
+    pub(crate) scenario: Scenario,
+    pub(crate) setup: Setup,
     pub(crate) fields: Fields,
 }
 
 impl ScenarioFile {
-    /// The scenario without the host's attacks.
+    /// A scenario in a mode.
+    #[must_use]
+    pub fn new(scenario: Scenario, mode: Mode) -> Self {
+        Self {
+            scenario,
+            setup: Setup::of(mode),
+            fields: Fields::default(),
+        }
+    }
+
+    /// The group, its votes and its outages.
     #[must_use]
     pub const fn scenario(&self) -> &Scenario {
         &self.scenario
+    }
+}
+
+impl fmt::Display for ScenarioFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        #[derive(Serialize)]
+        struct Text<'a> {
+            #[serde(flatten)]
+            scenario: &'a Scenario,
+            #[serde(flatten)]
+            setup: &'a Setup,
+        }
+        let (scenario, setup) = (&self.scenario, &self.setup);
+        f.write_str(&toml::to_string(&Text { scenario, setup }).map_err(|_| fmt::Error)?)
+    }
+}
+
+/// The TOML too, so that a failed property test prints a file that can be run.
+impl fmt::Debug for ScenarioFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 
@@ -43,12 +76,15 @@ impl FromStr for ScenarioFile {
         };
         let mut table = DeTable::parse(text).map_err(|error| fields.syntax(&error))?;
         fields.add_table("", table.get_ref());
-        let host = table.get_mut().remove("host").map(ValueDeserializer::from);
+        let mut own = DeTable::new();
+        for field in Setup::FIELDS {
+            own.extend(table.get_mut().remove_entry(field));
+        }
+        let own = Spanned::new(table.span(), own);
         let scenario = Scenario::deserialize(Deserializer::from(table))
             .map_err(|error| fields.syntax(&error))?;
-        let host = host
-            .map_or(Ok(Vec::new()), Vec::<HostRule>::deserialize)
-            .map_err(|error| fields.syntax(&error))?;
+        let setup =
+            Setup::deserialize(Deserializer::from(own)).map_err(|error| fields.syntax(&error))?;
         if let Err(fault) = scenario.policy.validate() {
             return Err(ScenarioError::Founding(format!(
                 "{}: {fault}",
@@ -56,13 +92,15 @@ impl FromStr for ScenarioFile {
             )));
         }
         scenario.validate().map_err(|error| fields.locate(error))?;
-        for (index, rule) in host.iter().enumerate() {
-            rule.validate(index, &scenario)
-                .map_err(|error| fields.locate(error))?;
+        if let Err(ScenarioError::Founding(fault)) = found(&scenario, Mode::Rules) {
+            let place = fields.place("members");
+            return Err(ScenarioError::Founding(format!("{place}: {fault}")));
         }
+        let checked = setup.validate(&scenario, setup.mode(&scenario, false));
+        checked.map_err(|error| fields.locate(error))?;
         Ok(Self {
             scenario,
-            host,
+            setup,
             fields,
         })
     }
@@ -73,10 +111,12 @@ impl FromStr for Scenario {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let file: ScenarioFile = text.parse()?;
-        if !file.host.is_empty() {
-            let place = file.fields.place("host");
+        if file.setup != Setup::default() && file.setup != Setup::of(Mode::Rules) {
+            let mut spans = file.fields.spans.iter().map(|(path, _)| path.as_str());
+            let field = spans.find(|path| Setup::FIELDS.contains(path));
+            let place = file.fields.place(field.unwrap_or_default());
             return Err(ScenarioError::Syntax(format!(
-                "{place}: to run host attacks, parse a ScenarioFile and call Simulation::run_file"
+                "{place}: for modes and their faults, parse a ScenarioFile and call Simulation::run_file"
             )));
         }
         Ok(file.scenario)
@@ -84,7 +124,7 @@ impl FromStr for Scenario {
 }
 
 /// Where each key and value is, by paths such as `votes[1].day`. Parents precede their children.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Fields {
     text: String,
     spans: Vec<(String, Range<usize>)>,
@@ -159,10 +199,11 @@ fn in_toml_terms(message: &str) -> String {
     if message.starts_with("wanted ") || message.starts_with("invalid type: unit variant") {
         return r#"expected one choice, such as "silent" or { authorize = "triage" }"#.to_owned();
     }
-    // The host list is taken out before serde sees the rest.
+    // These are taken out before serde sees the rest.
+    let taken_out = Setup::FIELDS.map(|field| format!("`{field}`, ")).concat();
     let message = message
         .replace("unknown variant", "unknown choice")
-        .replace("`outages`, ", "`outages`, `host`, ");
+        .replace("`outages`, ", &format!("`outages`, {taken_out}"));
     let mismatch = ["invalid type: ", "invalid value: ", "invalid "]
         .iter()
         .find_map(|prefix| message.strip_prefix(prefix));

@@ -1,9 +1,15 @@
 //! The founding of a simulated group.
 
 use althing::keys::seeded::{SeededKey, SignatureMode, StandInVerifier};
-use althing::{Founder, Founding, Genesis, Host, Statement, Timestamp};
+use althing::values::key::Signature;
+use althing::{
+    Founder, Founding, Genesis, Host, KeyAlgorithm, MlDsaVerifier, PublicKey, SignatureVerifier,
+    Statement, Timestamp,
+};
 
+use crate::machines::url;
 use crate::scenario::{Scenario, ScenarioError};
+use crate::setup::Mode;
 
 /// The first instant of a simulation: 2026-01-01T00:00:00Z.
 pub(crate) const START: Timestamp = match Timestamp::from_micros(1_767_225_600_000_000) {
@@ -13,11 +19,39 @@ pub(crate) const START: Timestamp = match Timestamp::from_micros(1_767_225_600_0
 
 /// The key of a number. Its signatures are stand-ins, which fit one key and one message.
 pub(crate) fn key(number: usize) -> SeededKey {
-    SeededKey::nth(SignatureMode::StandIn, number)
+    SeededKey::nth(SignatureMode::MlDsa(KeyAlgorithm::MlDsa44), number).with_stand_ins()
+}
+
+/// The same key with real signatures, which repeat.
+pub(crate) fn real_key(number: usize) -> SeededKey {
+    SeededKey::nth(SignatureMode::Deterministic(KeyAlgorithm::MlDsa44), number)
+}
+
+impl Mode {
+    /// Real nodes accept only real signatures.
+    pub(crate) fn key(self, number: usize) -> SeededKey {
+        match self {
+            Self::Host => real_key(number),
+            Self::Rules | Self::Cluster => key(number),
+        }
+    }
+}
+
+/// Accepts the signatures of every mode.
+pub(crate) struct SimulatedVerifier;
+
+impl SignatureVerifier for SimulatedVerifier {
+    fn verify(&self, key: &PublicKey, message: &[u8], signature: &Signature) -> bool {
+        if signature.as_bytes().len() == key.algorithm().signature_bytes() {
+            MlDsaVerifier.verify(key, message, signature)
+        } else {
+            StandInVerifier.verify(key, message, signature)
+        }
+    }
 }
 
 /// Lets the founders of a scenario sign. The key of each has the number that the member has in the scenario.
-pub(crate) fn found(scenario: &Scenario) -> Result<Genesis, ScenarioError> {
+pub(crate) fn found(scenario: &Scenario, mode: Mode) -> Result<Genesis, ScenarioError> {
     let refused = |why: &dyn std::fmt::Display| ScenarioError::Founding(why.to_string());
     let members = scenario.each_member().into_iter().enumerate();
     let founders = members.filter(|(_, member)| member.is_founder());
@@ -31,7 +65,7 @@ pub(crate) fn found(scenario: &Scenario) -> Result<Genesis, ScenarioError> {
                 voting_key: key(number).key().clone(),
                 weight: member.weight,
             };
-            (key(number), founder)
+            (mode.key(number), founder)
         })
         .unzip();
     let statement = Statement::new(Founding {
@@ -39,7 +73,7 @@ pub(crate) fn found(scenario: &Scenario) -> Result<Genesis, ScenarioError> {
         founders,
         host: Host {
             node: key(0).node(),
-            url: None,
+            url: url(0).parse().ok().filter(|_| mode == Mode::Host),
         },
         name: "A simulated group"
             .parse()
@@ -54,7 +88,7 @@ pub(crate) fn found(scenario: &Scenario) -> Result<Genesis, ScenarioError> {
         statement,
     };
     genesis
-        .validate(&StandInVerifier)
+        .validate(&SimulatedVerifier)
         .map_err(|refusal| refused(&refusal))?;
     Ok(genesis)
 }

@@ -6,10 +6,14 @@ use althing::values::slug::Slug;
 use althing::values::time::Seconds;
 use althing::{Policy, ProposalKind, Weight};
 
+use crate::cluster::{RoundFault, RoundRule};
+use crate::file::ScenarioFile;
+use crate::host_rule::{Attack, HostRule, Statements};
 use crate::plan::{Opinion, PlannedAction};
 use crate::random::Random;
 use crate::rule_set::RuleSet;
 use crate::scenario::{Behaviour, MemberPlan, Network, Outage, Scenario, VotePlan};
+use crate::setup::{Failover, Mode, Restore, Setup};
 
 /// The behaviour of every second member or so.
 const TROUBLE: [Behaviour; 8] = [
@@ -35,7 +39,7 @@ impl Scenario {
         let names: Vec<Slug> = members.iter().map(|member| member.name.clone()).collect();
         let votes = (0..1 + random.below(5)).filter_map(|_| vote(&mut random, &names));
         let votes = votes.collect();
-        let outages = (0..random.below(3)).map(|_| outage(&mut random, &names));
+        let outages = (0..random.below(3)).map(|_| outage(&mut random, &names, 12));
         let outages = outages.collect();
         Self {
             name: format!("Random scenario {seed}"),
@@ -51,6 +55,180 @@ impl Scenario {
             members,
         }
     }
+}
+
+impl ScenarioFile {
+    /// The random scenario of a seed, with the faults of a mode.
+    ///
+    /// In rules mode this is [`Scenario::generate`]. Otherwise 4 to 10 members grant a model and then stop it, and less
+    /// than a third of the weight is dishonest, so every invariant must hold.
+    #[must_use]
+    pub fn generate(mode: Mode, seed: u64) -> Self {
+        let mut file = Self::new(Scenario::generate(seed), mode);
+        if mode != Mode::Rules {
+            let random = &mut Random::new("faults", seed);
+            grant_and_stop(random, &mut file.scenario);
+            let faulty = faulty_members(random, &file.scenario);
+            let faults = if mode == Mode::Host {
+                host_faults
+            } else {
+                round_faults
+            };
+            faults(random, &mut file.scenario, &mut file.setup, &faulty);
+        }
+        file
+    }
+}
+
+fn names(scenario: &Scenario) -> Vec<Slug> {
+    scenario
+        .members
+        .iter()
+        .map(|member| member.name.clone())
+        .collect()
+}
+
+/// Replaces the members, votes and outages. Everything happens within a few days, so that the faults meet.
+fn grant_and_stop(random: &mut Random, scenario: &mut Scenario) -> Option<()> {
+    let members = (1..=4 + random.below(7)).filter_map(|number| member(random, number));
+    let founder = |plan| MemberPlan {
+        behaviour: Behaviour::Honest,
+        joins_later: false,
+        ..plan
+    };
+    scenario.members = members.map(founder).collect();
+    let (names, model): (_, Slug) = (names(scenario), "triage".parse().ok()?);
+    let stops = [
+        PlannedAction::Revoke(model.clone()),
+        PlannedAction::Freeze(model.clone()),
+    ];
+    let mut votes = vec![
+        (0, PlannedAction::Authorize(model)),
+        (2 + random.below(3), random.pick(stops)?),
+    ];
+    if random.percent(20) {
+        votes.push((
+            random.below(4),
+            PlannedAction::ReplaceKey(random.pick(names.clone())?),
+        ));
+    }
+    let votes = votes.into_iter().map(|(day, propose)| VotePlan {
+        day: day as u32,
+        by: random.pick(names.clone()),
+        honest: Opinion::Approve,
+        propose,
+    });
+    scenario.votes = votes.collect();
+    scenario.outages = (0..random.below(3))
+        .map(|_| outage(random, &names, 5))
+        .collect();
+    scenario.policy = Policy::default();
+    Some(())
+}
+
+/// Some members with less than a third of the weight.
+fn faulty_members(random: &mut Random, scenario: &Scenario) -> Vec<usize> {
+    let weights = scenario.members.iter().map(|member| member.weight.get());
+    let mut room = (weights.clone().sum::<u64>() - 1) / 3;
+    let faulty = weights.enumerate().filter(|(_, weight)| {
+        let is_faulty = *weight <= room && random.percent(35);
+        room -= if is_faulty { *weight } else { 0 };
+        is_faulty
+    });
+    faulty.map(|(member, _)| member).collect()
+}
+
+fn round_faults(
+    random: &mut Random,
+    scenario: &mut Scenario,
+    setup: &mut Setup,
+    faulty: &[usize],
+) -> Option<()> {
+    let lies = [
+        RoundFault::SilentProposer,
+        RoundFault::InvalidProposer,
+        RoundFault::EquivocatingProposer,
+        RoundFault::DoubleVote,
+    ];
+    scenario.network = Network {
+        delay_hours: 0,
+        loss_percent: random.pick([0, 0, 5, 20, 50])?,
+    };
+    setup.latency_ms = random.pick([20, 100, 500, 2_000, 6_000]);
+    for (number, member) in scenario.members.iter_mut().enumerate() {
+        let fault = match faulty.contains(&number) {
+            true if random.percent(20) => {
+                member.behaviour = Behaviour::Silent;
+                None
+            }
+            true => random.pick(lies),
+            false => random.percent(10).then_some(RoundFault::CrashLoop),
+        };
+        let members = vec![member.name.clone()];
+        setup
+            .rounds
+            .extend(fault.map(|fault| RoundRule { fault, members }));
+    }
+    Some(())
+}
+
+fn host_faults(
+    random: &mut Random,
+    scenario: &mut Scenario,
+    setup: &mut Setup,
+    faulty: &[usize],
+) -> Option<()> {
+    let (names, day) = (names(scenario), 1 + random.below(3) as u32);
+    scenario.network = Network {
+        delay_hours: random.pick([0, 0, 0, 2])?,
+        loss_percent: random.pick([0, 0, 30])?,
+    };
+    for member in faulty {
+        scenario.members[*member].behaviour =
+            random.pick([Behaviour::Silent, Behaviour::Opponent])?;
+    }
+    let until_day = day + 2 + random.below(5) as u32;
+    match random.below(4) {
+        0 => setup.host.push(HostRule {
+            attack: random.pick([Attack::Censor, Attack::Hide])?,
+            statements: random.pick([Statements::Revocations, Statements::Freezes])?,
+            members: names
+                .iter()
+                .filter(|_| random.percent(30))
+                .cloned()
+                .collect(),
+            hours: None,
+            from_day: 0,
+            until_day: Some(until_day),
+        }),
+        1 => setup.peers = random.percent(50).then_some(false),
+        _ => scenario.outages.push(Outage {
+            members: names[..1].to_vec(),
+            from_day: day,
+            until_day,
+            crash: random.percent(50),
+        }),
+    }
+    if setup.has_peers() && random.percent(50) {
+        let to = random.pick(names[1..].to_vec())?;
+        setup.failovers.push(Failover {
+            day: day + random.below(3) as u32,
+            to,
+        });
+    }
+    if random.percent(25) {
+        let member = if random.percent(50) {
+            names.first().cloned()
+        } else {
+            random.pick(names)
+        };
+        setup.restores.push(Restore {
+            member: member?,
+            backup_day: day,
+            day: day + 1 + random.below(4) as u32,
+        });
+    }
+    Some(())
 }
 
 fn member(random: &mut Random, number: u64) -> Option<MemberPlan> {
@@ -111,8 +289,8 @@ fn vote(random: &mut Random, names: &[Slug]) -> Option<VotePlan> {
     })
 }
 
-fn outage(random: &mut Random, names: &[Slug]) -> Outage {
-    let from_day = random.below(12) as u32;
+fn outage(random: &mut Random, names: &[Slug], days: u64) -> Outage {
+    let from_day = random.below(days) as u32;
     Outage {
         members: names
             .iter()

@@ -10,6 +10,7 @@ use althing::{Command, Entry, Event};
 use crate::promise::{Checker, Promise, is_in_time};
 use crate::replica::{Replica, entry_behind};
 use crate::scenario::Behaviour;
+use crate::setup::Mode;
 use crate::witness::{Heard, is_hosts, signed_head};
 use crate::world::World;
 
@@ -51,6 +52,9 @@ impl<'s> World<'s> {
 
     /// The host takes a command, and records what follows.
     pub(crate) fn record(&mut self, from: usize, command: &Command) {
+        if self.mode == Mode::Host {
+            return self.record_at(0, command);
+        }
         let (now, is_honest) = (self.now, self.has_honest_host());
         let (ledger, checker) = self.face(from);
         let ballot = match command {
@@ -64,7 +68,7 @@ impl<'s> World<'s> {
             checker.check_last_word(&ledger.state, ballot, &outcome);
         }
         if let Err(refusal) = outcome {
-            *self.refusals.entry(refusal.code()).or_default() += 1;
+            self.count_refusal(refusal.code());
             // It may contradict one that is recorded.
             let heard = ballot.map(|ballot| Heard::Ballot(ballot.clone()));
             self.listen(0, heard.as_slice());

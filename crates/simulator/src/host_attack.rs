@@ -100,7 +100,7 @@ impl World<'_> {
     /// Reports a ballot that the host kept out of a count at the deadline. This runs last, so that
     /// the report shows the attack's consequences.
     pub(crate) fn check_withheld(&mut self) {
-        let state = &self.members[0].replica.state;
+        let state = &self.members[self.reference()].replica.state;
         let missed = self.withheld.iter().find_map(|ballot| {
             let proposal = state.proposals.named(&ballot.proposal)?;
             let counted = proposal.electorate.get(&ballot.voter)?.vote.as_ref();

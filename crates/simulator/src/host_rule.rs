@@ -2,31 +2,31 @@
 
 use althing::values::slug::Slug;
 use althing::{Action, Command, Decision, Entry, Timestamp};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use crate::founding::START;
 use crate::host_attack::{HostAction, HostAdversary, HostTurn};
 use crate::scenario::{Scenario, ScenarioError, expect};
 use crate::world::HOUR;
 
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct HostRule {
-    attack: Attack,
+    pub(crate) attack: Attack,
     #[serde(default)]
-    statements: Statements,
+    pub(crate) statements: Statements,
     /// The senders, or the members to hide from. Empty means everyone.
     #[serde(default)]
-    members: Vec<Slug>,
-    hours: Option<u32>,
+    pub(crate) members: Vec<Slug>,
+    pub(crate) hours: Option<u32>,
     #[serde(default)]
-    from_day: u32,
+    pub(crate) from_day: u32,
     pub(crate) until_day: Option<u32>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Attack {
+pub(crate) enum Attack {
     Censor,
     Delay,
     HoldUntilDeadline,
@@ -34,9 +34,9 @@ enum Attack {
     Hide,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Statements {
+pub(crate) enum Statements {
     #[default]
     All,
     Proposals,

@@ -18,19 +18,29 @@
 //! # Ok::<(), althing_simulator::ScenarioError>(())
 //! ```
 //!
+//! [`run`] uses the rules alone. A [`ScenarioFile`] also has a [`Mode`]: real installations with a host, peers and
+//! failover, or a cluster that runs rounds of Malachite's Tendermint.
+//!
 //! A [`Simulation`] accepts your own adversary, invariant or rules. A [`Sweep`] computes which coalitions can decide,
 //! block or lock up a group, and compares Althing's rules with [others](RuleSet).
 
 mod chart;
+mod cluster;
 mod dishonest;
 mod ending;
+mod export;
 mod file;
 mod founding;
 mod generate;
 mod host;
 mod host_attack;
 mod host_rule;
+mod hosted;
+mod lanes;
+#[doc(hidden)]
+pub mod machines;
 mod member;
+mod network;
 mod picture;
 mod plan;
 mod promise;
@@ -39,13 +49,17 @@ mod replica;
 mod report;
 mod rule_set;
 mod scenario;
+mod setup;
 mod shrink;
+mod stops;
 mod sweep;
 mod timing;
+mod trace;
 mod trial;
 mod witness;
 mod world;
 
+pub use cluster::{Delivery, Outgoing, RoundAdversary};
 pub use dishonest::{Adversary, Turn};
 pub use file::ScenarioFile;
 pub use host_attack::{HostAction, HostAdversary, HostTurn};
@@ -55,14 +69,17 @@ pub use replica::Engine;
 pub use report::{Report, ReportRow, VoteReport};
 pub use rule_set::RuleSet;
 pub use scenario::{Behaviour, MemberPlan, Network, Outage, Scenario, ScenarioError, VotePlan};
+pub use setup::Mode;
 pub use sweep::{Sweep, SweepRow};
-pub use timing::{DecisionTime, Exposure};
+pub use timing::{DecisionTime, Exposure, StopReach, StopReport};
+pub use trace::{RoundReport, RoundVote};
 pub use witness::Heard;
 
-use crate::host_rule::HostRule;
+use crate::scenario::expect;
+use crate::setup::Setup;
 use crate::world::World;
 
-/// Runs a scenario.
+/// Runs a scenario in [`Mode::Rules`].
 ///
 /// # Errors
 /// [`ScenarioError`] if the scenario is invalid.
@@ -76,12 +93,49 @@ pub fn run(scenario: &Scenario, seed: u64) -> Result<Report, ScenarioError> {
 pub struct SimulationGuide;
 
 /// Runs scenarios with a custom adversary, host, invariant or rules.
+///
+/// ```
+/// use althing::{Command, Decision, Event};
+/// use althing_simulator::{HostAction, HostAdversary, HostTurn, Scenario, Simulation};
+///
+/// struct IgnoresClinics;
+///
+/// impl HostAdversary for IgnoresClinics {
+///     fn receive(&self, turn: &HostTurn<'_>, command: &Command) -> HostAction {
+///         match command {
+///             Command::Vote(_) if turn.member.starts_with("clinic") => HostAction::Censor,
+///             _ => HostAction::Record,
+///         }
+///     }
+/// }
+///
+/// let scenario: Scenario = r#"
+///     name = "Three of five approve everything"
+///     members = [{ name = "bank", count = 3, behaviour = "custom" }, { name = "clinic", count = 2 }]
+///     votes = [{ day = 1, honest = "reject", propose = { authorize = "untested" } }]
+/// "#.parse().unwrap();
+/// let simulation = Simulation::default()
+///     .with_adversary(&|turn| {
+///         for vote in turn.state.proposals.open() {
+///             turn.submit(0, Command::Vote(turn.ballot(vote, Decision::Approve, turn.now)));
+///         }
+///     })
+///     .with_promise(&|_before, entry| match entry.event {
+///         Event::AuthorizationGranted { .. } => Err("granted despite objections".to_owned()),
+///         _ => Ok(()),
+///     });
+/// assert_eq!(simulation.run(&scenario, 1).unwrap().breach, None);
+///
+/// let report = simulation.with_host(&IgnoresClinics).run(&scenario, 1).unwrap();
+/// assert!(report.breach.unwrap().found.contains("despite objections"));
+/// ```
 #[derive(Clone, Copy, Default)]
 pub struct Simulation<'f> {
     adversary: Option<&'f Adversary>,
     host: Option<&'f dyn HostAdversary>,
     promise: Option<&'f CustomPromise>,
-    engine: Engine,
+    rounds: Option<&'f RoundAdversary<'f>>,
+    engine: Option<Engine>,
 }
 
 impl std::fmt::Debug for Simulation<'_> {
@@ -95,6 +149,14 @@ impl<'f> Simulation<'f> {
     #[must_use]
     pub const fn with_adversary(mut self, adversary: &'f Adversary) -> Self {
         self.adversary = Some(adversary);
+        self
+    }
+
+    /// In cluster mode, calls `adversary` for each consensus message from a member with the behaviour `custom` to each
+    /// of its peers.
+    #[must_use]
+    pub const fn with_round_adversary(mut self, adversary: &'f RoundAdversary<'f>) -> Self {
+        self.rounds = Some(adversary);
         self
     }
 
@@ -112,46 +174,96 @@ impl<'f> Simulation<'f> {
         self
     }
 
-    /// Makes all replicas use another implementation of the rules.
+    /// Makes all replicas use another implementation of the rules. Real nodes can't, so this needs [`Mode::Rules`].
     #[must_use]
     pub const fn with_engine(mut self, engine: Engine) -> Self {
-        self.engine = engine;
+        self.engine = Some(engine);
         self
     }
 
-    /// Runs a scenario. The first violated invariant ends the run, and is in the report.
+    /// Runs a scenario in [`Mode::Rules`]. The first violated invariant ends the run, and is in the report.
     ///
     /// # Errors
     /// [`ScenarioError`] if the scenario is invalid.
     pub fn run(&self, scenario: &Scenario, seed: u64) -> Result<Report, ScenarioError> {
-        self.play(scenario, &[], seed)
+        self.play(scenario, &Setup::of(Mode::Rules), seed)
     }
 
-    /// Runs a scenario file, including the attacks in its `host` list.
+    /// Runs a scenario file in its mode. Host mode writes to a temporary directory.
     ///
     /// # Errors
     /// As [`run`](Self::run).
     pub fn run_file(&self, file: &ScenarioFile, seed: u64) -> Result<Report, ScenarioError> {
-        self.play(file.scenario(), &file.host, seed)
+        self.play(file.scenario(), &file.setup, seed)
             .map_err(|error| file.fields.locate(error))
     }
 
-    fn play(
-        &self,
-        scenario: &Scenario,
-        host: &[HostRule],
-        seed: u64,
-    ) -> Result<Report, ScenarioError> {
-        let mut world = World::new(self, scenario, host, seed)?;
-        world.play();
+    fn play(&self, scenario: &Scenario, setup: &Setup, seed: u64) -> Result<Report, ScenarioError> {
+        let mode = setup.mode(scenario, self.engine.is_some());
+        scenario.validate()?;
+        setup.validate(scenario, mode)?;
+        self.validate(scenario, mode)?;
+        let mut world = World::new(self, (scenario, setup, mode), seed)?;
+        world.play()?;
         Ok(Report::new(scenario, seed, world))
+    }
+
+    /// Refuses a script that the run would ignore, and a scenario that lacks one.
+    fn validate(&self, scenario: &Scenario, mode: Mode) -> Result<(), ScenarioError> {
+        let scripts = [
+            (
+                self.engine.is_some() && mode != Mode::Rules,
+                "\"rules\", for a custom engine",
+            ),
+            (
+                self.rounds.is_some() && mode != Mode::Cluster,
+                "\"cluster\", for a round adversary",
+            ),
+            (
+                self.host.is_some() && mode == Mode::Cluster,
+                "\"host\" or \"rules\", for a host adversary",
+            ),
+        ];
+        for (is_ignored, expected) in scripts {
+            expect(!is_ignored, "mode", expected, mode)?;
+        }
+        for (index, member) in scenario.members.iter().enumerate() {
+            expect(
+                member.behaviour != Behaviour::Custom
+                    || self.adversary.is_some()
+                    || self.rounds.is_some(),
+                &format!("members[{index}].behaviour"),
+                "a built-in behaviour such as \"opponent\"",
+                "\"custom\", which needs an adversary written in Rust",
+            )?;
+        }
+        Ok(())
     }
 
     /// Shrinks a scenario while it still violates the same invariant. It is unchanged if it violates none.
     #[must_use]
     pub fn smallest(&self, scenario: &Scenario, seed: u64) -> Scenario {
-        shrink::smallest(scenario, |it| {
-            Some(self.run(it, seed).ok()?.breach?.promise)
+        let file = ScenarioFile::new(scenario.clone(), Mode::Rules);
+        self.smallest_file(&file, seed).scenario
+    }
+
+    /// As [`smallest`](Self::smallest), in the file's mode.
+    #[must_use]
+    pub fn smallest_file(&self, file: &ScenarioFile, seed: u64) -> ScenarioFile {
+        shrink::smallest(file, |file| {
+            let report = self.run_file(file, seed).ok()?;
+            // With a third of the weight faulty a cluster may fail anyway, which would hide the cause.
+            let (mut faulty, mut total) = (0, 0);
+            for member in file.scenario.each_member() {
+                let is_faulty =
+                    file.setup.is_byzantine(&member) || member.behaviour == Behaviour::Custom;
+                faulty += if is_faulty { member.weight.get() } else { 0 };
+                total += member.weight.get();
+            }
+            Some((
+                report.breach?.promise,
+                report.mode == Mode::Cluster && 3 * faulty >= total,
+            ))
         })
     }
 }

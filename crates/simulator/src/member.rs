@@ -1,18 +1,18 @@
 //! Members, and the routine of an honest one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use althing::keys::seeded::{SeededKey, StandInVerifier};
+use althing::keys::seeded::SeededKey;
 use althing::rules::decide;
 use althing::rules::evidence::{Evidence, SignedHead};
 use althing::values::label::Prose;
 use althing::values::slug::Slug;
 use althing::{
-    Ballot, Command, Decision, Entry, Event, NodeId, ProposalId, Refusal, State, Timestamp,
+    Ballot, Command, Decision, Entry, Event, NodeId, ProposalId, Refusal, State, Subject, Timestamp,
 };
 
-use crate::founding::key;
+use crate::founding::SimulatedVerifier;
 use crate::plan::Opinion;
 use crate::random::Random;
 use crate::replica::Replica;
@@ -27,16 +27,19 @@ pub(crate) struct Participant {
     pub(crate) number: usize,
     pub(crate) node: NodeId,
     first_key: SeededKey,
-    /// Keys that the group was to register since.
-    pub(crate) later_keys: Vec<SeededKey>,
+    /// Keys that the group was to register since, with their numbers.
+    pub(crate) later_keys: Vec<(usize, SeededKey)>,
     pub(crate) replica: Replica,
     /// Every state that its replica had, and since when.
     pub(crate) states: Vec<(Timestamp, State)>,
+    /// What its real node denied although its ledger allowed it, and since when.
+    pub(crate) denials: Vec<(Timestamp, BTreeSet<Subject>)>,
+    /// In rules mode, whether it has crashed and not restarted yet.
     pub(crate) is_down: bool,
     /// Commands that it wants to be recorded.
     pub(crate) outbox: Vec<Command>,
     /// Its last word on each vote. It outlives a crash, as a signing journal does.
-    said: BTreeMap<ProposalId, (Timestamp, Decision)>,
+    pub(crate) said: BTreeMap<ProposalId, (Timestamp, Decision)>,
     witness: Witness,
     /// The number of entries that its witness knows.
     read: usize,
@@ -66,8 +69,12 @@ pub(crate) const fn opposite(decision: Decision) -> Decision {
 }
 
 impl Participant {
-    pub(crate) fn new(number: usize, plan: MemberPlan, replica: &Replica) -> Self {
-        let first_key = key(number);
+    pub(crate) fn new(
+        number: usize,
+        plan: MemberPlan,
+        first_key: SeededKey,
+        replica: &Replica,
+    ) -> Self {
         Self {
             name: plan.name,
             behaviour: plan.behaviour,
@@ -77,6 +84,7 @@ impl Participant {
             later_keys: Vec::new(),
             replica: replica.clone(),
             states: Vec::new(),
+            denials: Vec::new(),
             is_down: false,
             outbox: Vec::new(),
             said: BTreeMap::new(),
@@ -94,16 +102,29 @@ impl Participant {
 
     /// The key that votes for it, as far as it knows.
     pub(crate) fn key(&self) -> &SeededKey {
-        let member = self.replica.state.members.get(self.node);
-        let registered = member.and_then(|member| member.voting_key());
+        self.later_key().map_or(&self.first_key, |(_, key)| key)
+    }
+
+    pub(crate) fn key_number(&self) -> usize {
+        self.later_key().map_or(self.number, |(number, _)| *number)
+    }
+
+    fn later_key(&self) -> Option<&(usize, SeededKey)> {
         let mut keys = self.later_keys.iter();
-        let later = keys.find(|key| Some(key.key()) == registered);
-        later.unwrap_or(&self.first_key)
+        keys.find(|(_, key)| {
+            let member = self.replica.state.members.get(self.node);
+            member.and_then(|member| member.voting_key()) == Some(key.key())
+        })
     }
 
     /// Votes on what is open, after some thought, and now and then first otherwise than it wants.
-    pub(crate) fn vote(&mut self, now: Timestamp, opinions: &Opinions, random: &mut Random) {
-        let state = self.replica.state.settled(now);
+    pub(crate) fn vote(
+        &mut self,
+        state: &State,
+        now: Timestamp,
+        opinions: &Opinions,
+        random: &mut Random,
+    ) {
         let member = state.members.get(self.node);
         let replacements = member.map_or(0, |member| member.replacements);
         let mut ballots = Vec::new();
@@ -197,7 +218,7 @@ impl Participant {
 }
 
 fn may_be_recorded(state: &State, command: &Command, now: Timestamp) -> bool {
-    match decide(state, command, now, &StandInVerifier) {
+    match decide(state, command, now, &SimulatedVerifier) {
         Ok(event) => event.is_some(),
         // Tomorrow, or once it knows more, it may be otherwise.
         Err(refusal) => matches!(

@@ -2,17 +2,21 @@
 
 use std::fmt;
 
-use althing::keys::seeded::{SeededKey, StandInVerifier};
+use althing::keys::seeded::SeededKey;
 use althing::rules::action::{FreezeTarget, MemberChange, NewMember, RevocationTerms};
 use althing::rules::decide;
+use althing::rules::state::ProposalState;
 use althing::rules::statements::{KeyClaim, MemberKeys, hash_of, id_of};
 use althing::values::label::Prose;
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
-use althing::{Action, Command, Decision, GrantTerms, Policy, Proposal, Subject, Weight};
+use althing::{
+    Action, Command, Decision, GrantTerms, Policy, Proposal, ProposalId, ProposalStatus, State,
+    Subject, Timestamp, Weight,
+};
 use serde::{Deserialize, Serialize};
 
-use crate::founding::key;
+use crate::founding::SimulatedVerifier;
 use crate::scenario::VotePlan;
 use crate::world::World;
 
@@ -72,7 +76,27 @@ pub enum PlannedAction {
     Policy(Policy),
 }
 
+fn model(name: &Slug) -> Option<Subject> {
+    format!("urn:model:{name}").parse().ok()
+}
+
 impl PlannedAction {
+    /// The model that it revokes or freezes.
+    pub(crate) fn stopped(&self) -> Option<Subject> {
+        match self {
+            Self::Revoke(name) | Self::Freeze(name) => model(name),
+            _ => None,
+        }
+    }
+
+    /// The model that it lets run.
+    pub(crate) fn allowed(&self) -> Option<Subject> {
+        match self {
+            Self::Authorize(name) | Self::Lift(name) => model(name),
+            _ => None,
+        }
+    }
+
     /// The member that it is about.
     pub(crate) const fn member(&self) -> Option<&Slug> {
         match self {
@@ -101,6 +125,32 @@ impl fmt::Display for PlannedAction {
     }
 }
 
+/// What became of a planned vote.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Planned {
+    /// Its proposals, and when they were signed. Only a stop that lapses is proposed again.
+    pub(crate) attempts: Vec<(ProposalId, Timestamp)>,
+    /// Why it could not be proposed.
+    pub(crate) refusal: Option<&'static str>,
+    /// The day on which the proposer's own copy first refused it.
+    refused_on: Option<u64>,
+}
+
+impl Planned {
+    pub(crate) fn proposed_at(&self) -> Option<Timestamp> {
+        self.attempts.first().map(|(_, at)| *at)
+    }
+
+    /// The attempt that passed, or else the last one that was recorded.
+    pub(crate) fn vote<'s>(&self, state: &'s State) -> Option<&'s ProposalState> {
+        let votes = self
+            .attempts
+            .iter()
+            .filter_map(|(id, _)| state.proposals.get(*id));
+        votes.max_by_key(|vote| vote.status == ProposalStatus::Passed)
+    }
+}
+
 /// Days for which a proposer tries again where its own copy says that the rules refuse it: it may not know all yet.
 const PATIENCE: u64 = 3;
 
@@ -109,25 +159,29 @@ impl World<'_> {
     pub(crate) fn propose_planned(&mut self, member: usize) {
         let scenario = self.scenario;
         for (place, plan) in scenario.votes.iter().enumerate() {
-            let planned = self.planned[place];
-            let is_due = u64::from(plan.day) <= self.day();
-            let is_new = planned.id.is_none() && planned.refusal.is_none();
-            if is_due && is_new && self.proposer(plan) == Some(member) {
+            let planned = &self.planned[place];
+            let is_due = u64::from(plan.day) <= self.day() && planned.refusal.is_none();
+            let is_new = planned.attempts.is_empty();
+            if is_due
+                && (is_new || plan.propose.stopped().is_some())
+                && self.proposer(plan) == Some(member)
+                && (is_new || self.has_lapsed(member, place))
+            {
                 self.propose(member, place, plan);
             }
         }
     }
 
-    fn proposer(&self, plan: &VotePlan) -> Option<usize> {
+    pub(crate) fn proposer(&self, plan: &VotePlan) -> Option<usize> {
         if let Some(name) = &plan.by {
             return self.number(name);
         }
-        let present = &self.members[0].replica.state.members;
+        let present = &self.ledger().state.members;
         let mut members = self.members.iter();
         members.position(|it| it.is_honest() && present.present(it.node).is_some())
     }
 
-    fn number(&self, name: &Slug) -> Option<usize> {
+    pub(crate) fn number(&self, name: &Slug) -> Option<usize> {
         self.members.iter().position(|member| member.name == *name)
     }
 
@@ -136,8 +190,7 @@ impl World<'_> {
         let (Some(action), Ok(title)) = (self.action(&plan.propose), title) else {
             return;
         };
-        let now = self.now;
-        let is_late = self.day() > u64::from(plan.day) + PATIENCE;
+        let (now, day) = (self.now, self.day());
         let proposer = &mut self.members[member];
         let proposal = proposer.key().try_sign(Proposal {
             action,
@@ -155,19 +208,22 @@ impl World<'_> {
         let id = id_of(&hash_of(&proposal.statement));
         let command = Command::Propose(proposal);
         let state = proposer.replica.state.settled(now);
-        match decide(&state, &command, now, &StandInVerifier) {
+        match decide(&state, &command, now, &SimulatedVerifier) {
             Ok(_) => {
                 proposer.outbox.push(command);
-                self.planned[place].id = Some(id);
+                self.planned[place].attempts.push((id, now));
                 self.opinions.insert(id, plan.honest);
             }
-            Err(refusal) if is_late => self.planned[place].refusal = Some(refusal.code()),
-            Err(_) => {}
+            Err(refusal) => {
+                let planned = &mut self.planned[place];
+                if day > *planned.refused_on.get_or_insert(day) + PATIENCE {
+                    planned.refusal = Some(refusal.code());
+                }
+            }
         }
     }
 
     fn action(&mut self, planned: &PlannedAction) -> Option<Action> {
-        let model = |name: &Slug| -> Option<Subject> { format!("urn:model:{name}").parse().ok() };
         Some(match planned {
             PlannedAction::Authorize(name) => {
                 Action::AuthorizeModel(GrantTerms::unlimited(model(name)?))
@@ -210,7 +266,7 @@ impl World<'_> {
         let plan = self.scenario.each_member().into_iter().nth(number)?;
         Some(Action::AddNode(Box::new(NewMember {
             domain: None,
-            keys: self.claimed(&key(number)),
+            keys: self.claimed(&self.mode.key(number)),
             name: plan.name,
             roles: plan.roles,
             weight: plan.weight,
@@ -220,9 +276,11 @@ impl World<'_> {
     /// Makes another key for a member, which signs with it from when its copy of the ledger has it.
     fn other_keys(&mut self, member: usize) -> MemberKeys {
         let made: usize = self.members.iter().map(|it| it.later_keys.len()).sum();
+        let number = 1_000 + made;
+        self.store_key(member, number);
         let member = &mut self.members[member];
-        let next = key(1_000 + made).of(member.node);
-        member.later_keys.push(next.clone());
+        let next = self.mode.key(number).of(member.node);
+        member.later_keys.push((number, next.clone()));
         self.claimed(&next)
     }
 

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use althing::keys::seeded::StandInVerifier;
 use althing::rules::action::Matter;
 use althing::rules::decide;
 use althing::rules::event::Consensus;
@@ -14,6 +13,7 @@ use althing::{
 };
 use serde::Serialize;
 
+use crate::founding::SimulatedVerifier;
 use crate::replica::{Engine, Replica};
 use crate::witness::{Finding, Heard, Witness};
 
@@ -201,7 +201,10 @@ impl<'f> Checker<'f> {
         let state = &ledger.state;
         for found in std::mem::take(&mut self.contradictions) {
             let command = Command::Accuse(Box::new(found.clone()));
-            let is_missing = matches!(decide(state, &command, now, &StandInVerifier), Ok(Some(_)));
+            let is_missing = matches!(
+                decide(state, &command, now, &SimulatedVerifier),
+                Ok(Some(_))
+            );
             self.require(!is_missing, Promise::Evidence, || {
                 format!(
                     "nothing is recorded against {}",
@@ -270,7 +273,7 @@ pub(crate) fn is_in_time(state: &State, ballot: &Signed<Ballot>, at: Timestamp) 
         let is_elector = vote.electorate.contains_key(&it.voter);
         is_elector && vote.status == ProposalStatus::Open && at < vote.deadline
     });
-    let is_theirs = key.is_some_and(|key| ballot.is_signed_by(key, &StandInVerifier));
+    let is_theirs = key.is_some_and(|key| ballot.is_signed_by(key, &SimulatedVerifier));
     is_open && is_theirs && it.cast_at <= at && it.ledger == state.ledger
 }
 
@@ -280,8 +283,10 @@ fn is_signed(before: &State, event: &Event) -> bool {
         .actor()
         .and_then(|node| before.members.get(node)?.voting_key());
     match event {
-        Event::ProposalCreated(it) => key.is_some_and(|key| it.is_signed_by(key, &StandInVerifier)),
-        Event::VoteCast(it) => key.is_some_and(|key| it.is_signed_by(key, &StandInVerifier)),
+        Event::ProposalCreated(it) => {
+            key.is_some_and(|key| it.is_signed_by(key, &SimulatedVerifier))
+        }
+        Event::VoteCast(it) => key.is_some_and(|key| it.is_signed_by(key, &SimulatedVerifier)),
         _ => true,
     }
 }

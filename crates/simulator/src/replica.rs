@@ -3,11 +3,12 @@
 use std::fmt;
 use std::sync::Arc;
 
-use althing::chain::line::{Head, encode_batch};
-use althing::keys::seeded::StandInVerifier;
+use althing::chain::line::{Head, Line, encode_batch};
 use althing::rules::{self, Constitution, DatedEvent};
 use althing::values::merkle::{MerkleAccumulator, TreeRoot};
 use althing::{Command, Entry, Event, Genesis, Refusal, SignatureVerifier, State, Timestamp};
+
+use crate::founding::SimulatedVerifier;
 
 /// The event that a command leads to, none where it is recorded already, or why there is none.
 type Decided = Result<Option<Event>, Refusal>;
@@ -62,7 +63,7 @@ impl Engine {
 
     /// Lets a command happen, if the rules let it, and all that follows.
     pub(crate) fn submit(&self, state: &mut State, command: &Command, at: Timestamp) {
-        if let Ok(Some(event)) = (self.decide)(state, command, at, &StandInVerifier) {
+        if let Ok(Some(event)) = (self.decide)(state, command, at, &SimulatedVerifier) {
             (self.apply)(state, at, &event);
             self.settle(state, at, |_, _| ());
         }
@@ -146,7 +147,7 @@ impl Replica {
         watch: Watch<'_>,
     ) -> Result<(), Refusal> {
         self.settle(at, watch);
-        let decided = (self.engine.decide)(&self.state, command, at, &StandInVerifier)?;
+        let decided = (self.engine.decide)(&self.state, command, at, &SimulatedVerifier)?;
         if let Some(event) = decided {
             let entry = entry_behind(self.head(), DatedEvent { at, event });
             self.take(Arc::new(entry), watch);
@@ -155,7 +156,7 @@ impl Replica {
         Ok(())
     }
 
-    fn take(&mut self, entry: Arc<Entry>, watch: Watch<'_>) {
+    pub(crate) fn take(&mut self, entry: Arc<Entry>, watch: Watch<'_>) {
         watch(&self.state, &entry);
         (self.engine.apply)(&mut self.state, entry.timestamp, &entry.event);
         self.push(entry);
@@ -168,7 +169,8 @@ impl Replica {
         } = entry.as_ref();
         let expected = (self.engine.due)(&self.state, *timestamp).or_else(|| {
             let command = Command::that_causes(event)?;
-            let decided = (self.engine.decide)(&self.state, &command, *timestamp, &StandInVerifier);
+            let decided =
+                (self.engine.decide)(&self.state, &command, *timestamp, &SimulatedVerifier);
             let at = *timestamp;
             decided.ok().flatten().map(|event| DatedEvent { at, event })
         });
@@ -181,14 +183,27 @@ impl Replica {
 
     /// Starts again from the stored entries. Returns whether they are all what the rules give.
     pub(crate) fn restart(&mut self) -> bool {
+        let mut stored = self.rewind();
+        stored.all(|entry| self.follow(&entry, &mut |_, _| ()))
+    }
+
+    /// Goes back to the founding, and returns the entries after it.
+    pub(crate) fn rewind(&mut self) -> std::vec::IntoIter<Arc<Entry>> {
         let mut stored = std::mem::take(&mut self.entries).into_iter();
         self.state = self.start.as_ref().clone();
         (self.tree, self.trees) = (MerkleAccumulator::new(), Vec::new());
         if let Some(founding) = stored.next() {
             self.push(founding);
         }
-        stored.all(|entry| self.follow(&entry, &mut |_, _| ()))
+        stored
     }
+}
+
+/// The entries in a real ledger's lines.
+pub(crate) fn read_entries(lines: &[u8]) -> Vec<Arc<Entry>> {
+    let lines = lines.split(|byte| *byte == b'\n');
+    let entries = lines.map_while(|line| Entry::read(&Line::decode(line).ok()?).ok());
+    entries.map(Arc::new).collect()
 }
 
 /// The lines of a ledger's entries, for those who read nothing else.

@@ -15,13 +15,15 @@ use althing_views::summary::EventSummary;
 use althing_views::timeline::TimelineReader;
 use serde::Serialize;
 
-use crate::founding::START;
 use crate::member::Participant;
+use crate::plan::Planned;
 use crate::promise::{Breach, Promise};
 use crate::scenario::{Behaviour, Scenario};
-use crate::timing::{DecisionTime, Exposure, in_words};
-use crate::world::{Planned, World};
-use crate::{chart, replica};
+use crate::setup::Mode;
+use crate::timing::{DecisionTime, Exposure, StopReport, in_words};
+use crate::trace::{RoundReport, Trace};
+use crate::world::{World, day_of};
+use crate::{chart, lanes, replica};
 
 /// The outcome of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -50,9 +52,17 @@ pub struct Report {
     pub decision_times: Vec<DecisionTime>,
     /// For each revocation and member, how long the member kept allowing the subject.
     pub exposures: Vec<Exposure>,
+    /// What ran the ledger.
+    pub mode: Mode,
+    /// How soon each planned freeze or revocation reached each member.
+    pub stops: Vec<StopReport>,
+    /// Every round of consensus, in cluster mode.
+    pub rounds: Vec<RoundReport>,
     /// The ledger.
     #[serde(skip)]
     pub(crate) ledger: PlayedLedger,
+    #[serde(skip)]
+    pub(crate) trace: Trace,
 }
 
 /// The ledger that a run has written.
@@ -60,6 +70,10 @@ pub struct Report {
 pub(crate) struct PlayedLedger {
     pub(crate) state: State,
     pub(crate) entries: Vec<Arc<Entry>>,
+    /// The numbers of the members' keys.
+    pub(crate) keys: Vec<usize>,
+    /// The lines as a real node has stored them, in host mode.
+    pub(crate) signed_lines: Option<Vec<u8>>,
 }
 
 /// The outcome of a planned vote.
@@ -89,11 +103,22 @@ impl Report {
         // Who follows a two-faced host believes an honest member rather.
         let reader = world.members.iter().position(Participant::is_honest);
         let reader = reader.filter(|_| !world.has_honest_host());
-        let replica = &mut world.members[reader.unwrap_or(0)].replica;
+        let reader = reader.unwrap_or_else(|| world.reference());
+        let later_keys = world.members.iter().flat_map(|member| &member.later_keys);
         let ledger = PlayedLedger {
-            entries: std::mem::take(&mut replica.entries),
-            state: replica.state.clone(),
+            entries: world.members[reader].replica.entries.clone(),
+            state: world.members[reader].replica.state.clone(),
+            keys: later_keys
+                .map(|(number, _)| *number)
+                .chain(0..world.members.len())
+                .collect(),
+            signed_lines: world.stored_lines(reader),
         };
+        world.trace.lanes = world
+            .members
+            .iter()
+            .map(|member| (member.name.clone(), faults(&world, member)))
+            .collect();
         let state = &ledger.state;
         let votes = scenario.votes.iter().zip(&world.planned);
         let is_accused = |it: &&Participant| {
@@ -123,19 +148,46 @@ impl Report {
             }),
             decision_times: world.decision_times(state),
             exposures: world.exposures(&ledger),
+            mode: world.mode,
+            stops: world.stop_reports(state),
+            rounds: std::mem::take(&mut world.cluster.rounds)
+                .into_values()
+                .collect(),
+            trace: world.trace,
             ledger,
         }
     }
 }
 
+/// What is wrong with a member throughout the run.
+fn faults(world: &World<'_>, member: &Participant) -> String {
+    let rules = world
+        .setup
+        .rounds
+        .iter()
+        .filter(|rule| rule.members.contains(&member.name));
+    let mut faults: Vec<String> = rules.map(|rule| rule.fault.label().to_owned()).collect();
+    if !member.is_honest() {
+        faults.push(format!("{:?}", member.behaviour).to_lowercase());
+    }
+    if member.number == 0 && !world.host_attacks.is_empty() {
+        faults.push("dishonest host".to_owned());
+    }
+    faults.join(", ")
+}
+
 impl VoteReport {
     fn new(title: String, planned: &Planned, state: &State) -> Self {
-        let vote = planned.id.and_then(|id| state.proposals.get(id));
+        let vote = planned.vote(state);
         let refusal = planned.refusal.unwrap_or("it was never recorded");
+        let reason = vote.map_or_else(|| refusal.to_owned(), reason);
         Self {
             title,
             status: vote.map(|vote| vote.status),
-            reason: vote.map_or_else(|| refusal.to_owned(), reason),
+            reason: match planned.attempts.len() {
+                ..=1 => reason,
+                times => format!("{reason}; proposed {times} times"),
+            },
         }
     }
 }
@@ -168,8 +220,7 @@ fn reason(vote: &ProposalState) -> String {
 fn timeline(ledger: &PlayedLedger) -> Vec<ReportRow> {
     let mut rows: Vec<ReportRow> = Vec::new();
     for entry in &ledger.entries {
-        let passed = entry.timestamp.as_micros() - START.as_micros();
-        let day = passed / 86_400_000_000;
+        let day = day_of(entry.timestamp);
         let what = EventSummary::of(&entry.event, &ledger.state).to_string();
         match (rows.iter_mut()).rfind(|row| row.day == day && row.what == what) {
             Some(row) => row.times += 1,
@@ -225,23 +276,48 @@ impl Report {
             Some(breach) => breach.to_string(),
         };
         let caught = Some(caught).filter(|_| !accused.is_empty());
-        votes
+        let stops = self
+            .stops
+            .iter()
+            .map(|stop| format!("\"{}\" {}", self.votes[stop.vote].title, stop.summary()));
+        stops
+            .chain(votes)
             .chain(exposures)
+            .chain(self.rounds_summary())
             .chain(caught)
             .chain([promises])
             .collect()
     }
 
+    /// The outcome with the verdict on the invariants first.
+    fn result(&self) -> Vec<String> {
+        let mut lines = self.outcome();
+        lines.rotate_right(1);
+        lines
+    }
+
+    fn rounds_summary(&self) -> Option<String> {
+        let longest = self.rounds.iter().map(|round| round.round + 1).max()?;
+        let heights = self.rounds.chunk_by(|one, next| one.height == next.height);
+        let decided = heights
+            .filter(|rounds| rounds.iter().any(|round| round.decided))
+            .count();
+        Some(format!(
+            "Heights decided: {decided}. Rounds: {}, at most {longest} at one height",
+            self.rounds.len()
+        ))
+    }
+
     /// The run as a self-contained HTML report, styled like a real ledger's pages.
     #[must_use]
     pub fn page(&self) -> String {
-        let PlayedLedger { state, entries } = &self.ledger;
+        let PlayedLedger { state, entries, .. } = &self.ledger;
         let timeline = TimelineReader {
             state,
             filter: &EntryFilter::default(),
             longest_line: 0,
         };
-        let lines = replica::lines(entries);
+        let lines = (self.ledger.signed_lines.clone()).unwrap_or_else(|| replica::lines(entries));
         let rows = lines.split(|byte| *byte == b'\n').zip(1..=self.entries);
         let rows = rows.filter_map(|(line, seq)| timeline.row(seq, line));
         let mut tree = MerkleAccumulator::new();
@@ -252,17 +328,29 @@ impl Report {
         document.state.name.clone_from(&self.scenario);
         let lesson = Some(self.lesson.clone()).filter(|it| !it.is_empty());
         let page = pages::file(&LedgerDocument {
-            simulation: Some(self.outcome().into_iter().chain(lesson).collect()),
+            simulation: Some(self.result().into_iter().chain(lesson).collect()),
             ..document
         });
-        let timeline = chart::timeline(self).into_string();
-        page.replacen("</header>", &format!("{timeline}</header>"), 1)
+        let pictures = [
+            lanes::overview(self),
+            chart::timeline(self),
+            lanes::rounds(self),
+        ];
+        let pictures = pictures.map(maud::Markup::into_string).concat();
+        page.replacen("</header>", &format!("{pictures}</header>"), 1)
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{} (seed {})\n", self.scenario, self.seed)?;
+        writeln!(f, "{} ({}, seed {})\n", self.scenario, self.mode, self.seed)?;
+        for line in self.result() {
+            writeln!(f, "{line}")?;
+        }
+        if !self.lesson.is_empty() {
+            writeln!(f, "\n{}", self.lesson)?;
+        }
+        writeln!(f)?;
         for rows in self.timeline.chunk_by(|one, next| one.day == next.day) {
             for (place, row) in rows.iter().enumerate() {
                 let day = if place == 0 {
@@ -273,15 +361,7 @@ impl fmt::Display for Report {
                 writeln!(f, "{day:<8}{row}")?;
             }
         }
-        writeln!(f)?;
-        for line in self.outcome() {
-            writeln!(f, "{line}")?;
-        }
-        if self.lesson.is_empty() {
-            Ok(())
-        } else {
-            writeln!(f, "\n{}", self.lesson)
-        }
+        Ok(())
     }
 }
 

@@ -2,60 +2,93 @@
 
 use althing::Weight;
 
+use crate::file::ScenarioFile;
 use crate::scenario::{Behaviour, Network, Scenario};
+use crate::setup::Setup;
 
 /// The most scenarios that are tried.
 const MOST_RUNS: usize = 300;
 
 /// Takes away whatever can go while `breaks` says the same.
 pub(crate) fn smallest<T: PartialEq>(
-    scenario: &Scenario,
-    breaks: impl Fn(&Scenario) -> Option<T>,
-) -> Scenario {
-    let mut smallest = Scenario {
-        members: scenario.each_member(),
-        ..scenario.clone()
+    file: &ScenarioFile,
+    breaks: impl Fn(&ScenarioFile) -> Option<T>,
+) -> ScenarioFile {
+    let mut smallest = ScenarioFile {
+        scenario: Scenario {
+            members: file.scenario.each_member(),
+            ..file.scenario.clone()
+        },
+        setup: file.setup.clone(),
+        fields: Default::default(),
     };
     let Some(breach) = breaks(&smallest) else {
-        return scenario.clone();
+        return file.clone();
     };
-    let mut runs = 0;
-    while let Some(smaller) = smaller(&smallest).into_iter().find(|smaller| {
-        runs += 1;
-        runs <= MOST_RUNS && smaller.validate().is_ok() && breaks(smaller).as_ref() == Some(&breach)
-    }) {
-        smallest = smaller;
+    // After a success it goes on from the same edit, because those before it have just failed.
+    let (mut next, mut failures) = (0, 0);
+    for _ in 0..MOST_RUNS {
+        let mut candidates = smaller(&smallest);
+        if failures >= candidates.len() {
+            break;
+        }
+        next %= candidates.len();
+        let candidate = candidates.swap_remove(next);
+        if breaks(&candidate).as_ref() == Some(&breach) {
+            (smallest, failures) = (candidate, 0);
+        } else {
+            (next, failures) = (next + 1, failures + 1);
+        }
     }
     smallest
 }
 
 /// All scenarios that are a little simpler.
-fn smaller(scenario: &Scenario) -> Vec<Scenario> {
+fn smaller(file: &ScenarioFile) -> Vec<ScenarioFile> {
+    let (scenario, setup) = (&file.scenario, &file.setup);
     let mut all = Vec::new();
-    let mut offer = |change: &dyn Fn(&mut Scenario)| {
-        let mut simpler = scenario.clone();
-        change(&mut simpler);
-        if simpler != *scenario {
+    let mut offer = |change: &dyn Fn(&mut Scenario, &mut Setup)| {
+        let mut simpler = file.clone();
+        change(&mut simpler.scenario, &mut simpler.setup);
+        if (&simpler.scenario, &simpler.setup) != (scenario, setup) {
             all.push(simpler);
         }
     };
-    for place in (0..scenario.votes.len()).rev() {
-        offer(&|it| drop(it.votes.remove(place)));
+    for (place, member) in scenario.members.iter().enumerate().rev() {
+        offer(&|scenario, setup| {
+            scenario.members.remove(place);
+            let outages = scenario
+                .outages
+                .iter_mut()
+                .map(|outage| &mut outage.members);
+            for named in outages.chain(setup.rounds.iter_mut().map(|rule| &mut rule.members)) {
+                named.retain(|name| *name != member.name);
+            }
+            setup.rounds.retain(|rule| !rule.members.is_empty());
+        });
     }
-    for place in (0..scenario.members.len()).rev() {
-        offer(&|it| drop(it.members.remove(place)));
+    for place in (0..scenario.votes.len()).rev() {
+        offer(&|scenario, _| drop(scenario.votes.remove(place)));
     }
     for place in 0..scenario.outages.len() {
-        offer(&|it| drop(it.outages.remove(place)));
+        offer(&|scenario, _| drop(scenario.outages.remove(place)));
     }
     for place in 0..scenario.policy.requirements.len() {
-        offer(&|it| drop(it.policy.requirements.remove(place)));
+        offer(&|scenario, _| drop(scenario.policy.requirements.remove(place)));
     }
-    offer(&|it| it.network = Network::default());
+    for place in 0..setup.rounds.len() {
+        offer(&|_, setup| drop(setup.rounds.remove(place)));
+    }
+    offer(&|_, setup| drop(setup.host.pop()));
+    offer(&|_, setup| drop(setup.failovers.pop()));
+    offer(&|_, setup| drop(setup.restores.pop()));
+    offer(&|_, setup| setup.latency_ms = None);
+    offer(&|_, setup| setup.peers = None);
+    offer(&|scenario, _| scenario.network = Network::default());
     for place in 0..scenario.members.len() {
-        offer(&|it| it.members[place].behaviour = Behaviour::Honest);
-        offer(&|it| it.members[place].weight = Weight::ONE);
-        offer(&|it| it.members[place].roles.clear());
+        offer(&|scenario, _| scenario.members[place].behaviour = Behaviour::Honest);
+        offer(&|scenario, _| scenario.members[place].weight = Weight::ONE);
+        offer(&|scenario, _| scenario.members[place].roles.clear());
     }
     all
 }

@@ -11,6 +11,7 @@ use serde::Serialize;
 use crate::founding::{START, found, key};
 use crate::rule_set::RuleSet;
 use crate::scenario::{MemberPlan, Scenario, ScenarioError};
+use crate::setup::Mode;
 use crate::trial::{Stance, Trial};
 
 /// What coalitions can do, for several groups and rule sets.
@@ -81,7 +82,7 @@ impl Sweep {
         for group in groups {
             group.validate()?;
             let parts = Parts::of(group)?;
-            let genesis = found(group)?;
+            let genesis = found(group, Mode::Rules)?;
             for rules in rules {
                 let state = State::founded(&genesis.statement, START, rules.constitution());
                 for action in actions(&group.policy) {

@@ -5,13 +5,13 @@ use std::ops::Range;
 
 use althing::rules::grants::CheckReason;
 use althing::values::slug::Slug;
-use althing::values::time::Seconds;
-use althing::{Event, GrantId, State, Subject, Timestamp};
+use althing::{Event, GrantId, GrantKind, State, Subject, Timestamp};
 use serde::Serialize;
 
-use crate::founding::START;
 use crate::member::Participant;
+use crate::plan::{Opinion, PlannedAction};
 use crate::report::PlayedLedger;
+use crate::trace::Fault;
 use crate::world::World;
 
 /// The time from signing a planned proposal to the end of its vote.
@@ -44,6 +44,51 @@ pub struct Exposure {
     pub seconds: u64,
     /// Whether the member still allowed it when the run ended.
     pub ongoing: bool,
+}
+
+/// How soon a planned freeze or revocation that honest members approve of reached each member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct StopReport {
+    /// The index into [`Report::votes`](crate::Report::votes).
+    pub vote: usize,
+    /// When the proposer first signed.
+    pub proposed_at: Timestamp,
+    /// Each member of the group.
+    pub members: Vec<StopReach>,
+}
+
+/// How long one member kept allowing a model after its stop was proposed. A pending stop ends this too.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct StopReach {
+    /// The member.
+    pub member: Slug,
+    /// When the member allowed the model. A member that is down allows nothing.
+    pub periods: Vec<Range<Timestamp>>,
+    /// The total length of the periods; `None` if the member never stopped.
+    pub seconds: Option<u64>,
+}
+
+impl StopReport {
+    pub(crate) fn summary(&self) -> String {
+        let missed = self.members.iter().filter(|reach| reach.seconds.is_none());
+        let missed: Vec<&str> = missed.map(|reach| reach.member.as_str()).collect();
+        match self.members.iter().max_by_key(|reach| reach.seconds) {
+            _ if missed.len() == self.members.len() => "stopped nobody".to_owned(),
+            Some(StopReach {
+                member,
+                seconds: Some(seconds),
+                ..
+            }) if missed.is_empty() => {
+                let longest = in_words(*seconds);
+                format!(
+                    "reached everyone; after the proposal, {member} allowed the model longest, for {longest}"
+                )
+            }
+            _ => format!("never reached {}", missed.join(", ")),
+        }
+    }
 }
 
 pub(crate) const fn seconds(period: &Range<Timestamp>) -> u64 {
@@ -88,10 +133,9 @@ impl World<'_> {
         let Participant {
             replica, states, ..
         } = &mut self.members[member];
-        if states
-            .last()
-            .is_none_or(|(_, last)| last.entries != replica.state.entries)
-        {
+        if states.last().is_none_or(|(_, last)| {
+            (last.term, last.entries) != (replica.state.term, replica.state.entries)
+        }) {
             states.push((self.now, replica.state.clone()));
         }
     }
@@ -102,9 +146,8 @@ impl World<'_> {
             .iter()
             .enumerate()
             .filter_map(|(vote, planned)| {
-                let proposal = state.proposals.get(planned.id?)?;
-                let (proposed_at, decided_at) =
-                    (proposal.content.created_at, proposal.ended.as_ref()?.at);
+                let proposed_at = planned.proposed_at()?;
+                let decided_at = planned.vote(state)?.ended.as_ref()?.at;
                 Some(DecisionTime {
                     vote,
                     proposed_at,
@@ -115,6 +158,55 @@ impl World<'_> {
         times.collect()
     }
 
+    fn observed_until(&self) -> Timestamp {
+        self.observed_until.unwrap_or(self.now)
+    }
+
+    pub(crate) fn stop_reports(&self, state: &State) -> Vec<StopReport> {
+        let plans = self.scenario.votes.iter().zip(&self.planned).enumerate();
+        let stops = plans.filter_map(|(vote, (plan, planned))| {
+            let model = plan
+                .propose
+                .stopped()
+                .filter(|_| plan.honest == Opinion::Approve)?;
+            let (proposed_at, (_, signed_last)) =
+                (planned.proposed_at()?, planned.attempts.last()?);
+            let older = state
+                .grants
+                .of(GrantKind::Model, &model)
+                .iter()
+                .filter(|grant| {
+                    let vote = state.proposals.get(**grant);
+                    vote.is_some_and(|vote| vote.content.created_at <= *signed_last)
+                });
+            let grants: BTreeSet<GrantId> = older.copied().collect();
+            if grants.is_empty() {
+                return None;
+            }
+            let is_freeze = matches!(plan.propose, PlannedAction::Freeze(_));
+            let members = self
+                .members
+                .iter()
+                .filter(|member| state.members.present(member.node).is_some());
+            let members = members.map(|member| {
+                let periods = self.allowing(member, (&model, &grants), proposed_at, is_freeze);
+                let end = periods.last().map_or(proposed_at, |last| last.end);
+                StopReach {
+                    member: member.name.clone(),
+                    seconds: (end < self.observed_until())
+                        .then(|| periods.iter().map(seconds).sum()),
+                    periods,
+                }
+            });
+            Some(StopReport {
+                vote,
+                proposed_at,
+                members: members.collect(),
+            })
+        });
+        stops.collect()
+    }
+
     pub(crate) fn exposures(&self, ledger: &PlayedLedger) -> Vec<Exposure> {
         let mut exposures = Vec::new();
         for entry in &ledger.entries {
@@ -122,14 +214,15 @@ impl World<'_> {
                 grant_ids, subject, ..
             } = &entry.event
                 && !grant_ids.is_empty()
-                && entry.timestamp < self.observed_until
+                && entry.timestamp < self.observed_until()
             {
                 let members = self
                     .members
                     .iter()
                     .filter(|member| ledger.state.members.get(member.node).is_some());
                 exposures.extend(members.map(|member| {
-                    let periods = self.allowing(member, grant_ids, entry.timestamp);
+                    let periods =
+                        self.allowing(member, (subject, grant_ids), entry.timestamp, false);
                     Exposure {
                         member: member.name.clone(),
                         subject: subject.clone(),
@@ -137,7 +230,7 @@ impl World<'_> {
                         seconds: periods.iter().map(seconds).sum(),
                         ongoing: periods
                             .last()
-                            .is_some_and(|last| last.end == self.observed_until),
+                            .is_some_and(|last| last.end == self.observed_until()),
                         periods,
                     }
                 }));
@@ -146,24 +239,22 @@ impl World<'_> {
         exposures
     }
 
-    /// The periods after `since` in which a member's replica honoured one of these grants.
+    /// The periods after `since` in which a member honoured one of these grants. A freeze ends by itself, so
+    /// `until_frozen` leaves out what comes after it.
     fn allowing(
         &self,
         member: &Participant,
-        grants: &BTreeSet<GrantId>,
+        (subject, grants): (&Subject, &BTreeSet<GrantId>),
         since: Timestamp,
+        until_frozen: bool,
     ) -> Vec<Range<Timestamp>> {
-        let midnight = |day| START.saturating_add(Seconds::days(day));
-        let crashes = self
-            .scenario
-            .outages
-            .iter()
-            .filter(|outage| outage.crash && outage.members.contains(&member.name));
-        let crashes: Vec<_> = crashes
-            .map(|outage| midnight(outage.from_day)..midnight(outage.until_day))
-            .collect();
+        let faults = self.trace.faults.iter();
+        let crashes =
+            faults.filter(|(number, _, fault)| (*number, *fault) == (member.number, Fault::Crash));
+        let crashes: Vec<_> = crashes.map(|(_, period, _)| period).collect();
         // The answer is constant between these instants.
-        let mut changes = BTreeSet::from([since, self.observed_until]);
+        let mut changes = BTreeSet::from([since, self.observed_until()]);
+        changes.extend(member.denials.iter().map(|(at, _)| *at));
         changes.extend(crashes.iter().flat_map(|crash| [crash.start, crash.end]));
         for (at, state) in &member.states {
             changes.insert(*at);
@@ -176,11 +267,21 @@ impl World<'_> {
                     .flatten(),
             );
         }
-        let changes = changes.range(since..=self.observed_until).copied();
+        let changes = changes.range(since..=self.observed_until()).copied();
         let mut periods: Vec<Range<Timestamp>> = Vec::new();
         for (start, end) in changes.clone().zip(changes.skip(1)) {
             let known = member.states.iter().rfind(|(at, _)| *at <= start);
+            let denials = member.denials.iter().rfind(|(at, _)| *at <= start);
+            let is_denied = denials.is_some_and(|(_, denied)| denied.contains(subject));
+            let is_frozen = || {
+                known
+                    .is_some_and(|(_, state)| state.settled(start).grants.is_frozen(subject, start))
+            };
+            if until_frozen && (is_denied || is_frozen()) {
+                break;
+            }
             if known.is_some_and(|(_, state)| allows(state, grants, start))
+                && !is_denied
                 && !crashes.iter().any(|crash| crash.contains(&start))
             {
                 match periods.last_mut() {

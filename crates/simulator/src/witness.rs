@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use althing::keys::seeded::{SeededKey, StandInVerifier};
+use althing::keys::seeded::SeededKey;
 use althing::rules::consensus::{ConsensusEquivocation, ConsensusPlace, SignedChoice};
 use althing::rules::evidence::{
     ContradictingBallots, ContradictingHeads, Evidence, SignedHead, TreeDivergence,
@@ -11,6 +11,7 @@ use althing::rules::tree_head::{Cosignature, LedgerOrigin, TreeHead};
 use althing::values::merkle::{ConsistencyProver, LeafHash, TreeRoot};
 use althing::{Ballot, Digest, NodeId, PublicKey, Signed, State, Timestamp};
 
+use crate::founding::SimulatedVerifier;
 use crate::replica::Replica;
 
 /// A message from one member to another.
@@ -61,7 +62,7 @@ impl Witness {
                 let is_signed = || {
                     let keys = keys(it.voter);
                     keys.iter()
-                        .any(|key| ballot.is_signed_by(key, &StandInVerifier))
+                        .any(|key| ballot.is_signed_by(key, &SimulatedVerifier))
                 };
                 let contradiction = |first: &Signed<Ballot>| {
                     let found = ContradictingBallots::of(first.clone(), ballot.clone());
@@ -72,7 +73,8 @@ impl Witness {
             Heard::Choice(place, choice) => {
                 let key = (place.node, place.height, place.round, place.step.name());
                 let known = self.choices.entry(key).or_default();
-                let is_signed = || place.is_signed_by(choice, &keys(place.node), &StandInVerifier);
+                let is_signed =
+                    || place.is_signed_by(choice, &keys(place.node), &SimulatedVerifier);
                 let contradiction = |first: &SignedChoice| {
                     let found = ConsensusEquivocation::new(*place, first.clone(), choice.clone());
                     found
@@ -185,5 +187,5 @@ pub(crate) fn is_hosts(head: &SignedHead, state: &State) -> bool {
         tree: tree_of(head),
     };
     let key = state.members.get(host).and_then(|host| host.head_key());
-    key.is_some_and(|key| tree.is_signed_by(&cosignature, key, &StandInVerifier))
+    key.is_some_and(|key| tree.is_signed_by(&cosignature, key, &SimulatedVerifier))
 }

@@ -2,161 +2,246 @@
 
 use std::collections::BTreeMap;
 
-use althing::values::slug::Slug;
-use althing::{Ballot, Command, ProposalId, ProposalStatus, Timestamp};
+use althing::{Ballot, Command, ProposalStatus, Timestamp};
 
 use crate::Simulation;
+use crate::cluster::{Cluster, ClusterEvent};
 use crate::dishonest::{Message, Turn, act};
 use crate::founding::{START, found};
 use crate::host::News;
 use crate::host_attack::HostAdversary;
-use crate::host_rule::HostRule;
+use crate::hosted::Hosted;
 use crate::member::{Opinions, Participant};
+use crate::network::{Links, MemberSet};
+use crate::plan::Planned;
 use crate::promise::{Checker, Promise};
 use crate::random::Random;
 use crate::replica::Replica;
-use crate::scenario::{Behaviour, Scenario, ScenarioError, expect};
+use crate::scenario::{Behaviour, MemberPlan, Scenario, ScenarioError};
+use crate::setup::{Mode, Setup};
+use crate::trace::{ArrowKind, Trace};
 use crate::witness::Heard;
 
 /// Something that happens to a member.
-enum Happening {
+pub(crate) enum Happening {
     Wakes,
-    /// The host gets a command of this member.
+    /// The host, or in a cluster the member's own node, gets a command of this member.
     Receives(usize, Box<Command>),
     /// The host records a command of this member that it had delayed.
     Releases(usize, Box<Command>),
-    /// The host is asked by this member for what comes behind so many entries.
+    Hears(Vec<Heard>),
+    /// In rules mode, the host is asked by this member for what comes behind so many entries.
     IsAsked(usize, usize),
     IsAnswered(News),
-    Hears(Vec<Heard>),
+    /// In host mode, its server wants to sync, and then does.
+    Polls,
+    Syncs,
+    Cluster(ClusterEvent),
+    /// Its cluster node is back after a short crash.
+    Recovers,
 }
 
-/// The outcome of a planned vote.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Planned {
-    /// Its proposal, once it is drawn up.
-    pub(crate) id: Option<ProposalId>,
-    /// Why it could not be proposed.
-    pub(crate) refusal: Option<&'static str>,
-}
+pub(crate) const SECOND: u64 = 1_000_000;
+pub(crate) const HOUR: u64 = 3_600 * SECOND;
+pub(crate) const DAY: u64 = 24 * HOUR;
 
-pub(crate) const HOUR: u64 = 3_600_000_000;
-
-/// Days after the last planned vote on which dishonest members still act, whatever is decided early.
+/// Days after the last planned vote or fault on which the network still delays and loses messages.
 const LATE_DAYS: u64 = 8;
+
+/// Further days in which whatever is still unrecorded must get through.
+const CALM_DAYS: u64 = 8;
 
 /// Days after which even the longest vote must be over.
 const MOST_DAYS: u64 = 95;
 
+/// The most events of a run. Only an adversary that keeps a cluster busy for weeks comes near it.
+const MOST_EVENTS: u64 = 20_000_000;
+
+pub(crate) const fn day_of(time: Timestamp) -> u64 {
+    time.as_micros().saturating_sub(START.as_micros()) / DAY
+}
+
 pub(crate) struct World<'s> {
     pub(crate) scenario: &'s Scenario,
-    simulation: &'s Simulation<'s>,
+    pub(crate) setup: &'s Setup,
+    pub(crate) mode: Mode,
+    pub(crate) simulation: &'s Simulation<'s>,
     pub(crate) random: Random,
     pub(crate) now: Timestamp,
-    queue: BTreeMap<(Timestamp, u64), (usize, Happening)>,
+    pub(crate) queue: BTreeMap<(Timestamp, u64), (usize, Happening)>,
     queued: u64,
     pub(crate) members: Vec<Participant>,
+    pub(crate) links: Links,
+    /// The members whose cluster nodes follow the protocol.
+    pub(crate) honest_nodes: MemberSet,
+    pub(crate) cluster: Cluster,
+    pub(crate) hosted: Hosted,
     /// The history that a two-faced host shows to every second member.
     pub(crate) other_face: Option<Replica>,
     pub(crate) opinions: Opinions,
     pub(crate) planned: Vec<Planned>,
     pub(crate) refusals: BTreeMap<&'static str, u64>,
     pub(crate) checker: Checker<'s>,
+    pub(crate) trace: Trace,
     pub(crate) host_attacks: Vec<&'s dyn HostAdversary>,
-    /// The run lasts beyond this day, so that the report shows the recovery.
-    last_attack_day: Option<u32>,
+    /// The last day on which a vote is proposed, or a fault begins or ends.
+    pub(crate) last_day: u64,
     /// The commands that the host is holding, and until when.
     pub(crate) delayed: Vec<(Timestamp, Command)>,
     /// The ballots that reached the host in time and were censored or delayed.
     pub(crate) withheld: Vec<Ballot>,
-    /// Timings end here: the final days heal all outages, which would understate them.
-    pub(crate) observed_until: Timestamp,
+    /// Timings end here. After it nobody signs anything new.
+    pub(crate) observed_until: Option<Timestamp>,
+    /// Why the run can't go on.
+    error: Option<ScenarioError>,
 }
 
 impl<'s> World<'s> {
     pub(crate) fn new(
         simulation: &'s Simulation<'s>,
-        scenario: &'s Scenario,
-        host: &'s [HostRule],
+        (scenario, setup, mode): (&'s Scenario, &'s Setup, Mode),
         seed: u64,
     ) -> Result<Self, ScenarioError> {
-        scenario.validate()?;
-        for (index, member) in scenario.members.iter().enumerate() {
-            expect(
-                member.behaviour != Behaviour::Custom || simulation.adversary.is_some(),
-                &format!("members[{index}].behaviour"),
-                "a built-in behaviour such as \"opponent\"",
-                "\"custom\", which needs an adversary written in Rust",
-            )?;
-        }
-        let attacks = host.iter().map(|rule| rule as &dyn HostAdversary);
-        let genesis = found(scenario)?;
-        let replica = Replica::founded(&genesis, scenario.rules.constitution(), simulation.engine);
-        let plans = scenario.each_member().into_iter().enumerate();
-        let members: Vec<Participant> = plans
-            .map(|(number, plan)| Participant::new(number, plan, &replica))
+        let attacks = setup.host.iter().map(|rule| rule as &dyn HostAdversary);
+        let genesis = found(scenario, mode)?;
+        let replica = Replica::founded(
+            &genesis,
+            scenario.rules.constitution(),
+            simulation.engine.unwrap_or_default(),
+        );
+        let plans = scenario.each_member();
+        let is_byzantine = |plan: &MemberPlan| {
+            setup.is_byzantine(plan)
+                || (plan.behaviour == Behaviour::Custom && simulation.rounds.is_some())
+        };
+        let honest_nodes: MemberSet = (0..plans.len())
+            .filter(|member| !is_byzantine(&plans[*member]))
             .collect();
-        let honest = members.iter().filter(|member| member.is_honest());
-        let honest = honest.map(|member| member.node).collect();
-        Ok(Self {
+        let members: Vec<Participant> = (plans.into_iter().enumerate())
+            .map(|(number, plan)| Participant::new(number, plan, mode.key(number), &replica))
+            .collect();
+        let innocent = members
+            .iter()
+            .filter(|member| member.is_honest() && honest_nodes.contains(member.number));
+        let innocent = innocent.map(|member| member.node).collect();
+        let mut world = Self {
             scenario,
+            setup,
+            mode,
             simulation,
             random: Random::new("run", seed),
             now: START,
             queue: BTreeMap::new(),
             queued: 0,
+            links: Links::whole(members.len()),
             members,
+            honest_nodes,
+            cluster: Cluster::default(),
+            hosted: Hosted::default(),
             other_face: None,
             opinions: Opinions::new(),
             planned: vec![Planned::default(); scenario.votes.len()],
             refusals: BTreeMap::new(),
-            checker: Checker::new(simulation.promise, simulation.engine, honest),
+            checker: Checker::new(
+                simulation.promise,
+                simulation.engine.unwrap_or_default(),
+                innocent,
+            ),
+            trace: Trace::default(),
             host_attacks: attacks.chain(simulation.host).collect(),
-            last_attack_day: host.iter().filter_map(|rule| rule.until_day).max(),
+            last_day: setup.last_day(scenario),
             delayed: Vec::new(),
             withheld: Vec::new(),
-            observed_until: START,
-        })
+            observed_until: None,
+            error: None,
+        };
+        let failed = |error: &dyn std::fmt::Display| ScenarioError::Founding(error.to_string());
+        match mode {
+            Mode::Rules => {}
+            Mode::Host => world.install(&genesis).map_err(|error| failed(&error))?,
+            Mode::Cluster => {
+                let ids = world.members.iter().map(|member| member.node).collect();
+                world.cluster = Cluster::found(&genesis, ids).map_err(|error| failed(&error))?;
+            }
+        }
+        Ok(world)
     }
 
-    /// Plays until every planned vote is over, and lets everybody say then what it has to say.
-    pub(crate) fn play(&mut self) {
+    /// Plays until the faults have ended and every planned vote is over, and then lets the group settle.
+    pub(crate) fn play(&mut self) -> Result<(), ScenarioError> {
         for member in 0..self.members.len() {
             let first = self.random.below(3 * HOUR);
             self.schedule(first, member, Happening::Wakes);
         }
-        while let Some(((at, _), (member, happening))) = self.queue.pop_first() {
-            self.now = at;
-            if self.checker.breach.is_some() || (member == 0 && self.is_over()) {
-                break;
-            }
-            let wakes = matches!(happening, Happening::Wakes);
-            if self.is_down(member) {
-                self.members[member].is_down = true;
-                if wakes {
-                    self.sleep(member);
-                }
-            } else if wakes || !self.members[member].is_down {
-                self.happen(member, happening);
-                self.observe(member);
-            }
+        while self.is_running() && !self.is_over() {
+            self.apply_outages();
+            self.begin_operations();
+            self.run_for(DAY);
         }
-        self.observed_until = self.now;
-        if self.checker.breach.is_none() {
+        self.observed_until = Some(self.now);
+        if self.is_running() {
             self.settle_up();
             self.check_withheld();
         }
+        self.error.take().map_or(Ok(()), Err)
     }
 
-    pub(crate) fn day(&self) -> u64 {
-        (self.now.as_micros() - START.as_micros()) / (24 * HOUR)
+    pub(crate) const fn is_running(&self) -> bool {
+        self.checker.breach.is_none() && self.error.is_none()
     }
 
-    fn schedule(&mut self, after: u64, member: usize, happening: Happening) {
-        let at = Timestamp::from_micros(self.now.as_micros().saturating_add(after))
-            .unwrap_or(Timestamp::MAX);
+    pub(crate) fn abort(&mut self, problem: String) {
+        self.error.get_or_insert(ScenarioError::Founding(problem));
+    }
+
+    /// Lets time pass. A violated invariant stops the clock.
+    pub(crate) fn run_for(&mut self, length: u64) {
+        let end = self.after(length);
+        while self.is_running() {
+            let Some(next) = self.queue.first_entry().filter(|next| next.key().0 < end) else {
+                self.now = end;
+                return self.set_clocks();
+            };
+            let ((at, _), (member, happening)) = next.remove_entry();
+            self.now = at;
+            self.set_clocks();
+            self.happen(member, happening);
+            if self.queued > MOST_EVENTS {
+                self.error = Some(ScenarioError::Value {
+                    place: "members".to_owned(),
+                    expected:
+                        "a run of at most 20 million events; use fewer members, days or faults"
+                            .to_owned(),
+                    found: format!("more by day {}", self.day()),
+                });
+            }
+        }
+    }
+
+    pub(crate) const fn day(&self) -> u64 {
+        day_of(self.now)
+    }
+
+    /// Returns whether all faults have ended, including those of the network.
+    pub(crate) const fn is_calm(&self) -> bool {
+        self.day() > self.last_day + LATE_DAYS
+    }
+
+    pub(crate) fn after(&self, length: u64) -> Timestamp {
+        Timestamp::from_micros(self.now.as_micros().saturating_add(length))
+            .unwrap_or(Timestamp::MAX)
+    }
+
+    pub(crate) fn schedule(&mut self, after: u64, member: usize, happening: Happening) {
+        // The machines' clocks count whole seconds.
+        let after = if self.mode == Mode::Host {
+            after.div_ceil(SECOND).saturating_mul(SECOND)
+        } else {
+            after
+        };
         self.queued += 1;
-        self.queue.insert((at, self.queued), (member, happening));
+        self.queue
+            .insert((self.after(after), self.queued), (member, happening));
     }
 
     pub(crate) fn delay(&mut self, from: usize, command: Command, until: Timestamp) {
@@ -165,27 +250,36 @@ impl<'s> World<'s> {
         self.schedule(after, 0, Happening::Releases(from, Box::new(command)));
     }
 
-    fn sleep(&mut self, member: usize) {
-        let hours = 3 * HOUR + self.random.below(3 * HOUR);
-        self.schedule(hours, member, Happening::Wakes);
+    pub(crate) fn count_refusal(&mut self, code: &'static str) {
+        *self.refusals.entry(code).or_default() += 1;
     }
 
-    fn is_down(&self, member: usize) -> bool {
-        let name = &self.members[member].name;
-        self.outages(true).any(|members| members.contains(name))
+    pub(crate) fn honest_members(&self) -> MemberSet {
+        let honest = self.members.iter().filter(|member| member.is_honest());
+        honest.map(|member| member.number).collect()
     }
 
-    fn outages(&self, crash: bool) -> impl Iterator<Item = &Vec<Slug>> {
-        let day = self.day();
-        let outages = self.scenario.outages.iter();
-        let outages = outages.filter(move |it| it.crash == crash && it.is_on(day));
-        outages.map(|it| &it.members)
+    /// The member whose ledger counts as the group's: the host's, or the longest honest one of a cluster.
+    pub(crate) fn reference(&self) -> usize {
+        let state = |member: usize| &self.members[member].replica.state;
+        let latest = match self.mode {
+            Mode::Rules => None,
+            Mode::Host => (self.everyone().iter()).max_by_key(|member| {
+                (
+                    state(*member).term,
+                    state(*member).host.node == self.members[*member].node,
+                )
+            }),
+            Mode::Cluster => self
+                .honest_nodes
+                .iter()
+                .max_by_key(|member| state(*member).entries),
+        };
+        latest.unwrap_or(0)
     }
 
-    fn is_cut(&self, from: usize, to: usize) -> bool {
-        let names = [from, to].map(|member| &self.members[member].name);
-        let mut parts = self.outages(false);
-        parts.any(|part| part.contains(names[0]) != part.contains(names[1]))
+    pub(crate) fn ledger(&self) -> &Replica {
+        &self.members[self.reference()].replica
     }
 
     /// Sends something through the network.
@@ -193,33 +287,78 @@ impl<'s> World<'s> {
         if from == to {
             return self.schedule(after, to, happening);
         }
-        let network = self.scenario.network;
-        if !self.is_cut(from, to) && !self.random.percent(network.loss_percent.into()) {
-            let delay = self.random.below(u64::from(network.delay_hours) * HOUR);
-            self.schedule(after.saturating_add(delay), to, happening);
+        let arrives = self.links.sides[from].contains(to) && !self.loses();
+        let delay = arrives.then(|| after.saturating_add(self.network_delay()));
+        let kind = match &happening {
+            Happening::Receives(..) => Some(ArrowKind::Statement),
+            Happening::IsAnswered((entries, _)) if !entries.is_empty() => Some(ArrowKind::Entries),
+            _ => None,
+        };
+        if let Some(kind) = kind {
+            let delay = delay.filter(|delay| *delay < MOST_DAYS * DAY && !self.links.is_down(to));
+            self.trace.arrow((0, kind), (from, to), self.now, delay);
+        }
+        if let Some(delay) = delay {
+            self.schedule(delay, to, happening);
         }
     }
 
-    /// Returns whether every planned vote is over, or was not proposed in time.
     fn is_over(&self) -> bool {
-        let days = self.scenario.votes.iter().map(|vote| u64::from(vote.day));
-        let days = days.chain(self.last_attack_day.map(u64::from));
-        let passed = self.day().saturating_sub(days.max().unwrap_or(0));
-        let state = &self.members[0].replica.state;
+        let passed = self.day().saturating_sub(self.last_day);
+        if passed <= LATE_DAYS {
+            return false;
+        }
+        let state = self.ledger().state.settled(self.now);
         let mut votes = self
             .planned
             .iter()
-            .filter_map(|it| state.proposals.get(it.id?));
-        let is_open = votes.any(|vote| vote.status == ProposalStatus::Open)
-            || self.delayed.iter().any(|(until, _)| *until >= self.now);
-        passed > if is_open { MOST_DAYS } else { LATE_DAYS }
+            .filter_map(|planned| planned.vote(&state));
+        if votes.any(|vote| vote.status == ProposalStatus::Open)
+            || self.delayed.iter().any(|(until, _)| *until >= self.now)
+        {
+            return passed > MOST_DAYS;
+        }
+        let is_unrecorded =
+            |planned: &Planned| !planned.attempts.is_empty() && planned.vote(&state).is_none();
+        let is_waiting =
+            self.planned.iter().any(is_unrecorded) || self.ineffective_stop().is_some();
+        !is_waiting || passed > LATE_DAYS + CALM_DAYS
     }
 
     fn happen(&mut self, member: usize, happening: Happening) {
+        let is_down = self.links.is_down(member);
+        self.members[member].is_down |= is_down && self.mode == Mode::Rules;
         match happening {
-            Happening::Wakes => self.wake(member),
-            Happening::Receives(from, command) => self.receive(from, *command),
-            Happening::Releases(from, command) => self.record(from, &command),
+            Happening::Cluster(event) => self.on_cluster_event(member, event),
+            Happening::Recovers => {
+                self.links.set_down(member, false);
+                self.restart_node(member);
+            }
+            Happening::Syncs => self.sync(member),
+            Happening::Polls => self.plan_sync(member),
+            Happening::Wakes => {
+                let sleep = 3 * HOUR + self.random.below(3 * HOUR);
+                self.schedule(sleep, member, Happening::Wakes);
+                if !is_down {
+                    self.wake(member);
+                }
+            }
+            _ if is_down || self.members[member].is_down => {}
+            Happening::Receives(_, command) if self.mode == Mode::Cluster => {
+                self.order(member, *command);
+                self.tend_node(member);
+            }
+            Happening::Receives(from, command) => {
+                match member {
+                    0 => self.receive(from, *command),
+                    later_host => self.record_at(later_host, &command),
+                }
+                self.notice();
+            }
+            Happening::Releases(from, command) => {
+                self.record(from, &command);
+                self.notice();
+            }
             Happening::IsAsked(from, known) => {
                 let news = self.embellished_news(from, known);
                 self.send(0, from, 0, Happening::IsAnswered(news));
@@ -227,33 +366,60 @@ impl<'s> World<'s> {
             Happening::IsAnswered(news) => self.follow(member, news),
             Happening::Hears(heard) => self.listen(member, &heard),
         }
+        self.observe(member);
     }
 
     fn wake(&mut self, member: usize) {
-        self.sleep(member);
-        self.restart(member);
-        if member == 0 {
-            self.look_after_ledger();
-        } else {
-            let known = self.members[member].replica.entries.len();
-            self.send(member, 0, 0, Happening::IsAsked(member, known));
+        self.tend(member);
+        if self.observed_until.is_none() {
+            self.propose_planned(member);
+            if self.members[member].is_honest() {
+                let state = self.signing_state(member);
+                self.members[member].vote(&state, self.now, &self.opinions, &mut self.random);
+                self.members[member].read_news();
+                self.gossip(member);
+            } else {
+                self.misbehave(member);
+            }
         }
-        self.propose_planned(member);
-        if self.members[member].is_honest() {
-            self.members[member].vote(self.now, &self.opinions, &mut self.random);
-            self.members[member].read_news();
-            self.gossip(member);
-        } else {
-            self.misbehave(member);
+        let commands = self.members[member].unrecorded(self.now);
+        if self.mode == Mode::Host {
+            return self.hand_over(member, commands);
         }
-        for command in self.members[member].unrecorded(self.now) {
+        for command in commands {
             self.submit(member, 0, command);
         }
     }
 
-    fn submit(&mut self, member: usize, after: u64, command: Command) {
-        let command = Box::new(command);
-        self.send(member, 0, after, Happening::Receives(member, command));
+    /// What a member's machine does when the member wakes.
+    pub(crate) fn tend(&mut self, member: usize) {
+        self.restart(member);
+        match self.mode {
+            Mode::Rules if member == 0 => self.look_after_ledger(),
+            Mode::Rules => {
+                let known = self.members[member].replica.entries.len();
+                self.send(member, 0, 0, Happening::IsAsked(member, known));
+            }
+            Mode::Host => {
+                self.check_pending_stops(member);
+                self.tend_machine(member);
+            }
+            Mode::Cluster => self.tend_node(member),
+        }
+    }
+
+    pub(crate) fn submit(&mut self, member: usize, after: u64, command: Command) {
+        let to = if self.mode == Mode::Cluster {
+            member
+        } else {
+            self.host_of(member)
+        };
+        self.send(
+            member,
+            to,
+            after,
+            Happening::Receives(member, Box::new(command)),
+        );
     }
 
     /// Starts again after a crash, with nothing but the stored entries.

@@ -9,6 +9,8 @@
 
 #[path = "scenarios/host.rs"]
 mod host;
+#[path = "scenarios/modes.rs"]
+mod modes;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -73,10 +75,11 @@ fn each_scenario_of_the_gallery_ends_as_it_says() {
         ("quorum", (&[Rejected, Passed], &[], Some(Promise::WayBack))),
         ("unanimity", (&[Rejected], &[], Some(Promise::WayBack))),
     ];
-    assert_eq!(std::fs::read_dir(gallery()).unwrap().count(), cases.len());
+    let files = std::fs::read_dir(gallery()).unwrap().count();
+    assert_eq!(files, cases.len() + modes::SCENARIOS);
     for (name, (votes, accused, breach)) in cases {
         let text = std::fs::read_to_string(gallery().join(name).with_extension("toml")).unwrap();
-        let scenario: ScenarioFile = text
+        let scenario: ScenarioFile = format!("mode = 'rules'\n{text}")
             .parse()
             .unwrap_or_else(|error| panic!("{name}: {error}"));
         for seed in 0..5 {

@@ -4,10 +4,11 @@ use std::path::{Path, PathBuf};
 
 use althing::ProposalStatus;
 use althing_simulator::{
-    Report, RuleSet, Scenario, ScenarioError, ScenarioFile, Simulation, Sweep, run as play,
+    Mode, Report, RuleSet, Scenario, ScenarioError, ScenarioFile, Simulation, Sweep,
 };
 use clap::{Args, Subcommand};
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::error::CliError;
@@ -16,7 +17,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::statement_file::{read_text, write_text};
 use crate::style::{bad, escaped_lines, good, plural};
 
-/// Simulate dishonest members and hosts, and compare voting rules.
+/// Simulate consensus rounds, outages and dishonest members, and compare voting rules.
 #[derive(Debug, Subcommand)]
 pub enum SimulateCommand {
     /// Run a scenario and report what happened.
@@ -31,12 +32,17 @@ Example group.toml:
       { day = 0, propose = { authorize = \"triage\" } },
       { day = 3, propose = { remove = \"bank\" } },
   ]
-  host = [{ attack = \"delay\", statements = \"ballots\", hours = 12 }]"
+  host = [{ attack = \"delay\", statements = \"ballots\", hours = 12 }]
+
+For consensus rounds, replace the last line with:
+
+  mode = \"cluster\"
+  rounds = [{ fault = \"double-vote\", members = [\"bank\"] }]"
     ))]
     Run(RunArgs),
     /// Search random scenarios for an invariant violation and shrink it.
     #[command(after_long_help = help!(
-        "  althing simulate search --runs 10000\n  althing simulate search --rules quorum > found.txt"
+        "  althing simulate search --runs 10000\n  althing simulate search --mode cluster\n  althing simulate search --rules quorum > found.txt"
     ))]
     Search(SearchArgs),
     /// Show how much weight can block or take over a group under different rules.
@@ -57,6 +63,9 @@ pub struct RunArgs {
     /// Also write an HTML report with a timeline.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
+    /// Also write the run's ledger, with real signatures, to a new directory.
+    #[arg(long, value_name = "DIR")]
+    export: Option<PathBuf>,
 }
 
 /// Arguments of `simulate search`.
@@ -69,8 +78,11 @@ pub struct SearchArgs {
     #[arg(long, default_value_t = 0)]
     from: u64,
     /// Rules: althing, more-than-half, two-thirds, three-quarters, everybody or quorum.
-    #[arg(long, default_value = "althing", value_parser = parse_rules)]
+    #[arg(long, default_value = "althing", value_parser = parse_choice::<RuleSet>)]
     rules: RuleSet,
+    /// What runs the ledger: rules, host or cluster. Only the first supports other rules.
+    #[arg(long, default_value = "rules", value_parser = parse_choice::<Mode>)]
+    mode: Mode,
 }
 
 /// Arguments of `simulate sweep`.
@@ -84,7 +96,7 @@ pub struct SweepArgs {
     svg: Option<PathBuf>,
 }
 
-fn parse_rules(name: &str) -> Result<RuleSet, String> {
+fn parse_choice<T: DeserializeOwned>(name: &str) -> Result<T, String> {
     serde_json::from_value(Value::from(name)).map_err(|error| error.to_string())
 }
 
@@ -96,6 +108,9 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
             let exit = exit(report.breach.is_some());
             if let Some(path) = &it.html {
                 write_text(path, &report.page(), output)?;
+            }
+            if let Some(dir) = &it.export {
+                report.export(dir)?;
             }
             output.report(&report);
             Ok(exit)
@@ -177,22 +192,32 @@ struct Counterexample {
 }
 
 fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
-    let mut found = SearchReport::default();
+    let (mut found, simulation) = (SearchReport::default(), Simulation::default());
+    if search.rules != RuleSet::Althing && search.mode != Mode::Rules {
+        let problem = "real nodes run only Althing's rules; leave out --rules or --mode";
+        return Err(CliError::usage("scenario.value", problem));
+    }
     for seed in search.from..search.from.saturating_add(search.runs) {
-        let scenario = Scenario {
-            rules: search.rules,
-            ..Scenario::generate(seed)
+        let file = match search.rules {
+            RuleSet::Althing => ScenarioFile::generate(search.mode, seed),
+            rules => ScenarioFile::new(
+                Scenario {
+                    rules,
+                    ..Scenario::generate(seed)
+                },
+                search.mode,
+            ),
         };
-        let report = play(&scenario, seed)?;
+        let report = simulation.run_file(&file, seed)?;
         let passed = |status: &Option<ProposalStatus>| *status == Some(ProposalStatus::Passed);
         found.runs += 1;
         found.votes += report.votes.len();
         found.passed += report.votes.iter().filter(|it| passed(&it.status)).count();
         found.accused += report.accused.len();
         if report.breach.is_some() {
-            let smallest = Simulation::default().smallest(&scenario, seed);
+            let smallest = simulation.smallest_file(&file, seed);
             found.counterexample = Some(Counterexample {
-                report: play(&smallest, seed)?,
+                report: simulation.run_file(&smallest, seed)?,
                 scenario: smallest.to_string(),
             });
             break;

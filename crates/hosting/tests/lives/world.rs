@@ -5,24 +5,22 @@ use std::ops::{Deref, Range};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
-use std::time::Duration;
 
-use althing::authorization::Question;
 use althing::keys::seeded::accept_forgeable_signatures;
+pub use althing::keys::seeded::nth_signing_key as seeded_key;
+use althing::ledger::LedgerView;
 use althing::ledger::signing::{JournaledKey, ProposalDraft, SignError, claim};
-use althing::ledger::{LedgerOptions, LedgerView, LedgerWriter};
 use althing::rules::statements::hash_of;
-use althing::storage::FileStore;
 use althing::testing::{SignatureMode, actions, genesis};
 use althing::{
-    Action, Command, Context, Decision, Digest, Event, Genesis, GrantKind, KeyAlgorithm, KeyStore,
-    MlDsaVerifier, Policy, Refusal, SigningKey, State, Statement, Timestamp,
+    Action, Command, Decision, Event, Genesis, KeyAlgorithm, MlDsaVerifier, Policy, Refusal, State,
+    Statement, Timestamp,
 };
-use althing_hosting::internal::{Connection, JoinOptions, Serving, SyncOptions};
-use althing_hosting::{CopyError, MachineKey, Node, NodeBuilder, NodeError, SyncReport};
-use tempfile::TempDir;
+use althing_hosting::internal::SyncOptions;
+use althing_hosting::{CopyError, MachineKey, NodeError};
+use althing_simulator::machines::{self, Machines};
 
-use crate::network::{self, Machine, Network, Usage, Wire, url};
+use crate::network::{self, Tampering, Usage, url};
 
 pub const DAY: i64 = 86_400;
 
@@ -31,11 +29,6 @@ pub const STATUS: SyncOptions = SyncOptions {
     is_brief: true,
     asks_everyone: true,
 };
-
-pub fn seeded_key(number: usize) -> SigningKey {
-    let seed = Digest::of(format!("althing test key {number}").as_bytes());
-    SigningKey::from_seed(KeyAlgorithm::MlDsa44, seed.as_bytes()).unwrap()
-}
 
 fn founding(size: usize, names_host: bool) -> Genesis {
     let plain = genesis(
@@ -77,22 +70,13 @@ pub struct Layout {
     pub models: &'static [&'static str],
 }
 
-pub struct World {
-    network: Arc<Network>,
-    _dir: TempDir,
-}
+pub struct World(Machines<Tampering>);
 
 impl Deref for World {
-    type Target = Network;
+    type Target = Machines<Tampering>;
 
-    fn deref(&self) -> &Network {
-        &self.network
-    }
-}
-
-impl Drop for World {
-    fn drop(&mut self) {
-        self.all().for_each(|machine| self.stop(machine));
+    fn deref(&self) -> &Self::Target {
+        &self.0
     }
 }
 
@@ -131,47 +115,10 @@ impl World {
         let size = layout.founders.len();
         let members = size + usize::from(layout.has_newcomer);
         let genesis = &founding(size, layout.founders[0] == Usage::Announced);
-        let dir = tempfile::tempdir_in("/dev/shm")
-            .or_else(|_| tempfile::tempdir())
-            .unwrap();
-        let mut ids = Vec::new();
-        let machines = (0..members + layout.fleet.len()).map(|machine| {
-            let keys = KeyStore::new(dir.path().join(format!("keys-{machine}")));
-            if machine < members {
-                ids.push(
-                    keys.import("first", &seeded_key(machine), None)
-                        .unwrap()
-                        .node,
-                );
-            }
-            let usage = match layout.founders.get(machine) {
-                Some(usage) => *usage,
-                None if machine < members => Usage::Absent,
-                None => Usage::Listening,
-            };
-            Machine {
-                dir: dir.path().join(machine.to_string()),
-                keys,
-                node: None.into(),
-                skew: 0.into(),
-                is_cut_off: false.into(),
-                usage: usage.into(),
-                omission: None.into(),
-            }
-        });
-        let founding = genesis.statement.content();
-        let time = ((founding.created_at.as_micros() / 1_000_000) as i64).into();
-        let world = Self {
-            network: Arc::new(Network {
-                machines: machines.collect(),
-                time,
-                ids,
-                ..Network::default()
-            }),
-            _dir: dir,
-        };
-        let store = FileStore::create(world.dir(0)).unwrap();
-        drop(LedgerWriter::found(store, genesis, world.clock(0), Arc::new(MlDsaVerifier)).unwrap());
+        let mut usages = layout.founders.clone();
+        usages.resize(members, Usage::Absent);
+        usages.resize(members + layout.fleet.len(), Usage::Listening);
+        let world = Self(Machines::found(genesis, &usages, members, Tampering::default()).unwrap());
         world.start(0);
         for model in layout.models {
             world.pass_at(0, &Vec::from_iter(0..size - 1), actions::authorize(model));
@@ -195,21 +142,9 @@ impl World {
         0..self.ids.len()
     }
 
-    pub fn all(&self) -> Range<usize> {
-        0..self.machines.len()
-    }
-
     pub fn installed(&self) -> impl Iterator<Item = usize> {
         self.all()
             .filter(|machine| self.usage(*machine) != Usage::Absent)
-    }
-
-    pub fn set_usage(&self, machine: usize, usage: Usage) {
-        *self.machines[machine].usage.lock().unwrap() = usage;
-    }
-
-    pub fn dir(&self, member: usize) -> &Path {
-        &self.machines[member].dir
     }
 
     pub fn wait(&self, seconds: i64) {
@@ -220,8 +155,8 @@ impl World {
         self.machines[member].skew.store(seconds, SeqCst);
     }
 
-    pub fn cut_off(&self, member: usize, is_cut_off: bool) {
-        self.machines[member].is_cut_off.store(is_cut_off, SeqCst);
+    pub fn omits(&self, machine: usize, command: &Command) -> bool {
+        network::omits(self, machine, command)
     }
 
     /// Makes every write to the ledger fail, at the point where a full disk does: noting who holds the write lock.
@@ -234,76 +169,8 @@ impl World {
         }
     }
 
-    pub fn connect(&self, from: usize, to: usize) -> Wire {
-        Wire {
-            network: Arc::clone(&self.network),
-            from,
-            to,
-        }
-    }
-
-    fn builder(&self, from: usize) -> NodeBuilder {
-        let network = Arc::clone(&self.network);
-        let connect = move |url: &str| -> Connection {
-            Arc::new(Wire {
-                network: Arc::clone(&network),
-                from,
-                to: network::machine_at(url),
-            })
-        };
-        let network = Arc::clone(&self.network);
-        Node::builder(self.dir(from))
-            .keys(self.machines[from].keys.clone())
-            .ledger_options(LedgerOptions {
-                clock: Arc::new(move || network.clock(from)),
-                ..LedgerOptions::default()
-            })
-            .connector(Arc::new(connect))
-            .write_timeout(Duration::ZERO)
-    }
-
-    pub fn open(&self, member: usize) -> Result<Arc<Node>, NodeError> {
-        self.builder(member).open()
-    }
-
-    /// Runs a command in the member's directory, beside the server.
-    pub fn cli<T>(
-        &self,
-        member: usize,
-        command: impl FnOnce(&Node) -> Result<T, NodeError>,
-    ) -> Result<T, NodeError> {
-        let node = self.open(member)?;
-        let outcome = command(&node);
-        node.ledger().close();
-        outcome
-    }
-
     pub fn start(&self, member: usize) {
         self.try_start(member).unwrap();
-    }
-
-    /// `althing serve`
-    pub fn try_start(&self, member: usize) -> Result<(), NodeError> {
-        self.stop(member);
-        let node = match self.usage(member) {
-            Usage::CommandLine => self.open(member)?,
-            usage => self.builder(member).serve(Serving {
-                url: (usage == Usage::Announced).then(|| url(member)),
-                ..Serving::default()
-            })?,
-        };
-        flush(&node);
-        *self.machines[member].node.lock().unwrap() = Some(node);
-        Ok(())
-    }
-
-    pub fn stop(&self, member: usize) {
-        let node = self.machines[member].node.lock().unwrap().take();
-        if let Some(node) = node {
-            node.ledger().pause_deadlines(true);
-            flush(&node);
-            node.ledger().close();
-        }
     }
 
     /// A round of a server's background work, or `althing status` where there is no server.
@@ -317,11 +184,7 @@ impl World {
             return Ok(self.node(member).unwrap().sync_with(STATUS)?.warning);
         }
         let outcome = node.step();
-        let view = node.ledger().last_view();
-        if view.is_some_and(|view| althing::rules::due(&view.state, self.clock(member)).is_some()) {
-            // The writer thread records deadlines, and a life has to repeat.
-            flush(&node);
-        }
+        self.await_deadlines(member);
         outcome
     }
 
@@ -360,10 +223,7 @@ impl World {
 
     /// The reason of the member's answer, or the code that says why there is none.
     pub fn answer(&self, member: usize, model: &str) -> &'static str {
-        let (subject, context) = (actions::model(model), Context::default());
-        let authorizer = self.node(member).unwrap().authorizer();
-        let question = Question::new(GrantKind::Model, &subject, &context);
-        let answer = authorizer.and_then(|authorizer| authorizer.authorize(question));
+        let answer = machines::ask(&self.node(member).unwrap(), &actions::model(model));
         answer.map_or_else(|unavailable| unavailable.code(), |answer| answer.reason())
     }
 
@@ -471,7 +331,7 @@ impl World {
     }
 
     pub fn submit(&self, member: usize, command: &Command) -> Result<Vec<u64>, NodeError> {
-        network::submit(&self.node(member).unwrap(), command)
+        machines::submit(&self.node(member).unwrap(), command)
     }
 
     /// Passes a proposal with statements that are all handed in at one machine, so that no other learns of it.
@@ -493,38 +353,16 @@ impl World {
         Ok(())
     }
 
-    /// `althing join`
-    pub fn join(
-        &self,
-        member: usize,
-        server: usize,
-        discards_history: bool,
-    ) -> Result<SyncReport, NodeError> {
-        let options = JoinOptions {
-            discards_history,
-            token: self.is_fleet(member).then_some("token"),
-            ..JoinOptions::default()
-        };
-        let (node, report) = self.builder(member).join_with(&url(server), options)?;
-        node.ledger().close();
-        Ok(report)
-    }
-
-    /// `althing host stand`
     pub fn stand(&self, member: usize) -> Result<(), NodeError> {
-        self.cli(member, |node| {
-            let mut key = self.key(member, &node.ledger().view()?.state);
-            node.stand(url(member).parse().unwrap(), &mut key).map(drop)
-        })
+        self.stand_with(member, self.key(member, &self.view(member).state))
     }
 
-    /// `althing host sign`
     pub fn support(&self, member: usize, candidate: usize) -> Result<(), NodeError> {
-        self.cli(member, |node| {
-            let election = node.candidacy_at(&url(candidate))?;
-            let mut key = self.key(member, &node.ledger().view()?.state);
-            node.support(&url(candidate), election, &mut key).map(drop)
-        })
+        self.support_with(
+            member,
+            candidate,
+            self.key(member, &self.view(member).state),
+        )
     }
 
     pub fn elect(&self, candidate: usize, supporters: &[usize]) {
@@ -536,7 +374,7 @@ impl World {
     }
 
     pub fn back_up(&self, member: usize) {
-        copy_dir(self.dir(member), &self.dir(member).with_extension("backup"));
+        self.try_back_up(member).unwrap();
     }
 
     /// Restores the ledger directory and restarts. Without its journal, the key forgets what it has signed.
@@ -546,40 +384,10 @@ impl World {
     }
 
     pub fn restore_files(&self, member: usize, loses_journal: bool) {
-        self.stop(member);
-        copy_dir(&self.dir(member).with_extension("backup"), self.dir(member));
-        let journal = self.machines[member].keys.dir().join("journal");
-        if loses_journal && journal.exists() {
-            fs::remove_dir_all(journal).unwrap();
-        }
-    }
-}
-
-/// Waits until a host's writer thread is idle.
-fn flush(node: &Node) {
-    let (done, idle) = std::sync::mpsc::channel::<()>();
-    if node.is_host()
-        && node
-            .ledger()
-            .submit_then(Vec::new(), move |_| drop(done))
-            .is_ok()
-    {
-        let _ = idle.recv();
+        self.try_restore(member, loses_journal).unwrap();
     }
 }
 
 pub fn copy_dir(from: &Path, to: &Path) {
-    let _ = fs::remove_dir_all(to);
-    fs::create_dir(to).unwrap();
-    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
-        let (source, target) = (entry.path(), to.join(entry.file_name()));
-        if source.is_dir() {
-            copy_dir(&source, &target);
-        } else if source
-            .extension()
-            .is_none_or(|extension| extension != "tmp")
-        {
-            fs::copy(source, target).unwrap();
-        }
-    }
+    machines::copy_dir(from, to).unwrap();
 }

@@ -15,7 +15,7 @@ const HIDDEN: &str = include_str!("../../../../examples/scenarios/hidden-revocat
 
 fn play(text: &str) -> Report {
     Simulation::default()
-        .run_file(&text.parse().unwrap(), 0)
+        .run_file(&format!("mode = 'rules'\n{text}").parse().unwrap(), 0)
         .unwrap()
 }
 
@@ -110,7 +110,7 @@ fn reordering_records_the_newest_ballot_first() {
     );
     let report = Simulation::default()
         .with_promise(&watch)
-        .run_file(&text.parse().unwrap(), 0)
+        .run_file(&format!("mode = 'rules'\n{text}").parse().unwrap(), 0)
         .unwrap();
     let times = times.lock().unwrap();
     assert!(
@@ -169,7 +169,7 @@ fn custom_behaviour_needs_an_adversary() {
     assert!(
         Simulation::default()
             .with_adversary(&|_| ())
-            .run_file(&file, 0)
+            .run(file.scenario(), 0)
             .is_ok()
     );
 }
@@ -212,6 +212,35 @@ fn errors_name_the_line_and_field() {
         (
             "[[host]]\nattack = 'hide'\nmembers = ['bank']",
             "line 5, host[0].members: expected a member",
+        ),
+        ("mode = 'raft'", "line 3, mode: unknown choice `raft`"),
+        (
+            "latency_ms = 5",
+            "line 3, latency_ms: expected mode = \"cluster\", found host mode",
+        ),
+        (
+            "mode = 'cluster'\nlatency_ms = 10001",
+            "line 4, latency_ms: expected 1 to 10000",
+        ),
+        (
+            "mode = 'cluster'\nnetwork.delay_hours = 1",
+            "line 4, network.delay_hours: expected latency_ms",
+        ),
+        (
+            "mode = 'cluster'\nrules = 'quorum'",
+            "line 4, rules: expected mode = \"rules\"",
+        ),
+        (
+            "mode = 'cluster'\nrounds = [{ fault = 'double-vote', members = ['bank'] }]",
+            "line 4, rounds[0].members: expected a member",
+        ),
+        (
+            "failovers = [{ day = 1, to = 'clinic-1' }]",
+            "line 3, failovers[0].to: expected another member",
+        ),
+        (
+            "restores = [{ member = 'clinic-1', backup_day = 3, day = 2 }]",
+            "line 3, restores[0].day: expected a day after",
         ),
     ] {
         let error = format!("{GROUP}{text}")

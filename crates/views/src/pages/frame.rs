@@ -84,7 +84,7 @@ fn page(place: NavItem, document: &LedgerDocument, links: LinkStyle) -> Markup {
         }
         NavItem::Evidence => evidence::page(&document.evidence, links),
         NavItem::Verify if document.simulation.is_some() => html! {
-            p { "This is a simulation with placeholder signatures, so there is nothing to verify." }
+            p { "This is a simulation. To verify its ledger, run it with --export." }
         },
         NavItem::Verify => {
             let verify = VerifyPage {

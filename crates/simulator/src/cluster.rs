@@ -1,0 +1,320 @@
+//! Cluster mode. Each member runs Malachite's state machine, and judges values as `althing-cluster` does. This module
+//! plays the part of the engine around it: timers, the network and the mempool.
+
+mod byzantine;
+mod context;
+mod gossip;
+mod rounds;
+
+use std::cell::{Cell, OnceCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use althing::ledger::cluster::{Batch, ConsensusMessage, MessageWatch, is_new, judge};
+use althing::ledger::{Decisions, LedgerWriter};
+use althing::rules::evidence::Evidence;
+use althing::storage::MemoryStore;
+use althing::{Command, Digest, Entry, Genesis, Head, LedgerError, NodeId, Timestamp};
+use arc_malachitebft_core_driver::{Driver, Input};
+use arc_malachitebft_core_types::{PolkaCertificate, Timeout};
+
+use crate::founding::{START, SimulatedVerifier};
+use crate::network::MemberSet;
+use crate::promise::Promise;
+use crate::trace::{ArrowKind, RoundReport};
+use crate::world::World;
+use context::Context;
+
+pub use byzantine::{Delivery, Outgoing, RoundAdversary};
+pub(crate) use byzantine::{RoundFault, RoundRule};
+
+/// A proposed value.
+struct Value {
+    id: Digest,
+    commands: Vec<Command>,
+    height: u64,
+    previous: Head,
+    time: Timestamp,
+    /// What follows from it, if it is valid. Every node at `previous` would compute the same.
+    verdict: OnceCell<Option<Decisions>>,
+    entries: OnceCell<Vec<Arc<Entry>>>,
+}
+
+/// A proposal or a vote.
+pub(crate) struct Message {
+    from: usize,
+    signed: ConsensusMessage,
+    /// The nodes that have it. Real nodes find this out by asking each other.
+    seen: Cell<MemberSet>,
+}
+
+/// A decided value, and its round.
+#[derive(Clone)]
+pub(crate) struct Decided(Rc<Value>, u32);
+
+/// Something that happens to a node.
+pub(crate) enum ClusterEvent {
+    Messages(Vec<Rc<Message>>),
+    Command(Rc<Command>),
+    /// A message that conflicts with a decision, relayed to detect equivocation.
+    Relayed(Rc<ConsensusMessage>),
+    Polka(PolkaCertificate<Context>),
+    Decisions(Vec<Decided>),
+    Timeout(u64, Timeout),
+    Resend,
+}
+
+struct ClusterNode {
+    writer: LedgerWriter<MemoryStore>,
+    decided: Vec<Decided>,
+    /// `None` while there is nothing to decide. It survives a crash, as the engine's write-ahead log makes it.
+    driver: Option<Driver<Context>>,
+    /// The messages of undecided heights, each with the nodes to which this one would send it.
+    log: Vec<(Rc<Message>, MemberSet)>,
+    timers: Vec<Timeout>,
+    /// The commands that can be decided, and whether each is this node's own.
+    mempool: Vec<(Rc<Command>, bool)>,
+    watch: MessageWatch,
+    will_resend: bool,
+}
+
+impl ClusterNode {
+    /// The height that it decides next.
+    fn height(&self) -> u64 {
+        self.decided.len() as u64 + 1
+    }
+
+    fn has(&self, command: &Rc<Command>) -> bool {
+        let mut waiting = self.mempool.iter();
+        waiting.any(|(known, _)| Rc::ptr_eq(known, command) || known == command)
+    }
+
+    /// What follows from a value, if it may be decided next.
+    fn judge<'v>(&self, value: &'v Value) -> Option<&'v Decisions> {
+        let batch = Batch {
+            commands: &value.commands,
+            height: value.height,
+            ledger: self.writer.state().ledger,
+            previous: value.previous,
+            time: value.time,
+        };
+        if (value.height, value.previous) != (self.height(), *self.writer.head()) {
+            return None;
+        }
+        let verdict = || judge(&self.writer, self.height(), batch).ok();
+        value.verdict.get_or_init(verdict).as_ref()
+    }
+}
+
+/// The nodes, and what only the simulator knows of them. It is empty in other modes.
+#[derive(Default)]
+pub(crate) struct Cluster {
+    nodes: Vec<ClusterNode>,
+    ids: Vec<NodeId>,
+    values: BTreeMap<Digest, Rc<Value>>,
+    /// The second value of a round whose proposer equivocates.
+    twins: BTreeMap<(u64, u32), Digest>,
+    /// The values that liars made to be refused.
+    invalid: BTreeSet<Digest>,
+    /// The first honest decision of each height, and whose it was.
+    chain: Vec<(Digest, usize)>,
+    pub(crate) rounds: BTreeMap<(u64, u32), RoundReport>,
+    /// The members that sent conflicting messages to honest nodes, with the height and round.
+    equivocations: Vec<(usize, u64, u32)>,
+}
+
+impl Cluster {
+    pub(crate) fn found(genesis: &Genesis, ids: Vec<NodeId>) -> Result<Self, LedgerError> {
+        let node = |_| {
+            let verifier = Arc::new(SimulatedVerifier);
+            Ok(ClusterNode {
+                writer: LedgerWriter::found(MemoryStore::new(), genesis, START, verifier)?,
+                decided: Vec::new(),
+                driver: None,
+                log: Vec::new(),
+                timers: Vec::new(),
+                mempool: Vec::new(),
+                watch: MessageWatch::default(),
+                will_resend: false,
+            })
+        };
+        Ok(Self {
+            nodes: ids.iter().map(node).collect::<Result<_, LedgerError>>()?,
+            ids,
+            ..Self::default()
+        })
+    }
+}
+
+impl World<'_> {
+    pub(crate) fn on_cluster_event(&mut self, member: usize, event: ClusterEvent) {
+        let node = &mut self.cluster.nodes[member];
+        let height = node.height();
+        match event {
+            ClusterEvent::Resend => {
+                node.will_resend = false;
+                return self.resend(member);
+            }
+            _ if self.links.is_down(member) => return,
+            ClusterEvent::Messages(messages) => {
+                for message in messages {
+                    self.receive_message(member, &message);
+                }
+            }
+            ClusterEvent::Command(command) => {
+                if !node.has(&command) && is_new(&node.writer, &command, self.now).unwrap_or(false)
+                {
+                    node.mempool.push((command, false));
+                }
+            }
+            ClusterEvent::Relayed(signed) => self.watch(member, &signed),
+            ClusterEvent::Polka(polka) if polka.height.0 == height => {
+                self.drive(member, Input::PolkaCertificate(polka));
+            }
+            ClusterEvent::Decisions(decisions) => {
+                for decided in decisions {
+                    if decided.0.height == self.cluster.nodes[member].height() {
+                        self.decide(member, decided);
+                    }
+                }
+            }
+            ClusterEvent::Timeout(at, timeout)
+                if at == height && node.timers.contains(&timeout) =>
+            {
+                node.timers.retain(|other| *other != timeout);
+                self.time_out(member, timeout);
+            }
+            ClusterEvent::Polka(_) | ClusterEvent::Timeout(..) => return,
+        }
+        self.tend_node(member);
+    }
+
+    /// Starts the next height if there is something to decide.
+    pub(crate) fn tend_node(&mut self, member: usize) {
+        while self.checker.breach.is_none() && self.start_height(member) {}
+    }
+
+    /// A member hands a command to its own node.
+    pub(crate) fn order(&mut self, member: usize, command: Command) {
+        let (node, command) = (&mut self.cluster.nodes[member], Rc::new(command));
+        match is_new(&node.writer, &command, self.now) {
+            Ok(false) => return,
+            Err(objection) => return self.count_refusal(objection.code()),
+            Ok(true) => {}
+        }
+        match node.mempool.iter_mut().find(|(known, _)| *known == command) {
+            Some((_, is_own)) => *is_own = true,
+            None => {
+                node.mempool.push((Rc::clone(&command), true));
+                for to in self.others(member).iter() {
+                    let event = ClusterEvent::Command(Rc::clone(&command));
+                    self.transmit((member, to), 0, (0, ArrowKind::Statement), event);
+                }
+            }
+        }
+        self.plan_resend(member);
+    }
+
+    fn receive_message(&mut self, member: usize, message: &Rc<Message>) {
+        if message.seen.get().contains(member) {
+            return;
+        }
+        message.seen.set(message.seen.get().with(member));
+        let is_honest = self.honest_nodes.contains(member);
+        let was_news = self.cluster.nodes[member].watch.is_news(&message.signed);
+        self.watch(member, &message.signed);
+        if !was_news && self.cluster.nodes[member].watch.is_news(&message.signed) {
+            self.relay(member, message.signed.clone());
+        }
+        let audience = if is_honest {
+            self.others(member)
+        } else {
+            MemberSet::default()
+        };
+        let node = &mut self.cluster.nodes[member];
+        if message.signed.0.height >= node.height() {
+            node.log.push((Rc::clone(message), audience));
+            self.feed(member, message);
+            self.plan_resend(member);
+        }
+    }
+
+    /// An honest node compares a message with what it has heard, and submits the evidence if they conflict.
+    fn watch(&mut self, member: usize, signed: &ConsensusMessage) {
+        let node = &mut self.cluster.nodes[member];
+        let (height, state) = (node.height(), node.writer.state());
+        if self.honest_nodes.contains(member)
+            && let Some(found) = node.watch.hear(signed, state, height, &SimulatedVerifier)
+        {
+            self.order(
+                member,
+                Command::Accuse(Box::new(Evidence::Consensus(found))),
+            );
+        }
+    }
+
+    /// A node starts again with its ledger and the engine's log. It has lost its mempool and its timers.
+    pub(crate) fn restart_node(&mut self, member: usize) {
+        let node = &mut self.cluster.nodes[member];
+        (node.mempool, node.watch) = Default::default();
+        for timeout in std::mem::take(&mut node.timers) {
+            self.start_timer(member, timeout);
+        }
+        self.tend_node(member);
+        self.reconnect();
+    }
+
+    /// Replays a node's stored lines, as after a long outage.
+    pub(crate) fn check_stored(&mut self, member: usize) {
+        let writer = &self.cluster.nodes[member].writer;
+        let replayed = althing::replay::replay(writer.store().bytes(), &SimulatedVerifier);
+        let is_same = replayed.is_ok_and(|replayed| replayed.state.hash() == writer.state().hash());
+        let name = &self.members[member].name;
+        self.checker.require(is_same, Promise::SameState, || {
+            format!("{name} replays its own ledger to another state")
+        });
+    }
+
+    /// Says how much of the weight is faulty, which explains a fork or a halt.
+    fn faulty_weight(&self) -> String {
+        let (faulty, total) = self.faulty_share(&self.ledger().state);
+        format!("members with weight {faulty} of {total} are silent or dishonest in rounds")
+    }
+
+    /// Reports a halt, and equivocation that left no evidence.
+    pub(crate) fn check_cluster(&mut self) {
+        let nodes = self
+            .honest_nodes
+            .iter()
+            .map(|member| &self.cluster.nodes[member]);
+        let waiting = nodes.filter(|node| !node.mempool.is_empty());
+        let stuck = waiting.filter_map(|node| Some((node.height(), node.driver.as_ref()?.round())));
+        if let Some((height, round)) = stuck.max() {
+            let faulty = self.faulty_weight();
+            let found = format!("the cluster halted at height {height}, round {round}; {faulty}");
+            self.checker.fail(Promise::Progress, found);
+        }
+        // Nodes relay a conflicting message only once, so a lost one can hide a lie.
+        let is_lossy = self.scenario.network.loss_percent > 0
+            || !self.scenario.outages.is_empty()
+            || (self.setup.rounds.iter()).any(|rule| rule.fault == RoundFault::CrashLoop);
+        let evidence = &self.ledger().state.evidence;
+        let unnoticed = self
+            .cluster
+            .equivocations
+            .iter()
+            .find(|(member, height, round)| {
+                let report = self.cluster.rounds.get(&(*height, *round));
+                let node = self.members[*member].node;
+                report.is_some_and(|report| report.decided)
+                    && !evidence.iter().any(|found| found.node == node)
+            });
+        if let Some((member, height, _)) = unnoticed.filter(|_| !is_lossy) {
+            let name = &self.members[*member].name;
+            let found = format!("{name} equivocated at height {height}, and nothing is recorded");
+            self.checker.fail(Promise::Evidence, found);
+        }
+        self.check_stored(self.reference());
+    }
+}

@@ -1,0 +1,81 @@
+//! What partitions and a dishonest first host do to the requests of real nodes.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+
+use althing::chain::line::Line;
+use althing::{Checkpoint, Command};
+
+use crate::machines::{Faults, Wire, lock};
+use crate::network::MemberSet;
+
+pub(crate) struct Tap {
+    pub(super) sides: Mutex<Vec<MemberSet>>,
+    /// Whether the first member attacks. Its server then answers no peers.
+    pub(super) is_attacking: AtomicBool,
+    /// What it has accepted, and from whom. Adversaries borrow from the caller, so they can't be asked from here.
+    pub(super) accepted: Mutex<Vec<(usize, Command)>>,
+    /// The older head that it signs for each member from whom it hides entries.
+    pub(super) hidden: Mutex<BTreeMap<usize, Checkpoint>>,
+}
+
+impl Tap {
+    pub(super) fn attacks(&self) -> bool {
+        self.is_attacking.load(SeqCst)
+    }
+
+    fn older_head(wire: &Wire<Self>) -> Option<Checkpoint> {
+        let hidden = lock(&wire.network.hidden);
+        hidden.get(&wire.from).filter(|_| wire.to == 0).cloned()
+    }
+}
+
+impl Faults for Tap {
+    fn separates(&self, from: usize, to: usize) -> bool {
+        !lock(&self.sides)[from].contains(to)
+    }
+
+    fn delivers_reply(wire: &Wire<Self>) -> bool {
+        wire.network.await_deadlines(wire.to);
+        true
+    }
+
+    fn omits(wire: &Wire<Self>, command: &Command) -> bool {
+        let omits = wire.network.attacks() && wire.to == 0;
+        if omits {
+            lock(&wire.network.accepted).push((wire.from, command.clone()));
+        }
+        omits
+    }
+
+    fn relays(wire: &Wire<Self>) -> bool {
+        !wire.network.attacks() || (wire.to != 0 && wire.from != 0)
+    }
+
+    fn shown_lines(wire: &Wire<Self>, mut lines: Vec<u8>) -> Vec<u8> {
+        if let Some(shown) = Self::older_head(wire) {
+            lines.truncate(whole_batches(&lines, shown.head().tree.size).0);
+        }
+        lines
+    }
+
+    fn shown_checkpoint(wire: &Wire<Self>, checkpoint: Checkpoint) -> Checkpoint {
+        Self::older_head(wire).unwrap_or(checkpoint)
+    }
+}
+
+/// The length of the whole batches in `lines` up to entry `last`, and their last entry.
+pub(super) fn whole_batches(lines: &[u8], last: u64) -> (usize, Option<u64>) {
+    let (mut read, mut whole) = (0, (0, None));
+    for raw in lines.split(|byte| *byte == b'\n') {
+        let Some(line) = Line::decode(raw).ok().filter(|line| line.seq <= last) else {
+            break;
+        };
+        read += raw.len() + 1;
+        if line.batch.is_last() {
+            whole = (read, Some(line.seq));
+        }
+    }
+    whole
+}

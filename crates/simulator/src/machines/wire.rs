@@ -1,0 +1,218 @@
+//! What stands in for HTTP: calls go straight to the other machine's [`Node`].
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
+use std::time::Duration;
+
+use althing::ledger::proofs::consistency;
+use althing::rules::statements::HostElection;
+use althing::storage::LedgerFiles;
+use althing::values::merkle::ConsistencyProof;
+use althing::{Checkpoint, Command, Digest, LedgerError, Timestamp};
+use althing_hosting::internal::{Parcel, PeerRequest, ReplicaId, StopFeed};
+use althing_hosting::{CopyError, HostConnection, HostError, Node, NodeError, RestoredEntries};
+
+use super::{Machine, Network};
+
+/// What the network and dishonest servers do to requests.
+pub trait Faults: Sized + Send + Sync + 'static {
+    /// Returns whether a partition lies between two machines.
+    fn separates(&self, _from: usize, _to: usize) -> bool {
+        false
+    }
+
+    /// Is called once a server has handled a request. Returns whether the reply arrives.
+    fn delivers_reply(wire: &Wire<Self>) -> bool;
+
+    /// Returns whether the server accepts this statement without recording it.
+    fn omits(wire: &Wire<Self>, command: &Command) -> bool;
+
+    /// Returns whether the server exchanges stops and entries with its peers.
+    fn relays(wire: &Wire<Self>) -> bool;
+
+    /// The lines that the server shows, of those that it has.
+    fn shown_lines(_wire: &Wire<Self>, lines: Vec<u8>) -> Vec<u8> {
+        lines
+    }
+
+    /// The checkpoint that the server shows in place of its latest.
+    fn shown_checkpoint(wire: &Wire<Self>, checkpoint: Checkpoint) -> Checkpoint;
+
+    /// Makes an exchange with a peer, which `send` carries out.
+    fn exchange(
+        &self,
+        _request: &PeerRequest,
+        send: impl FnOnce() -> Result<Parcel, HostError>,
+    ) -> Result<Parcel, HostError> {
+        send()
+    }
+}
+
+/// A machine's address.
+#[must_use]
+pub fn url(machine: usize) -> String {
+    format!("https://{machine}.example")
+}
+
+/// The machine at an address. Any other address leads to a machine that does not exist.
+#[must_use]
+pub fn machine_at(url: &str) -> usize {
+    let name = url.trim_start_matches("https://").split('.').next();
+    name.and_then(|name| name.parse().ok())
+        .unwrap_or(usize::MAX)
+}
+
+/// The error of a request that got no reply.
+#[must_use]
+pub fn unreachable(problem: &str) -> HostError {
+    HostError::Unreachable {
+        url: "there".to_owned(),
+        problem: problem.to_owned(),
+    }
+}
+
+/// Submits as the server does.
+pub fn submit(node: &Node, command: &Command) -> Result<Vec<u64>, NodeError> {
+    let entries = node.submit(std::slice::from_ref(command))?;
+    Ok(entries.iter().map(|entry| entry.seq).collect())
+}
+
+/// A connection between two machines.
+pub struct Wire<F> {
+    /// The network.
+    pub network: Arc<Network<F>>,
+    /// The client.
+    pub from: usize,
+    /// The server.
+    pub to: usize,
+}
+
+impl<F: Faults> Wire<F> {
+    fn call<T>(&self, request: impl FnOnce(&Node) -> Result<T, NodeError>) -> Result<T, HostError> {
+        let node = self
+            .network
+            .node(self.to)
+            .filter(|_| self.network.listens(self.to))
+            .filter(|_| self.network.connects(self.from, self.to));
+        let reply = request(&*node.ok_or_else(|| unreachable("no connection"))?);
+        if !F::delivers_reply(self) {
+            return Err(unreachable("the reply was lost"));
+        }
+        reply.map_err(|error| {
+            let is_refusal = match &error {
+                NodeError::Ledger(error) => matches!(**error, LedgerError::Refused(_)),
+                NodeError::Copy(CopyError::Host(error)) => {
+                    matches!(error, HostError::Refused { .. })
+                }
+                error => error.reason().is_some_and(|reason| !reason.is_temporary()),
+            };
+            if !is_refusal {
+                return unreachable(&format!("{error} [{}] {:?}", error.code(), error.hint()));
+            }
+            HostError::Refused {
+                url: url(self.to),
+                code: error.code().to_owned(),
+                detail: error.to_string(),
+                hint: error.hint().map(str::to_owned),
+            }
+        })
+    }
+
+    fn check_relays(&self) -> Result<(), HostError> {
+        F::relays(self)
+            .then_some(())
+            .ok_or_else(|| unreachable("no answer"))
+    }
+
+    fn caller(&self) -> ReplicaId {
+        match self.network.ids.get(self.from) {
+            Some(member) => ReplicaId::Member(*member),
+            None => ReplicaId::Token {
+                id: format!("token-{}", self.from),
+                name: "fleet".to_owned(),
+            },
+        }
+    }
+
+    fn signed(&self, cosigned: Option<Checkpoint>) -> Result<Checkpoint, HostError> {
+        self.call(|node| Ok(F::shown_checkpoint(self, node.checkpoint(cosigned)?)))
+    }
+}
+
+impl<F: Faults> HostConnection for Wire<F> {
+    fn entries(&self, after: u64, _: Duration) -> Result<Vec<u8>, HostError> {
+        self.call(|node| {
+            if after > 0 {
+                node.note_replica(&self.caller(), None, Some(after));
+            }
+            Ok(F::shown_lines(self, node.entries(after)?))
+        })
+    }
+
+    fn checkpoint(&self) -> Result<Checkpoint, HostError> {
+        self.signed(None)
+    }
+
+    fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
+        self.signed(Some(checkpoint.clone()))
+    }
+
+    fn submit(&self, command: &Command) -> Result<Vec<u64>, HostError> {
+        self.call(|node| match F::omits(self, command) {
+            true => Ok(Vec::new()),
+            false => submit(node, command),
+        })
+    }
+
+    fn record_state(&self) -> Result<(), HostError> {
+        self.submit(&Command::RecordState).map(drop)
+    }
+
+    fn consistency(&self, from: u64, to: u64) -> Result<ConsistencyProof, HostError> {
+        let files = || LedgerFiles::of_dir(self.network.dir(self.to));
+        self.call(|_| Ok(consistency(&files(), from, to)))?
+            .ok_or_else(|| unreachable("no proof"))
+    }
+
+    fn candidacy(&self) -> Result<HostElection, HostError> {
+        let election = self.call(Node::candidacy)?;
+        election.ok_or_else(|| unreachable("no candidacy"))
+    }
+
+    fn elect(&self, election: &HostElection) -> Result<HostElection, HostError> {
+        self.call(|node| node.elect(election))
+    }
+
+    fn restore(&self, entries: &RestoredEntries) -> Result<Option<u64>, HostError> {
+        self.call(|node| node.restore(entries).map(Some))
+    }
+
+    fn instance(&self) -> Option<String> {
+        self.call(|node| Ok(node.instance().map(str::to_owned)))
+            .ok()?
+    }
+
+    fn exchange(&self, request: &PeerRequest) -> Result<Parcel, HostError> {
+        self.network.faults.exchange(request, || {
+            self.check_relays()?;
+            self.call(|node| node.exchange(request))
+        })
+    }
+
+    fn stops(&self, _: Option<Digest>, now: Timestamp) -> Result<StopFeed, HostError> {
+        self.check_relays()?;
+        self.call(|node| {
+            node.note_replica(&self.caller(), None, None);
+            node.heard_from_fleet(now);
+            node.stop_feed()
+        })
+    }
+
+    fn clock_offset(&self) -> Option<i64> {
+        let skew = |machine| {
+            let found: &Machine = self.network.machines.get(machine)?;
+            Some(found.skew.load(SeqCst))
+        };
+        Some(skew(self.to)? - skew(self.from)?)
+    }
+}

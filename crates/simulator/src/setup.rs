@@ -1,0 +1,256 @@
+//! The part of a scenario file that says what runs the ledger, and the faults that only one mode has.
+
+use althing::values::slug::Slug;
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::{RoundFault, RoundRule};
+use crate::host_rule::HostRule;
+use crate::rule_set::RuleSet;
+use crate::scenario::{Behaviour, MemberPlan, Scenario, ScenarioError, expect};
+
+/// What orders the members' statements in a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Mode {
+    /// The rules alone, with one permanent host and no peers. This is the fastest.
+    Rules,
+    /// Real installations, one of which is the host.
+    Host,
+    /// Rounds of Byzantine fault-tolerant consensus.
+    Cluster,
+}
+
+impl std::fmt::Display for Mode {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Rules => "rules mode",
+            Self::Host => "host mode",
+            Self::Cluster => "cluster mode",
+        })
+    }
+}
+
+/// The fields of a scenario file that the released [`Scenario`] has no room for.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Setup {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) mode: Option<Mode>,
+    /// Whether replicas have an open port, as they do by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) peers: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) latency_ms: Option<u32>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) host: Vec<HostRule>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) failovers: Vec<Failover>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) restores: Vec<Restore>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) rounds: Vec<RoundRule>,
+}
+
+/// From `day` on, a member stands for host until it is elected.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Failover {
+    pub(crate) day: u32,
+    pub(crate) to: Slug,
+}
+
+/// On `day`, a member's ledger directory is replaced with its backup.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Restore {
+    pub(crate) member: Slug,
+    pub(crate) backup_day: u32,
+    pub(crate) day: u32,
+}
+
+type Checked = Result<(), ScenarioError>;
+
+impl Setup {
+    pub(crate) const FIELDS: [&str; 7] = [
+        "mode",
+        "peers",
+        "latency_ms",
+        "host",
+        "failovers",
+        "restores",
+        "rounds",
+    ];
+
+    pub(crate) fn of(mode: Mode) -> Self {
+        Self {
+            mode: Some(mode),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn has_peers(&self) -> bool {
+        self.peers != Some(false)
+    }
+
+    /// The mode that the file names. Otherwise it is host mode, unless real installations can't play the scenario.
+    pub(crate) fn mode(&self, scenario: &Scenario, has_own_engine: bool) -> Mode {
+        let needs_rules = has_own_engine || needs_rules(scenario).is_some();
+        self.mode
+            .unwrap_or(if needs_rules { Mode::Rules } else { Mode::Host })
+    }
+
+    /// Returns whether a member's cluster node deviates from the protocol.
+    pub(crate) fn is_byzantine(&self, member: &MemberPlan) -> bool {
+        let mut lies = self
+            .rounds
+            .iter()
+            .filter(|rule| rule.fault != RoundFault::CrashLoop);
+        member.behaviour == Behaviour::Silent
+            || lies.any(|rule| rule.members.contains(&member.name))
+    }
+
+    /// The last day on which a vote is proposed, or a fault begins or ends.
+    pub(crate) fn last_day(&self, scenario: &Scenario) -> u64 {
+        let days = (scenario.votes.iter().map(|vote| vote.day))
+            .chain(scenario.outages.iter().map(|outage| outage.until_day))
+            .chain(
+                self.host
+                    .iter()
+                    .map(|rule| rule.until_day.unwrap_or(rule.from_day)),
+            )
+            .chain(self.failovers.iter().map(|failover| failover.day))
+            .chain(self.restores.iter().map(|restore| restore.day));
+        days.max().unwrap_or(0).into()
+    }
+
+    pub(crate) fn validate(&self, scenario: &Scenario, mode: Mode) -> Checked {
+        self.validate_mode(scenario, mode)?;
+        let lists = [
+            ("host", self.host.len()),
+            ("failovers", self.failovers.len()),
+            ("restores", self.restores.len()),
+            ("rounds", self.rounds.len()),
+        ];
+        for (field, count) in lists {
+            expect(count <= 64, field, "at most 64", count)?;
+        }
+        let latency = self.latency_ms.unwrap_or(1);
+        expect(
+            (1..=10_000).contains(&latency),
+            "latency_ms",
+            "1 to 10000",
+            latency,
+        )?;
+        for (index, rule) in self.host.iter().enumerate() {
+            rule.validate(index, scenario)?;
+        }
+        let members = scenario.each_member();
+        let named = |name: &Slug| members.iter().find(|member| member.name == *name);
+        let founder = |name: &Slug, place: String| {
+            expect(
+                named(name).is_some_and(MemberPlan::is_founder),
+                &place,
+                "a founder",
+                name,
+            )
+        };
+        for (index, rule) in self.rounds.iter().enumerate() {
+            let place = format!("rounds[{index}].members");
+            expect(!rule.members.is_empty(), &place, "a member", "none")?;
+            for name in &rule.members {
+                expect(named(name).is_some(), &place, "a member", name)?;
+            }
+        }
+        let mut last = (None, &members[0].name);
+        for (index, Failover { day, to }) in self.failovers.iter().enumerate() {
+            let place = |field| format!("failovers[{index}].{field}");
+            founder(to, place("to"))?;
+            expect(
+                to != last.1,
+                &place("to"),
+                "another member than the host",
+                to,
+            )?;
+            let is_in_order = last.0 < Some(*day) && *day <= Scenario::MAX_DAY;
+            expect(
+                is_in_order,
+                &place("day"),
+                "a day after the previous failover, by day 365",
+                day,
+            )?;
+            last = (Some(*day), to);
+        }
+        for (
+            index,
+            Restore {
+                member,
+                backup_day,
+                day,
+            },
+        ) in self.restores.iter().enumerate()
+        {
+            let place = |field| format!("restores[{index}].{field}");
+            founder(member, place("member"))?;
+            let is_in_order = backup_day < day && *day <= Scenario::MAX_DAY;
+            expect(
+                is_in_order,
+                &place("day"),
+                "a day after the backup, by day 365",
+                day,
+            )?;
+            let mut earlier = self.restores[..index].iter();
+            let overlaps = earlier.any(|other| other.member == *member && other.day >= *backup_day);
+            expect(
+                !overlaps,
+                &place("backup_day"),
+                "a day after the member's previous restore",
+                backup_day,
+            )?;
+        }
+        Ok(())
+    }
+
+    fn validate_mode(&self, scenario: &Scenario, mode: Mode) -> Checked {
+        let (is_host, is_cluster) = (mode == Mode::Host, mode == Mode::Cluster);
+        let (host, cluster) = ("mode = \"host\"", "mode = \"cluster\"");
+        let has_hours = scenario.network.delay_hours > 0;
+        let fields = [
+            ("peers", self.peers.is_some() && !is_host, host),
+            ("failovers", !self.failovers.is_empty() && !is_host, host),
+            ("restores", !self.restores.is_empty() && !is_host, host),
+            ("host", !self.host.is_empty() && is_cluster, host),
+            ("rounds", !self.rounds.is_empty() && !is_cluster, cluster),
+            (
+                "latency_ms",
+                self.latency_ms.is_some() && !is_cluster,
+                cluster,
+            ),
+            (
+                "network.delay_hours",
+                has_hours && is_cluster,
+                "latency_ms instead",
+            ),
+        ];
+        let rules =
+            needs_rules(scenario).map(|field| (field, mode != Mode::Rules, "mode = \"rules\""));
+        for (field, is_misplaced, expected) in fields.into_iter().chain(rules) {
+            expect(!is_misplaced, field, expected, mode)?;
+        }
+        Ok(())
+    }
+}
+
+/// The field that real nodes can't play, if there is one.
+fn needs_rules(scenario: &Scenario) -> Option<&'static str> {
+    let is_two_faced = |host: &MemberPlan| host.behaviour == Behaviour::TwoFaced;
+    if scenario.rules == RuleSet::Althing {
+        scenario
+            .members
+            .iter()
+            .any(is_two_faced)
+            .then_some("members[0].behaviour")
+    } else {
+        Some("rules")
+    }
+}

@@ -1,0 +1,209 @@
+//! The liveness of stops: a freeze or revocation that honest members want must take effect everywhere.
+
+use althing::values::time::Seconds;
+use althing::{Context, Decision, GrantKind, ProposalStatus, State, Subject, Timestamp};
+
+use crate::machines::ask;
+use crate::network::MemberSet;
+use crate::plan::{Opinion, PlannedAction};
+use crate::promise::Promise;
+use crate::rule_set::RuleSet;
+use crate::setup::Mode;
+use crate::world::World;
+
+/// Returns whether a settled state lets a model run.
+pub(crate) fn allows(state: &State, model: &Subject, at: Timestamp) -> bool {
+    let verdict = state
+        .grants
+        .check(GrantKind::Model, model, &Context::default(), at);
+    verdict.is_allowed()
+}
+
+impl World<'_> {
+    /// The model of a planned stop that honest members with a majority want, and that no later vote reverses.
+    fn wanted_stop(&self, place: usize) -> Option<Subject> {
+        let (votes, state) = (&self.scenario.votes, &self.ledger().state);
+        let (plan, planned) = (&votes[place], &self.planned[place]);
+        let model = plan.propose.stopped()?;
+        let is_reversed = votes
+            .iter()
+            .any(|later| later.day >= plan.day && later.propose.allowed().as_ref() == Some(&model));
+        let is_wanted = plan.honest == Opinion::Approve
+            && self.scenario.rules == RuleSet::Althing
+            && self.has_honest_host()
+            && !planned.attempts.is_empty()
+            && planned.refusal.is_none()
+            && 2 * self.weight(state, self.honest_members()) > state.members.total_weight();
+        (is_wanted && !is_reversed).then_some(model)
+    }
+
+    fn is_freeze(&self, place: usize) -> bool {
+        matches!(self.scenario.votes[place].propose, PlannedAction::Freeze(_))
+    }
+
+    /// The honest members whose installations must obey a stop.
+    fn obeying(&self) -> MemberSet {
+        let state = &self.ledger().state;
+        let members = self.honest_members().iter().filter(|member| {
+            state.members.present(self.members[*member].node).is_some()
+                && (*member != 0 || self.host_attacks.is_empty())
+        });
+        members.collect()
+    }
+
+    /// Returns whether a member's node honours a stop that its ledger does not show. A freeze may have run out since.
+    fn honours(&self, member: usize, place: usize, model: &Subject) -> bool {
+        let (denials, since) = (
+            &self.members[member].denials,
+            self.planned[place].proposed_at(),
+        );
+        let mut recent =
+            denials
+                .iter()
+                .rev()
+                .take(if self.is_freeze(place) { usize::MAX } else { 1 });
+        recent.any(|(at, denied)| {
+            denied.contains(model) && (!self.is_freeze(place) || Some(*at) >= since)
+        })
+    }
+
+    /// Returns whether a wanted stop failed for lack of ballots in time, so that its proposer signs it again.
+    pub(crate) fn has_lapsed(&self, member: usize, place: usize) -> bool {
+        let (Some(model), Some((id, signed_at))) =
+            (self.wanted_stop(place), self.planned[place].attempts.last())
+        else {
+            return false;
+        };
+        let state = &self.members[member].replica.state;
+        if self.planned[place]
+            .vote(state)
+            .is_some_and(|vote| vote.status == ProposalStatus::Passed)
+        {
+            return false;
+        }
+        match state.proposals.get(*id).map(|vote| vote.status) {
+            // A node drops an incomplete stop that it could not deliver within a day.
+            None | Some(ProposalStatus::Open) => {
+                self.mode == Mode::Host
+                    && self.now > signed_at.saturating_add(Seconds::days(2))
+                    && !self.honours(member, place, &model)
+            }
+            Some(status) => status == ProposalStatus::Rejected,
+        }
+    }
+
+    /// The first wanted stop that is not in effect.
+    pub(crate) fn ineffective_stop(&self) -> Option<usize> {
+        (0..self.planned.len()).find(|place| {
+            let Some(model) = self.wanted_stop(*place) else {
+                return false;
+            };
+            let status = self.planned[*place]
+                .vote(&self.ledger().state)
+                .map(|vote| vote.status);
+            let honours = |member| self.honours(member, *place, &model);
+            let is_pending = match self.is_freeze(*place) {
+                true => self.obeying().iter().any(honours),
+                false => self.obeying().iter().all(honours),
+            };
+            // A stop that is superseded or can't be carried out has nothing left to stop.
+            matches!(
+                status,
+                None | Some(ProposalStatus::Open | ProposalStatus::Rejected)
+            ) && !is_pending
+        })
+    }
+
+    pub(crate) fn check_stops(&mut self) {
+        if let Some(place) = self.ineffective_stop() {
+            let title = &self.scenario.votes[place].propose;
+            let found = format!("an honest majority wants \"{title}\", and it never took effect");
+            self.checker.fail(Promise::Progress, found);
+        }
+        for member in self.obeying().iter() {
+            let models = self
+                .scenario
+                .votes
+                .iter()
+                .filter_map(|vote| vote.propose.allowed());
+            if let Some(error) = self.node(member).and_then(|node| {
+                models
+                    .into_iter()
+                    .find_map(|model| ask(&node, &model).err())
+            }) {
+                let found = format!("{} still can't answer: {error}", self.members[member].name);
+                self.checker.fail(Promise::Progress, found);
+            }
+        }
+    }
+
+    /// Checks that a member knows of the stops that its peers have proposed, and obeys those that they have signed with
+    /// a majority, host or no host.
+    pub(crate) fn check_pending_stops(&mut self, member: usize) {
+        let votes = &self.scenario.votes;
+        let peers = self.links.reachable(member).and(self.obeying());
+        // A restore loses ballots, and a change of members or keys voids them.
+        let is_exempt = !self.setup.has_peers()
+            || !self.setup.restores.is_empty()
+            || votes.iter().any(|vote| vote.propose.member().is_some());
+        if is_exempt || !self.is_synced() || !peers.contains(member) {
+            return;
+        }
+        let peers: MemberSet = peers
+            .iter()
+            .filter(|peer| self.members[*peer].outbox.is_empty())
+            .collect();
+        for (place, plan) in votes.iter().enumerate() {
+            let (Some(model), Some(node)) = (self.wanted_stop(place), self.node(member)) else {
+                continue;
+            };
+            let problem = if self.is_signed_by(place, peers) {
+                "ignores"
+            } else if self.is_unheard(member, place, peers) {
+                "has not heard of"
+            } else {
+                continue;
+            };
+            let grants = votes
+                .iter()
+                .filter(|vote| vote.propose.allowed().as_ref() == Some(&model));
+            if grants.count() == 1 && ask(&node, &model).is_ok_and(|answer| answer.is_allowed()) {
+                let (name, title) = (&self.members[member].name, &plan.propose);
+                let found =
+                    format!("{name} {problem} \"{title}\", although it reaches the signers");
+                self.checker.fail(Promise::Progress, found);
+            }
+        }
+    }
+
+    /// Returns whether a majority of these members approved a stop within its voting day, and it is still in force.
+    fn is_signed_by(&self, place: usize, members: MemberSet) -> bool {
+        let state = &self.ledger().state;
+        self.planned[place].attempts.iter().any(|(id, signed_at)| {
+            let approvers = members.iter().filter(|member| {
+                self.members[*member]
+                    .said
+                    .get(id)
+                    .is_some_and(|(at, decision)| {
+                        *decision == Decision::Approve
+                            && *at < signed_at.saturating_add(Seconds::DAY)
+                    })
+            });
+            (!self.is_freeze(place) || self.now < signed_at.saturating_add(Seconds::days(3)))
+                && 2 * self.weight(state, approvers.collect()) > state.members.total_weight()
+        })
+    }
+
+    /// Returns whether one of `peers` has proposed a stop in the last day that a member can't vote on.
+    fn is_unheard(&self, member: usize, place: usize, peers: MemberSet) -> bool {
+        let proposer = self.proposer(&self.scenario.votes[place]);
+        self.planned[place]
+            .attempts
+            .last()
+            .is_some_and(|(id, signed_at)| {
+                self.now < signed_at.saturating_add(Seconds::DAY)
+                    && proposer.is_some_and(|proposer| peers.contains(proposer))
+                    && self.signing_state(member).proposals.get(*id).is_none()
+            })
+    }
+}

@@ -1,0 +1,169 @@
+//! What a run did besides writing its ledger: rounds, messages and faults, for the report.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use althing::rules::consensus::ConsensusStep;
+use althing::values::slug::Slug;
+use althing::{Digest, Timestamp};
+use serde::Serialize;
+
+/// The most messages that are kept of one height, or outside of heights, and of the whole run.
+const ARROWS_PER_HEIGHT: usize = 800;
+const ARROWS: usize = 200_000;
+
+/// One round of consensus.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct RoundReport {
+    /// The height, from 1.
+    pub height: u64,
+    /// The round, from 0.
+    pub round: u32,
+    /// The member whose turn it was.
+    pub proposer: Slug,
+    /// When the first node entered it.
+    pub started_at: Timestamp,
+    /// The ids of the values that the proposer sent: none if it was silent, two if it equivocated.
+    pub values: Vec<Digest>,
+    /// The prevotes that were sent.
+    pub prevotes: BTreeMap<Slug, RoundVote>,
+    /// The precommits that were sent.
+    pub precommits: BTreeMap<Slug, RoundVote>,
+    /// Whether a node decided in this round.
+    pub decided: bool,
+}
+
+/// What a member sent in one step of a round.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum RoundVote {
+    /// A vote for the value with this id.
+    Value(Digest),
+    /// A vote for no value.
+    Nil,
+    /// Different votes to different peers.
+    Conflicting,
+}
+
+impl RoundReport {
+    pub(crate) const fn new(
+        height: u64,
+        round: u32,
+        proposer: Slug,
+        started_at: Timestamp,
+    ) -> Self {
+        Self {
+            height,
+            round,
+            proposer,
+            started_at,
+            values: Vec::new(),
+            prevotes: BTreeMap::new(),
+            precommits: BTreeMap::new(),
+            decided: false,
+        }
+    }
+
+    pub(crate) fn note(&mut self, member: &Slug, step: ConsensusStep, vote: RoundVote) {
+        let votes = match (step, vote) {
+            (ConsensusStep::Prevote, _) => &mut self.prevotes,
+            (ConsensusStep::Precommit, _) => &mut self.precommits,
+            (_, RoundVote::Value(id)) if !self.values.contains(&id) => return self.values.push(id),
+            _ => return,
+        };
+        match votes.get_mut(member) {
+            None => drop(votes.insert(member.clone(), vote)),
+            Some(known) if *known != vote => *known = RoundVote::Conflicting,
+            Some(_) => {}
+        }
+    }
+
+    pub(crate) fn has_equivocation(&self) -> bool {
+        let mut votes = self.prevotes.values().chain(self.precommits.values());
+        self.values.len() > 1 || votes.any(|vote| *vote == RoundVote::Conflicting)
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ArrowKind {
+    Statement,
+    Entries,
+    Step(ConsensusStep),
+    Lie,
+    Resent,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Arrow {
+    pub(crate) kind: ArrowKind,
+    pub(crate) from: usize,
+    pub(crate) to: usize,
+    pub(crate) sent: Timestamp,
+    /// In microseconds; `None` if it was lost.
+    pub(crate) delay: Option<u64>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mark {
+    Timeout,
+    Decision,
+    Failover,
+    Restore,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Fault {
+    Crash,
+    Partition,
+}
+
+/// Arrows and marks are by height. Height 0 has those that belong to none.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Trace {
+    /// Each member's name, and what is wrong with it throughout.
+    pub(crate) lanes: Vec<(Slug, String)>,
+    pub(crate) faults: Vec<(usize, Range<Timestamp>, Fault)>,
+    pub(crate) arrows: BTreeMap<u64, Vec<Arrow>>,
+    pub(crate) marks: BTreeMap<u64, Vec<(usize, Timestamp, Mark)>>,
+    arrow_count: usize,
+}
+
+impl Trace {
+    pub(crate) fn arrow(
+        &mut self,
+        (height, kind): (u64, ArrowKind),
+        (from, to): (usize, usize),
+        sent: Timestamp,
+        delay: Option<u64>,
+    ) {
+        let arrows = self.arrows.entry(height).or_default();
+        if from != to && arrows.len() < ARROWS_PER_HEIGHT && self.arrow_count < ARROWS {
+            self.arrow_count += 1;
+            arrows.push(Arrow {
+                kind,
+                from,
+                to,
+                sent,
+                delay,
+            });
+        }
+    }
+
+    pub(crate) fn mark(&mut self, height: u64, member: usize, at: Timestamp, mark: Mark) {
+        self.marks
+            .entry(height)
+            .or_default()
+            .push((member, at, mark));
+    }
+
+    /// Notes a fault, or extends the one that it continues.
+    pub(crate) fn fault(&mut self, member: usize, period: Range<Timestamp>, fault: Fault) {
+        let mut known = self.faults.iter_mut().rev();
+        match known.find(|known| (known.0, known.1.end, known.2) == (member, period.start, fault)) {
+            Some((_, known, _)) => known.end = period.end,
+            None => self.faults.push((member, period, fault)),
+        }
+    }
+}
