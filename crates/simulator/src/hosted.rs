@@ -90,6 +90,9 @@ impl World<'_> {
     /// Moves every machine's clock to the time of the run.
     pub(crate) fn set_clocks(&mut self) {
         if let Some(machines) = self.machines() {
+            // A writer compares its clock with the real time that has passed, and would see a jump.
+            let nodes = machines.all().filter_map(|machine| machines.node(machine));
+            nodes.for_each(|node| node.ledger().trust_clock());
             machines
                 .time
                 .store((self.now.as_micros() / SECOND) as i64, SeqCst);

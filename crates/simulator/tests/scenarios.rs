@@ -79,6 +79,7 @@ fn each_scenario_of_the_gallery_ends_as_it_says() {
     assert_eq!(files, cases.len() + modes::SCENARIOS);
     for (name, (votes, accused, breach)) in cases {
         let text = std::fs::read_to_string(gallery().join(name).with_extension("toml")).unwrap();
+        let text = text.replace("mode = \"rules\"\n", "");
         let scenario: ScenarioFile = format!("mode = 'rules'\n{text}")
             .parse()
             .unwrap_or_else(|error| panic!("{name}: {error}"));

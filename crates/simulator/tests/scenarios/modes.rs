@@ -251,3 +251,13 @@ fn every_kind_of_statement_and_evidence_is_exported() {
             .contains("other rules")
     );
 }
+
+#[test]
+fn a_real_host_records_at_once_after_quiet_days() {
+    let text = "name = 'x'\nmembers = [{ name = 'clinic', count = 2 }]\n\
+        votes = [{ day = 2, propose.authorize = 'triage' }]";
+    let report = play(text, 0);
+    let mut rows = report.timeline.iter();
+    let proposed = rows.find(|row| row.what.contains("proposes"));
+    assert_eq!(proposed.unwrap().day, 2, "{report}");
+}
