@@ -35,7 +35,7 @@ pub(crate) async fn approve_identical_stops(service: Arc<Service>) {
         });
         if has_unsigned.await.unwrap_or(false) {
             let mut key = signer.lock().await;
-            let signed = service.prepare_signer(&mut key, Node::signing_time).await;
+            let signed = service.prepare_signer(&mut key, Node::stop_time).await;
             match signed.and_then(|_| {
                 Ok(block_in_place(|| {
                     service.node.sign_identical_stops(&mut key)

@@ -14,8 +14,8 @@ use crate::place::{self, Lock};
 use crate::time::{agree, seconds};
 use althing::authorization::{Fault, Role};
 use althing::keys::JournalError;
-use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
+use althing::ledger::{LedgerView, MAX_SILENCE};
 use althing::side_files::{HOSTING_LOCK, REPLICAS};
 use althing::{Command, LedgerError, NodeId, Seconds, State, Timestamp};
 
@@ -146,7 +146,7 @@ impl Node {
     }
 
     fn doubt(&self, commands: &[Command], view: &LedgerView) -> Result<Option<Reason>, NodeError> {
-        if !self.trusts_clock(view) {
+        if !self.trusts_clock(view) && guards::has_replicas(self.dir()) {
             let roster = Roster::load(self.dir());
             for (member, at) in commands
                 .iter()
@@ -227,10 +227,12 @@ impl Node {
             gate.start.take_if(|_| !waits);
             return;
         }
-        (gate.trusted_at, gate.is_trusted) = (
-            TrustedClock::load(self.dir(), &view.state).map(|clock| clock.at),
-            None,
-        );
+        // Without replicas only a long silence needs confirming. A command asks its user, but a server can't.
+        let is_after_silence =
+            self.server.is_some() && self.now() > view.state.now.saturating_add(MAX_SILENCE);
+        let trusted = TrustedClock::load(self.dir(), &view.state).map(|clock| clock.at);
+        (gate.trusted_at, gate.is_trusted) =
+            (trusted.or(is_after_silence.then_some(view.state.now)), None);
         let has_replicas = guards::has_replicas(self.dir());
         let known = || {
             gate.roster

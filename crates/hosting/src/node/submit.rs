@@ -96,11 +96,13 @@ impl Node {
 
 #[doc(hidden)]
 impl Node {
-    /// As [`signing_time`](Self::signing_time), for a stop. A host must not prevent one by stating another time, so a
-    /// replica then goes by its own clock.
+    /// As [`signing_time`](Self::signing_time), for a stop. Doubt about a clock must not prevent one, or a host could by
+    /// stating another time. This installation then goes by its own.
     pub fn stop_time(&self) -> Result<Timestamp, NodeError> {
         let now = match self.signing_time() {
-            Err(error) if error.code() == SKEWED => self.ledger.now(),
+            Err(error) if error.code() == SKEWED || error.reason() == Some(Reason::Clock) => {
+                self.ledger.now()
+            }
             time => time?,
         };
         // With an earlier date, it would count as lifted already, or would spare the latest grant.
@@ -127,7 +129,7 @@ impl Node {
                 Admission::Record => self.record(commands),
                 Admission::Forward => self.forward(commands),
                 Admission::Keep => self.keep(commands),
-                Admission::Refuse(reason) => Err(self.declined(reason, &self.ledger.view()?.state)),
+                Admission::Refuse(reason) => Err(self.refuse(commands, reason)?),
             }
         };
         let outcomes = if has_pooled {
@@ -255,6 +257,21 @@ impl Node {
 }
 
 impl Node {
+    /// The error for a write that this host turns down. A stop counts all the same, so it is kept and not refused.
+    fn refuse(&self, commands: &[Command], reason: Reason) -> Result<NodeError, NodeError> {
+        let (view, now) = (self.ledger.view()?, self.now());
+        let refusal = self.declined(reason, &view.state);
+        let pooled = Pool::load(self.dir())
+            .unwrap_or_default()
+            .to_send(&view.state, now);
+        let is_pooled = |command| pooled.contains(command);
+        if !reason.is_temporary() || commands.is_empty() || !commands.iter().all(is_pooled) {
+            return Ok(refusal);
+        }
+        outbox::add(self.dir(), commands, view.state.term, now)?;
+        Ok(refusal.kept())
+    }
+
     /// Clocks are never quite the same, so a statement from the near future waits for its date.
     fn await_date(&self, commands: &[Command]) {
         let dated = commands

@@ -7,7 +7,7 @@ use althing_hosting::Node;
 
 use crate::network::Usage;
 use crate::stops::statuses;
-use crate::world::{DAY, World};
+use crate::world::{DAY, World, draft};
 
 fn anchor(world: &World, member: usize) -> Command {
     let view = world.view(0);
@@ -202,4 +202,44 @@ fn members_can_join_a_host_that_stands_for_re_election() {
     world.start(1);
     world.support(1, 0).unwrap();
     assert_eq!(world.view(0).state.term, 1);
+}
+
+#[test]
+fn a_lone_server_keeps_a_stop_after_a_long_silence_and_records_it_once_its_clock_is_confirmed() {
+    let world = World::with_usage(&[Usage::Announced, Usage::Absent, Usage::Absent], &[]);
+    world.stop(0);
+    world.wait(91 * DAY);
+    let node = world.open(0).unwrap();
+    let state = node.signing_state(world.clock(0)).unwrap();
+    let mut key = world.key(1, &state);
+    let signed = node.sign_stop(
+        &mut key,
+        draft(revoke("x")),
+        Default::default(),
+        &state,
+        world.clock(0),
+    );
+    node.ledger().close();
+    world.start(0);
+    let server = world.node(0).unwrap();
+    assert!(server.submit(&signed.unwrap().1).unwrap_err().is_kept());
+    world.wait(1);
+    let now = server.stop_time().unwrap();
+    let state = server.signing_state(now).unwrap();
+    let mut key = world.key(2, &state);
+    let signed = server.sign_stop(
+        &mut key,
+        draft(revoke("x")),
+        Default::default(),
+        &state,
+        now,
+    );
+    assert!(server.submit(&signed.unwrap().1).unwrap_err().is_kept());
+    assert_eq!(
+        (world.answer(0, "x"), statuses(&world, 0, &revoke("x"))),
+        ("revoked", vec![])
+    );
+    world.cli(0, Node::confirm_time).unwrap();
+    world.step(0).unwrap();
+    assert_eq!(statuses(&world, 0, &revoke("x")), [ProposalStatus::Passed]);
 }
