@@ -282,6 +282,10 @@ impl CliSession {
         })
     }
 
+    pub const fn has_passphrase_file(&self) -> bool {
+        self.global.passphrase_file.is_some()
+    }
+
     pub fn warn(&self, text: &str) {
         if !self.global.quiet {
             crate::enforcement::warnings::write(&format!("warning: {text}\n"));

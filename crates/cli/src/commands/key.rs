@@ -195,8 +195,19 @@ pub fn run(
     Ok(ExitReason::Ok)
 }
 
-fn ask_for_passphrase(prompt: &str, session: &CliSession) -> Result<Zeroizing<String>, CliError> {
-    let given = session.passphrase(prompt)?;
+fn ask_for_passphrase(session: &CliSession) -> Result<Zeroizing<String>, CliError> {
+    let given = session.passphrase("New passphrase: ")?;
+    // A typo would leave a key that nobody can open. A file is not read twice, because it may be a pipe.
+    if !session.has_passphrase_file()
+        && given != session.passphrase("Repeat the new passphrase: ")?
+    {
+        let message = "the passphrases differ; nothing was stored";
+        return Err(CliError::new(
+            ExitReason::NoAuthority,
+            "key.passphrase",
+            message,
+        ));
+    }
     given.filter(|text| !text.is_empty()).ok_or_else(|| {
         let message = "expected a passphrase, found none";
         CliError::new(ExitReason::NoAuthority, "key.passphrase", message)
@@ -212,7 +223,7 @@ fn import(args: &ImportKeyArgs, session: &CliSession, output: &CliOutput) -> Res
         Ok(passphrase.clone())
     })?;
     if args.passphrase {
-        passphrase = Some(ask_for_passphrase("New passphrase: ", session)?);
+        passphrase = Some(ask_for_passphrase(session)?);
     }
     let (name, passphrase) = (
         args.name.as_str(),
@@ -231,7 +242,7 @@ fn import(args: &ImportKeyArgs, session: &CliSession, output: &CliOutput) -> Res
 fn create(new: &NewKeyArgs, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
     let passphrase = new
         .passphrase
-        .then(|| ask_for_passphrase("New passphrase: ", session))
+        .then(|| ask_for_passphrase(session))
         .transpose()?;
     let passphrase = passphrase.as_ref().map(|text| text.as_str());
     let name = new.name.as_str();
