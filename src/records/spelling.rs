@@ -30,6 +30,10 @@ pub(super) fn variants(name: &str) -> IndexSet<String> {
     if canonical.bytes().all(|byte| byte.is_ascii_digit()) {
         all.insert(format!("{canonical}.0"));
     }
+    if canonical.len() == 36 {
+        // Earlier versions of the Python package wrote a UUID as Python shows it.
+        all.insert(format!("UUID('{canonical}')"));
+    }
     all
 }
 

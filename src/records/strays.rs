@@ -19,6 +19,9 @@ use crate::values::id::Subject;
 const MAX_DEPTH: usize = 4;
 const MAX_NAME_BYTES: usize = 256;
 
+/// Where loggers put a line of text.
+const MESSAGES: [&str; 3] = ["message", "msg", "log"];
+
 /// The most names that are taken from one line of text.
 const MAX_ASSIGNED: usize = 64;
 
@@ -85,18 +88,29 @@ impl StrayNames {
             }
         };
         visit_names(&row.fields, words, "", false, &mut see);
-        // A container's wrapper adds fields of its own to a line of text.
-        let fields = row
+        // A container's wrapper makes a line of text the output, beside fields of its own.
+        let is_added = |field: &LoggedMember<'_>| field.name.starts_with("althing.");
+        let is_text = match &row.fields[..] {
+            [only] => !is_result(only),
+            fields => fields.iter().filter(|field| !is_added(field)).count() <= 1,
+        };
+        let messages = row
             .fields
             .iter()
-            .filter(|field| !field.name.starts_with("althing."));
-        if fields.count() <= 1 {
-            for name in assigned_names(row.text, words) {
+            .filter(|field| MESSAGES.contains(&&*field.name));
+        let whole = is_text.then_some(row.text);
+        for text in whole.into_iter().chain(messages.map(|field| field.value)) {
+            for name in assigned_names(text, words) {
                 see("", "", &format!("\"{name}\""));
             }
         }
         found
     }
+}
+
+/// What a router or an evaluator returns may name any model.
+fn is_result(field: &LoggedMember<'_>) -> bool {
+    matches!(&*field.name, "output" | "result")
 }
 
 /// Finds the values after names such as `model=` or `'model_id':` in text that is not JSON, or is broken.
@@ -137,7 +151,10 @@ fn visit_names(
     // OpenTelemetry lists attributes as `{"key": NAME, "value": …}`.
     let is_key = |field: &LoggedMember<'_>| field.name == "key" && mentions(field.value);
     let is_below = is_below || !path.is_empty() && fields.iter().any(is_key);
-    for LoggedMember { name, value, .. } in fields {
+    for LoggedMember { name, value, .. } in fields
+        .iter()
+        .filter(|field| !path.is_empty() || !is_result(field))
+    {
         let is_text = value.starts_with('"');
         if value[usize::from(is_text)..].starts_with(['{', '[']) {
             let is_below = is_below || mentions(name);

@@ -18,7 +18,7 @@ from ._question import Question
 from ._server import NotAllowed, Rejected, Unreachable, use_ledger
 from ._spool import deliver, log, send, send_or_keep
 from ._streams import TOLERANCE, Transcript, Watch, guarded, is_stream
-from ._values import members
+from ._values import as_name, members
 
 __all__ = ["Call", "NotAllowed", "NotRecorded", "Unreachable"]
 __all__ += ["allowed", "audited", "deliver", "follow_up", "last_request", "summarize_array"]
@@ -45,6 +45,8 @@ class Call:
     def __init__(self, subject: str, kind: str, context: dict[str, object], on_failure: str, **about: object) -> None:
         about |= {"tool": context.get("tool"), "model_version": context.get("version")}
         about = {name: value for name, value in about.items() if value is not None}
+        if "person" in about:
+            about["person"] = as_name(about["person"])
         self.request = about.setdefault("request", uuid4().hex)
         self.result: Any = None
         self.obligations: dict[str, Any] = {}
@@ -241,4 +243,10 @@ def last_record_hash() -> str | None:
 
 def follow_up(request: object, /, **what: object) -> None:
     """Records what became known about a request later: `outcome="recovered"`."""
-    send_or_keep("/v1/records/follow-up", f"{{{members(timestamp=time.time(), about=request, **what)}}}")
+    line = f"{{{members(timestamp=time.time(), about=request, **what)}}}"
+    # A follow-up that overtook its call could not be erased with the call's person.
+    problem = None
+    with suppress(OSError):
+        if deliver():
+            problem = Unreachable("earlier records are still waiting")
+    send_or_keep("/v1/records/follow-up", line, problem)

@@ -3,6 +3,7 @@
 import json
 from base64 import b64encode
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from hashlib import sha256
 from typing import Any
@@ -14,6 +15,14 @@ LONGEST = 500_000
 def members(**values: object) -> str:
     """Writes members of a JSON object. Of a value that is too long to be sent, the hash takes the place."""
     return ", ".join(_member(name, to_json(value)) for name, value in values.items())
+
+
+def as_name(value: object) -> object:
+    """An id such as a UUID as people type it, so that they can find and erase its records."""
+    with suppress(Exception):  # Foreign conversions may raise anything.
+        if _plain(value) == _described(value) and not isinstance(value, str):
+            return str(value)
+    return value
 
 
 def _member(name: str, text: str) -> str:

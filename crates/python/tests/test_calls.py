@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import datetime
 from hashlib import sha256
+from uuid import uuid4
 
 import numpy as np
 import pandas as pd
@@ -109,6 +110,22 @@ def test_what_an_agent_did_is_recorded_also_if_it_failed(ledger):
     assert (record["kind"], record["tool"], output(record)) == ("action", "refill", {"order": 5})
     assert output(failure) == {"error": "KeyError"}
     assert "marks" not in record and "marks" not in failure
+
+
+def test_a_person_with_a_uuid_is_found_by_its_text(ledger):
+    person = uuid4()
+    with althing.allowed(AGENT, tool="refill", person=person):
+        pass
+    assert len(ledger.records("--person", str(person))) == 1
+
+
+def test_a_follow_up_does_not_overtake_its_spooled_call(ledger):
+    ledger.kill()
+    althing.audited(MODEL, **prod)(lambda: 0.93)()
+    ledger.start()
+    althing.follow_up(althing.last_request(), outcome="recovered")
+    kinds = [record["kind"] for record in ledger.records("--request", althing.last_request())]
+    assert kinds == ["prediction", "follow_up"]
 
 
 def test_no_answer_is_no_yes(ledger, monkeypatch):

@@ -57,7 +57,8 @@ impl CommandReport for ForgetReport {
         }
         text + "What remains: times, model, version, tool, verdict, context that grants name, request ids,\n\
             sizes, and a pseudonym that the records share. Your source logs, key backups, exports and\n\
-            receipts are not affected. Rows from before now are erased if they arrive again.\n"
+            receipts are not affected. Rows dated before now are erased if they arrive again. An undated row that is sent \
+            again over HTTP counts as new.\n"
     }
 }
 

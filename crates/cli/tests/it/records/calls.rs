@@ -418,6 +418,11 @@ fn no_second_name_or_spelling_hides_a_stopped_model() {
         (json!({"Span": {"llm.model_name": "large:v2"}}), "refused"),
         (json!({"models": ["small", "large"]}), "refused"),
         (json!({"engine": "large"}), "refused"),
+        (
+            json!({"level": "info", "message": "predict model=large"}),
+            "refused",
+        ),
+        (json!({"output": {"model": "large"}}), RUN[0]),
         (json!({"request_body": r#"{"model":"large"}"#}), "refused"),
         (
             json!({"tags": [{"key": "llm.model", "value": {"stringValue": "large"}}]}),
