@@ -44,7 +44,7 @@ pub fn measure() -> Outcome {
 }
 
 /// A child process that is killed on drop.
-pub struct Running(Child);
+pub struct Running(pub Child);
 
 impl Drop for Running {
     fn drop(&mut self) {
@@ -132,34 +132,37 @@ fn stop_latency() -> Outcome {
             let wrappers = (0..WRAPPERS).map(|_| wrapper(replica.path(), url.as_deref(), vote));
             let mut wrappers = wrappers.collect::<Outcome<Vec<_>>>()?;
             let started = Instant::now();
-            at_host(&format!("vote m{vote} approve"))?;
+            let mut voter =
+                Running::start(&mut command(host.path(), &format!("vote m{vote} approve"))?)?;
             for wrapper in &mut wrappers {
                 wrapper.expect("term")?;
                 seconds.push(started.elapsed().as_secs_f64());
             }
+            voter.0.wait()?;
             for wrapper in &mut wrappers {
                 wrapper.0.wait()?;
             }
         }
         seconds.sort_by(f64::total_cmp);
-        let (count, p99) = (seconds.len(), seconds[seconds.len() * 99 / 100]);
+        let (count, p99) = (seconds.len(), seconds[seconds.len() * 99 / 100] * 10.0);
         println!(
-            "| a vote reaches `run` as SIGTERM through {through}, p99 of {count} | the limit of 1 s | {p99:.2} × as long |"
+            "| a vote reaches `run` as SIGTERM through {through}, p99 of {count} | the target of 100 ms | {p99:.2} × as long |"
         );
     }
     Ok(())
 }
 
-fn wrapper(dir: &Path, url: Option<&str>, model: usize) -> Outcome<Running> {
+pub fn wrapper(dir: &Path, url: Option<&str>, model: usize) -> Outcome<Running> {
     let mut run = command(dir, "run")?;
     if let Some(url) = url {
         // Without --ledger, which would take precedence.
         run = Command::new(run.get_program());
         run.arg("run")
             .env(crate::program::BENCHED, dir.join("status"))
+            .env("ALTHING_STATE", dir.join("state"))
             .env("ALTHING_URL", url);
     }
-    let script = "trap 'echo term' TERM; (echo up; exec sleep 60) & wait";
+    let script = "trap 'echo term' TERM; (echo up; exec sleep 3600) & wait";
     let mut wrapper = Running::start(run.args([&format!("m{model}"), "--", "sh", "-c", script]))?;
     wrapper.expect("up")?;
     Ok(wrapper)

@@ -19,6 +19,7 @@ mod pages;
 mod program;
 mod records;
 mod replicas;
+mod wrappers;
 
 use std::env;
 use std::error::Error;
@@ -45,8 +46,8 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --profile dist -p althing-bench [-- PART]
 
-PART is ledgers, growth, cedar, summaries, votes, enforcement, clients, replicas, stops, idle, inventory, pages,
-formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
+PART is ledgers, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, idle, inventory,
+pages, formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
 Needs openssl, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
 /// Number of members, each of whom votes once on each proposal.
@@ -88,6 +89,7 @@ fn run() -> Outcome {
         ("summaries", growth::summaries),
         ("votes", write),
         ("enforcement", enforcement::measure),
+        ("wrappers", wrappers::idle),
         ("clients", clients::record),
         ("replicas", replicas::revoke),
         ("stops", replicas::revoke_without_host),
