@@ -104,6 +104,12 @@ impl Stop {
         })
     }
 
+    /// A local time by the host's clock, as far as that is known, but not before the decision.
+    fn host_time(&self, local: Timestamp, start: Start) -> Timestamp {
+        let offset = start.is_measured.then(|| difference(self.at, start.at));
+        shifted(local, offset.unwrap_or(0)).max(self.at)
+    }
+
     fn predates(&self, lease: &Lease) -> bool {
         self.entry.is_some_and(|entry| entry <= lease.entry)
     }
@@ -137,6 +143,8 @@ impl Stop {
             || was_running
                 && self.covers(lease, authorizer.state())
                 && self.is_denied(lease, authorizer, self.at)
+                // A point whose ledger lagged may have started only after the subject was allowed again.
+                && self.is_denied(lease, authorizer, self.host_time(lease.started_at, start))
     }
 
     /// Counts the leases that it [applies to](Self::applies_to).
@@ -156,14 +164,9 @@ impl Stop {
             stopped: 0,
             within_ms: None,
         };
-        let offset = if start.is_measured {
-            difference(self.at, start.at)
-        } else {
-            0
-        };
         for Stored { lease, is_lost } in leases {
             let ended_at = lease.end.as_ref().map(|end| end.at);
-            let last_seen = shifted(ended_at.unwrap_or(authorizer.now()), offset).max(self.at);
+            let last_seen = self.host_time(ended_at.unwrap_or(authorizer.now()), start);
             count.running += 1;
             if !self.is_named_by(lease) && !self.is_denied(lease, authorizer, last_seen) {
                 count.outlasted += 1;
