@@ -182,6 +182,7 @@ def test_no_route_reaches_a_revoked_model(clinic, provider, start, tmp_path):
             assert "may not run" in stream.result().text[-2000:], route
     wait_until(lambda: not provider.open_streams)
     assert provider.completed_streams == []
+    wait_until(lambda: clinic.run("status")[0]["confirmations"][0]["members"][0]["outcome"] == "stopped")
 
     provider.models.clear()
     for route, (_, _, status) in ROUTES.items():

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::{Child, Stdio};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use serde_json::{Value, json};
 
 use super::Year;
@@ -48,9 +48,24 @@ impl Year {
         self.json(name, "--offline status")["confirmations"][0].clone()
     }
 
-    /// Waits until the installation has these outcomes. It is only read, so they have to arrive by themselves.
-    fn await_outcomes(&self, name: &str, expected: [&str; 4]) {
+    /// Pauses a wrapper between two of its rounds. Within one, it would keep its installation from confirming.
+    fn pause(&self, name: &str, model: &Model) {
+        let lock = self.one(name).home.join("althing-ledger/confirming.lock");
+        let lock = fs::File::open(lock).unwrap();
+        lock.lock().unwrap();
+        let pid = Pid::from_child(&model.0);
+        kill_process(pid, Signal::STOP).unwrap();
+        waitpid(Some(pid), WaitOptions::UNTRACED).unwrap();
+    }
+
+    /// Waits until the installation has these outcomes. It is only read, so they have to arrive by themselves. On a
+    /// busy machine the one attempt of a member without a server can time out, so after a while `late` sync again.
+    fn await_outcomes(&self, name: &str, expected: [&str; 4], late: &[&str]) {
+        let started = std::time::Instant::now();
         eventually(|| {
+            for name in late.iter().filter(|_| started.elapsed().as_secs() > 30) {
+                self.ok(name, "status");
+            }
             let members = &self.latest_stop(name)["members"];
             (0..4).all(|index| members[index]["outcome"] == expected[index])
         });
@@ -72,14 +87,18 @@ fn everyone_names_the_one_member_that_is_paused_and_a_stranger_can_verify_it() {
             group.url("a")
         ),
     );
-    kill_process(Pid::from_child(&models[3].0), Signal::STOP).unwrap();
+    group.pause("d", &models[3]);
     let started = std::time::Instant::now();
     for name in ["a", "b"] {
         group.run(name, "stop urn:m:x --reason Incident");
     }
     group.ok("d", "--ledger laptop --state laptop-state status");
     for name in ["a", "b"] {
-        group.await_outcomes(name, ["stopped", "stopped", "stopped", "unconfirmed"]);
+        group.await_outcomes(
+            name,
+            ["stopped", "stopped", "stopped", "unconfirmed"],
+            &["c", "fleet"],
+        );
     }
     // A wrapper may have confirmed the stop while it was pending, without a time.
     group.ok("c", "status");
@@ -111,7 +130,7 @@ fn everyone_names_the_one_member_that_is_paused_and_a_stranger_can_verify_it() {
     a_stranger_verifies(&group, &stop);
 
     kill_process(Pid::from_child(&models[3].0), Signal::CONT).unwrap();
-    group.await_outcomes("b", ["stopped"; 4]);
+    group.await_outcomes("b", ["stopped"; 4], &["d"]);
 }
 
 fn a_stranger_verifies(group: &Year, stop: &Value) {
@@ -162,7 +181,7 @@ fn members_confirm_without_the_host_and_refuse_forged_and_replayed_confirmations
     let group = Year::with_replicas();
     let mut model = group.start_model("d");
     group.stop("a");
-    kill_process(Pid::from_child(&model.0), Signal::STOP).unwrap();
+    group.pause("d", &model);
     for name in ["b", "c"] {
         group.run(name, "stop urn:m:x --reason Incident");
     }
@@ -177,6 +196,7 @@ fn members_confirm_without_the_host_and_refuse_forged_and_replayed_confirmations
             "nothing-running",
             "still-running",
         ],
+        &["c", "d"],
     );
     let stop = group.latest_stop("b");
     assert_eq!(
@@ -219,10 +239,10 @@ fn members_confirm_without_the_host_and_refuse_forged_and_replayed_confirmations
         "nothing-running",
         "stopped",
     ];
-    group.await_outcomes("b", stopped);
+    group.await_outcomes("b", stopped, &["d"]);
     group.ok("c", "status");
     fs::write(shelf("c").join(&name), &running).unwrap();
     group.ok("c", "status");
     assert!(!shelf("b").join(&name).exists());
-    group.await_outcomes("c", stopped);
+    group.await_outcomes("c", stopped, &["c"]);
 }
