@@ -44,9 +44,8 @@ class Call:
 
     def __init__(self, subject: str, kind: str, context: dict[str, object], on_failure: str, **about: object) -> None:
         about |= {"tool": context.get("tool"), "model_version": context.get("version")}
+        about |= {name: as_name(about.get(name)) for name in ("person", "request")}
         about = {name: value for name, value in about.items() if value is not None}
-        if "person" in about:
-            about["person"] = as_name(about["person"])
         self.request = about.setdefault("request", uuid4().hex)
         self.result: Any = None
         self.obligations: dict[str, Any] = {}
@@ -243,7 +242,7 @@ def last_record_hash() -> str | None:
 
 def follow_up(request: object, /, **what: object) -> None:
     """Records what became known about a request later: `outcome="recovered"`."""
-    line = f"{{{members(timestamp=time.time(), about=request, **what)}}}"
+    line = f"{{{members(timestamp=time.time(), about=as_name(request), **what)}}}"
     # A follow-up that overtook its call could not be erased with the call's person.
     problem = None
     with suppress(OSError):

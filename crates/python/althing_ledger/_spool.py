@@ -48,6 +48,9 @@ def send(target: str, line: str) -> str | None:
     answer = ask("POST", target, line)
     if "recorded" not in answer and target != LEASES:
         raise Refused(answer.get("detail"))
+    if target.startswith("/v1/records/follow-up"):
+        for warning in answer.get("warnings") or ():
+            log.warning("A follow-up was recorded with a warning: %s", warning.get("message"))
     return answer.get("last_hash")
 
 

@@ -1,12 +1,15 @@
 """Python's values as JSON, whatever they are."""
 
 import json
+import logging
 from base64 import b64encode
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from hashlib import sha256
 from typing import Any
+
+log = logging.getLogger("althing_ledger")
 
 LONGEST = 500_000
 """The longest value that is sent, in bytes. The server takes 1 MiB for a whole line."""
@@ -17,11 +20,23 @@ def members(**values: object) -> str:
     return ", ".join(_member(name, to_json(value)) for name, value in values.items())
 
 
-def as_name(value: object) -> object:
-    """An id such as a UUID as people type it, so that they can find and erase its records."""
+def as_name(value: Any) -> object:
+    """The id of a person or request as people type it, so that they can find and erase its records."""
+    if value is None or isinstance(value, (str, int, float, Mapping)):
+        return value
     with suppress(Exception):  # Foreign conversions may raise anything.
-        if _plain(value) == _described(value) and not isinstance(value, str):
-            return str(value)
+        if isinstance(value, (bytes, bytearray)):
+            return value.decode()
+        items = value.tolist() if hasattr(value, "tolist") else value
+        if not isinstance(items, (list, tuple)):
+            if items is not value:  # a scalar of numpy
+                return as_name(items)
+            if _plain(value) == _described(value):
+                return None if str(value) == "<NA>" else str(value)
+        elif len(items) == 1:
+            return as_name(items[0])
+        else:
+            log.warning("A record has %d values for one person or request, so none of them finds or erases it", len(items))
     return value
 
 

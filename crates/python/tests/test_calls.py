@@ -112,11 +112,17 @@ def test_what_an_agent_did_is_recorded_also_if_it_failed(ledger):
     assert "marks" not in record and "marks" not in failure
 
 
-def test_a_person_with_a_uuid_is_found_by_its_text(ledger):
+def test_persons_and_requests_are_found_by_their_text(ledger, caplog):
     person = uuid4()
-    with althing.allowed(AGENT, tool="refill", person=person):
-        pass
-    assert len(ledger.records("--person", str(person))) == 1
+    for given in (person, str(person).encode(), pd.Series([person]), np.array([str(person)])):
+        request = uuid4()
+        with althing.allowed(AGENT, tool="refill", person=given, request=request):
+            pass
+        althing.follow_up(request, outcome="done")
+        assert len(ledger.records("--request", str(request))) == 2
+    assert len(ledger.records("--person", str(person))) == 8
+    with althing.allowed(AGENT, tool="refill", person=["Ann", "Bo"]):
+        assert "2 values for one person" in caplog.text
 
 
 def test_a_follow_up_does_not_overtake_its_spooled_call(ledger):

@@ -45,7 +45,7 @@ impl CommandReport for ForgetReport {
         }
         if self.unlinked > self.erased {
             text += &format!(
-                "The output of {} stays readable, because it was recorded without --erasable.\n",
+                "The output of {} stays readable: it was recorded without --erasable, or is a follow-up that came before its call.\n",
                 records(self.unlinked - self.erased)
             );
         }
