@@ -38,7 +38,7 @@ _CHOSEN, _ALLOWED = "althing_model", "althing_allowed"
 
 # Parts of the call types whose models are chosen in a file, a session or a stored object, or that bypass the router.
 _UNCHECKABLE: tuple[str, ...] = ("create_batch", "pass_through", "passthrough", "realtime", "websocket")
-_UNCHECKABLE += ("run_thread", "create_run", "video_remix", "video_edit", "video_extension")
+_UNCHECKABLE += ("run_thread", "create_run", "video_remix", "video_edit", "video_extension", "model_list")
 
 _LOGGING_WAIT = 3.0
 """Seconds that LiteLLM gets to log an ended stream with its token counts, before it is recorded without them."""
@@ -236,6 +236,9 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         self, user_api_key_dict: object, cache: object, data: object, call_type: object
     ) -> None:
         self._require_checkable(call_type)
+        if call_type in ("completion", "acompletion") and "," in str(parsed(data).get("model")):
+            # LiteLLM runs them at once with one set of details, so their records and streams would get mixed up.
+            self._require_checkable("model_list")
         if call_type == "acreate_interaction":  # Gemini takes an agent, such as Deep Research, in place of a model.
             agents = [parsed(part).get("agent") for part in (data, parsed(data).get("extra_body"))]
             await asyncio.to_thread(self._require, [str(agent) for agent in agents if agent])

@@ -277,6 +277,9 @@ def test_no_override_or_spelling_reaches_a_revoked_model(clinic, provider, start
     clinic.propose("revoke-model", "risky")
     assert [route for route, request in OVERRIDES.items() if reached(*request)] == []
 
+    several = client.post(CHAT, json={"model": "safe,safe", **ASK})
+    assert (several.status_code, "model_list" in several.text) == (403, True)
+
     # The operator's own `model_id`, and the word "model" in a client's data, are no overrides.
     assert reached(CHAT, {"model": "bedrock", **ASK}, "profile")
     function = {"name": "car", "parameters": {"type": "object", "properties": {"model": {"default": "risky"}}}}
