@@ -157,12 +157,22 @@ struct Wrapper<'a> {
 impl Wrapper<'_> {
     fn run(&mut self) -> Result<ExitReason, CliError> {
         // While the wrapper waits to resume: whether for a denial or for an outage.
-        let mut obstacle = None;
+        let (mut obstacle, mut next_hash) = (None, Instant::now());
         loop {
             let mut asked = self.ask();
-            if obstacle.is_some() && self.args.artifact.is_some() && is_allowed(&asked) {
-                // The files may have been replaced meanwhile.
-                self.context = context_of(&self.args.context, self.args.artifact.as_deref())?;
+            let is_other_artifact =
+                (asked.as_ref()).is_ok_and(|(_, decision)| decision.cause() == "out-of-scope");
+            let needs_hash = is_allowed(&asked) || is_other_artifact && Instant::now() >= next_hash;
+            if obstacle.is_some() && self.args.artifact.is_some() && needs_hash {
+                // The files may have been replaced meanwhile. Hashing them must not take over the machine.
+                let started = Instant::now();
+                match context_of(&self.args.context, self.args.artifact.as_deref()) {
+                    Ok(context) => self.context = context,
+                    Err(error) if is_allowed(&asked) => return Err(error),
+                    // They are still being written.
+                    Err(_) => {}
+                }
+                next_hash = Instant::now() + (started.elapsed() * 10).max(lease::TICK);
                 asked = self.ask();
             }
             if let Some(code) = self.termination() {

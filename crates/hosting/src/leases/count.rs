@@ -110,6 +110,32 @@ impl Stop {
         shifted(local, offset.unwrap_or(0)).max(self.at)
     }
 
+    /// The times from which a recorded stop may have ceased to deny: its own end, and later lifts and grants.
+    fn possible_ends(&self, state: &State) -> Vec<Timestamp> {
+        let passed = state
+            .proposals
+            .iter()
+            .filter(|vote| vote.status == ProposalStatus::Passed);
+        let ends = passed.filter_map(|vote| {
+            let at = vote.ended.as_ref()?.at;
+            match &vote.content.action {
+                Action::EmergencyFreeze {
+                    duration_seconds, ..
+                } => Some(at.saturating_add(*duration_seconds)),
+                Action::LiftFreeze { .. } => Some(at),
+                action => Some(
+                    action
+                        .grants()?
+                        .1
+                        .not_before
+                        .map_or(at, |start| start.max(at)),
+                ),
+            }
+        });
+        ends.filter(|end| self.entry.is_some() && *end > self.at)
+            .collect()
+    }
+
     fn predates(&self, lease: &Lease) -> bool {
         self.entry.is_some_and(|entry| entry <= lease.entry)
     }
@@ -164,11 +190,21 @@ impl Stop {
             stopped: 0,
             within_ms: None,
         };
+        let ends = match leases {
+            [] => Vec::new(),
+            _ => self.possible_ends(authorizer.state()),
+        };
         for Stored { lease, is_lost } in leases {
             let ended_at = lease.end.as_ref().map(|end| end.at);
             let last_seen = self.host_time(ended_at.unwrap_or(authorizer.now()), start);
             count.running += 1;
-            if !self.is_named_by(lease) && !self.is_denied(lease, authorizer, last_seen) {
+            // A later stop must not pass for this one's effect.
+            let mut times = ends
+                .iter()
+                .copied()
+                .filter(|end| *end < last_seen)
+                .chain([last_seen]);
+            if !self.is_named_by(lease) && times.any(|at| !self.is_denied(lease, authorizer, at)) {
                 count.outlasted += 1;
             } else if ended_at.is_some() {
                 count.stopped += 1;

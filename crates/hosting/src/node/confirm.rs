@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 use std::{io, thread};
 
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,6 @@ use althing::authorization::{Authorizer, Role};
 use althing::receipts::confirmation::{Confirmation, PointCount};
 use althing::records::{EventKind, RecordEvent};
 use althing::side_files::{CONFIRMING, CONFIRMING_LOCK, LEASES};
-use althing::storage::files;
 use althing::{Digest, NodeId, ProposalId, Records, Seconds, State, Timestamp};
 
 /// How long a command waits for another process's round.
@@ -326,9 +325,14 @@ impl Node {
         if self.is_cache || self.role() == Role::Copy {
             return None;
         }
-        // With the inode, a copy of the directory can't overwrite what the original says.
-        let inode = files::examine_dir(&files::resolve(self.dir())).ok()?.ino();
-        let hash = Digest::of(format!("{} {inode}", progress.seed).as_bytes());
+        // The lock is never replaced, so a copy or a restore has another, and can't overwrite what the original says.
+        let lock = CONFIRMING_LOCK.path(self.dir()).symlink_metadata().ok()?;
+        let born = lock
+            .created()
+            .ok()
+            .and_then(|at| at.duration_since(UNIX_EPOCH).ok());
+        let born = born.unwrap_or_default().as_nanos();
+        let hash = Digest::of(format!("{} {} {born}", progress.seed, lock.ino()).as_bytes());
         Some(Signer {
             node: self,
             state,

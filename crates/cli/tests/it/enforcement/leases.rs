@@ -131,10 +131,13 @@ fn a_process_that_runs_through_a_freeze_is_not_counted_as_stopped() {
     model.signal(Signal::STOP);
     group.decide("emergency-freeze triage");
     group.decide("lift-freeze triage");
-    model.signal(Signal::CONT);
-    model.signal(Signal::TERM);
-    assert_eq!(model.exit_code(), Some(143));
     assert_eq!(group.outcome(), json!(["outlasted", 1, 0]));
+    group.decide("revoke-model triage");
+    model.signal(Signal::CONT);
+    assert_eq!(model.exit_code(), Some(3));
+    assert_eq!(group.outcome(), json!(["stopped", 1, 1]));
+    let freeze = &group.status()["confirmations"][1];
+    assert_eq!(freeze["members"][0]["outcome"], "outlasted");
 }
 
 #[test]
@@ -163,6 +166,20 @@ fn resume_starts_the_command_again_after_a_freeze_and_ends_on_sigterm() {
     model.says("waiting until");
     model.signal(Signal::TERM);
     assert_eq!(model.exit_code(), Some(143));
+}
+
+#[test]
+fn resume_starts_the_command_once_its_files_are_the_approved_ones() {
+    let group = Group::granting("authorize-model other");
+    group.0.file("weights", "whole");
+    group.decide("authorize-model triage --artifact weights");
+    group.0.file("weights", "half");
+    let model = group.start(&format!(
+        "run triage --resume --artifact weights -- {SERVER}"
+    ));
+    model.says("waiting until");
+    group.0.file("weights", "whole");
+    assert_eq!(model.line(), "up");
 }
 
 #[test]
