@@ -144,15 +144,22 @@ struct KeySlot {
 
 impl PersonKeys {
     /// Makes the file where there is none. The caller has the turn to write.
-    pub(super) fn create(ledger: &Path) -> Result<(), SecretError> {
+    pub(super) fn create(ledger: &Path) -> Result<(), RecordsError> {
         let path = keys_path(ledger);
-        private_files::ensure_dir(files::parent_of(&path))?;
+        private_files::ensure_dir(files::parent_of(&path)).map_err(SecretError::from)?;
         if files::exists(&path).map_err(failed(&path))? {
             return Ok(());
         }
+        // Tombstones match names only under the secret of their key file.
+        if !Tombstones::load(ledger)?.is_empty() {
+            return Err(RecordsError::NoPersons(path));
+        }
         let mut header = Zeroizing::new([0; BUCKET]);
         header[..32].copy_from_slice(secret::random()?.as_slice());
-        files::replace(&path, private_files::FILE_MODE, header.as_slice()).map_err(failed(&path))
+        Ok(
+            files::replace(&path, private_files::FILE_MODE, header.as_slice())
+                .map_err(failed(&path))?,
+        )
     }
 
     pub(super) fn open(ledger: &Path, writes: bool) -> Result<Self, RecordsError> {

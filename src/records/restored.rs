@@ -17,7 +17,15 @@ use crate::values::time::Timestamp;
 pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, RecordsError> {
     // A key is written before its records, so the keys are opened after the records' end is fixed.
     let KeyUses { slots, erasures } = KeyUses::read(ledger)?;
-    let (keys, mut findings) = (PersonKeys::open(ledger, false)?, Vec::new());
+    let keys = match PersonKeys::open(ledger, false) {
+        Err(RecordsError::NoPersons(_)) if !slots.is_empty() => {
+            let finding = "the person keys are missing, so no erasable content can be read; unless this is an auditor's \
+                           copy, restore `records/persons`";
+            return Ok(vec![finding.to_owned()]);
+        }
+        keys => keys?,
+    };
+    let mut findings = Vec::new();
     if keys.has_restored_keys() {
         let applied =
             RecordBook::open(ledger, wait).and_then(|_lock| PersonKeys::open(ledger, true));

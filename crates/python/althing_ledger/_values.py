@@ -27,16 +27,16 @@ def as_name(value: Any) -> object:
     with suppress(Exception):  # Foreign conversions may raise anything.
         if isinstance(value, (bytes, bytearray)):
             return value.decode()
-        items = value.tolist() if hasattr(value, "tolist") else value
-        if not isinstance(items, (list, tuple)):
-            if items is not value:  # a scalar of numpy
-                return as_name(items)
-            if _plain(value) == _described(value):
-                return None if str(value) == "<NA>" else str(value)
-        elif len(items) == 1:
-            return as_name(items[0])
-        else:
-            log.warning("A record has %d values for one person or request, so none of them finds or erases it", len(items))
+        items = value.to_numpy() if hasattr(value, "to_numpy") else value
+        items = items.tolist() if hasattr(items, "tolist") else items
+        if isinstance(items, (list, tuple, set, frozenset)):
+            if len(items) == 1:
+                return as_name(next(iter(items)))
+            log.warning("A record has %d values for one person or request, so none finds or erases it", len(items))
+        elif items is not value:  # a scalar of numpy
+            return as_name(items)
+        elif _plain(value) == _described(value):
+            return None if str(value) == "<NA>" else str(value)
     return value
 
 

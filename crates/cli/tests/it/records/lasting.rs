@@ -264,3 +264,17 @@ fn an_erased_row_from_a_clock_that_was_ahead_stays_erased_after_its_time() {
     record().exits(0);
     assert_eq!(found(&place, "--text secret").len(), 0);
 }
+
+#[test]
+fn lost_keys_are_reported_and_tombstones_are_not_silently_orphaned() {
+    let place = Place::founded();
+    let row = json!({"user": "ana", "at": place.now(), "output": "secret"}).to_string();
+    let record = || place.run_with(&format!("{RECORD} --erasable"), row.as_bytes());
+    record().exits(0);
+    place.ok("records forget ana");
+    fs::remove_file(place.path(KEYS)).unwrap();
+    assert!(place.run("records verify").stderr.contains("keys"));
+    fs::remove_dir_all(place.path("althing-ledger/records/ledger")).unwrap();
+    fs::remove_file(place.path("althing-ledger/records/LOCK")).unwrap();
+    assert_ne!(record().code, 0);
+}
