@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use althing::rules::grants::CheckReason;
+use althing::rules::state::ProposalState;
 use althing::values::slug::Slug;
-use althing::{Event, GrantId, GrantKind, State, Subject, Timestamp};
+use althing::{Action, Event, GrantId, GrantKind, ProposalStatus, State, Subject, Timestamp};
 use serde::Serialize;
 
 use crate::member::Participant;
@@ -86,7 +87,13 @@ impl StopReport {
                     "reached everyone; after the proposal, {member} allowed the model longest, for {longest}"
                 )
             }
-            _ => format!("never reached {}", missed.join(", ")),
+            longest => {
+                let longest = in_words(longest.and_then(|reach| reach.seconds).unwrap_or(0));
+                format!(
+                    "never reached {}; the others allowed the model for at most {longest}",
+                    missed.join(", ")
+                )
+            }
         }
     }
 }
@@ -117,6 +124,38 @@ impl Exposure {
     pub(crate) fn has_same_revocation(&self, other: &Self) -> bool {
         self.revoked_at == other.revoked_at && self.subject == other.subject
     }
+}
+
+/// When a freeze that passed ran out or was lifted.
+fn freeze_end(vote: &ProposalState, state: &State) -> Option<Timestamp> {
+    let passed_at = |vote: &ProposalState| {
+        let end = vote
+            .ended
+            .as_ref()
+            .filter(|_| vote.status == ProposalStatus::Passed);
+        Some(end?.at)
+    };
+    let Action::EmergencyFreeze {
+        target,
+        duration_seconds,
+    } = &vote.content.action
+    else {
+        return None;
+    };
+    let (start, lift) = (
+        passed_at(vote)?,
+        Action::LiftFreeze {
+            target: target.clone(),
+        },
+    );
+    let lifts = state
+        .proposals
+        .iter()
+        .filter(|other| other.content.action == lift);
+    let lifted = lifts.filter_map(passed_at).filter(|at| *at > start);
+    lifted
+        .chain([start.saturating_add(*duration_seconds)])
+        .min()
 }
 
 fn allows(state: &State, grants: &BTreeSet<GrantId>, at: Timestamp) -> bool {
@@ -188,13 +227,21 @@ impl World<'_> {
                 .members
                 .iter()
                 .filter(|member| state.members.present(member.node).is_some());
+            // What stops a member after a freeze is over is not that freeze.
+            let over = planned.vote(state).and_then(|vote| freeze_end(vote, state));
+            let over = over.map_or(self.observed_until(), |over| {
+                over.min(self.observed_until())
+            });
             let members = members.map(|member| {
-                let periods = self.allowing(member, (&model, &grants), proposed_at, is_freeze);
+                let mut periods = self.allowing(member, (&model, &grants), proposed_at, is_freeze);
+                periods.retain(|period| period.start < over);
+                periods
+                    .iter_mut()
+                    .for_each(|period| period.end = period.end.min(over));
                 let end = periods.last().map_or(proposed_at, |last| last.end);
                 StopReach {
                     member: member.name.clone(),
-                    seconds: (end < self.observed_until())
-                        .then(|| periods.iter().map(seconds).sum()),
+                    seconds: (end < over).then(|| periods.iter().map(seconds).sum()),
                     periods,
                 }
             });

@@ -253,3 +253,25 @@ fn random_groups_take_over_and_lock_up_under_other_rules() {
         );
     }
 }
+
+#[test]
+fn a_later_revocation_does_not_pass_for_a_freeze_that_a_member_missed() {
+    let file: althing_simulator::ScenarioFile = r#"
+        name = "Cut off for a whole freeze"
+        mode = "rules"
+        members = [{ name = "a", count = 5 }]
+        votes = [{ day = 0, propose.authorize = "m" }, { day = 3, propose.freeze = "m" },
+                 { day = 5, propose.lift = "m" }, { day = 12, propose.revoke = "m" }]
+        outages = [{ members = ["a-5"], from_day = 2, until_day = 9 }]
+    "#
+    .parse()
+    .unwrap();
+    let report = althing_simulator::Simulation::default()
+        .run_file(&file, 2)
+        .unwrap();
+    let missed = |stop: usize| {
+        let members = report.stops[stop].members.iter();
+        members.filter(|reach| reach.seconds.is_none()).count()
+    };
+    assert_eq!([missed(0), missed(1)], [1, 0], "{report}");
+}
