@@ -207,6 +207,16 @@ impl PersonKeys {
         self.applied < self.tombstones.last_number()
     }
 
+    /// Returns whether some tombstones were made with another key file, and so match no name here.
+    pub(super) fn has_foreign_tombstones(&self) -> bool {
+        let own = Tombstone::marker(self.tag(""));
+        let mut markers = self
+            .tombstones
+            .iter()
+            .filter(|stone| stone.number == own.number);
+        markers.any(|marker| *marker != own)
+    }
+
     /// Returns whether the file has seen erasures whose tombstones are gone.
     pub(super) fn lacks_tombstones(&self) -> bool {
         self.applied > self.tombstones.last_number()
@@ -313,6 +323,10 @@ impl PersonKeys {
                     slot,
                 });
             }
+        }
+        let marker = Tombstone::marker(self.tag(""));
+        if !self.tombstones.iter().any(|stone| *stone == marker) {
+            stones.push(marker);
         }
         // A full disk must not keep the keys alive.
         if let Err(error) = self.tombstones.add(&stones) {

@@ -26,7 +26,13 @@ pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
         keys => keys?,
     };
     let mut findings = Vec::new();
-    if keys.has_restored_keys() {
+    if keys.has_foreign_tombstones() {
+        findings.push(
+            "`records/forgotten` has erasures from another key file, which cannot be applied, so those persons can come \
+             back; restore the keys that belong to it, or remove it and forget everyone again"
+                .to_owned(),
+        );
+    } else if keys.has_restored_keys() {
         let applied =
             RecordBook::open(ledger, wait).and_then(|_lock| PersonKeys::open(ledger, true));
         findings.push(match applied {

@@ -34,6 +34,16 @@ pub(super) struct Tombstone {
 }
 
 impl Tombstone {
+    /// Erases nothing, but identifies a key file by the tag of the empty name.
+    pub(super) const fn marker(tag: Tag) -> Self {
+        Self {
+            tag,
+            number: 0,
+            at: Timestamp::EARLIEST,
+            slot: 0,
+        }
+    }
+
     fn decode(entry: &[u8; ENTRY_BYTES]) -> Option<Self> {
         let (tag, rest) = entry.split_first_chunk()?;
         let [number, at, slot] = *rest.as_chunks().0.first_chunk()?;

@@ -3,7 +3,7 @@
 import json
 import logging
 from base64 import b64encode
-from collections.abc import Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from hashlib import sha256
@@ -29,7 +29,9 @@ def as_name(value: Any) -> object:
             return value.decode()
         items = value.to_numpy() if hasattr(value, "to_numpy") else value
         items = items.tolist() if hasattr(items, "tolist") else items
-        if isinstance(items, (list, tuple, set, frozenset)):
+        if isinstance(items, Iterator):
+            log.warning("A record has an iterator for its person or request, so no name finds or erases it")
+        elif isinstance(items, Collection) and not isinstance(items, (str, bytes)):
             if len(items) == 1:
                 return as_name(next(iter(items)))
             log.warning("A record has %d values for one person or request, so none finds or erases it", len(items))

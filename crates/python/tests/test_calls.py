@@ -114,7 +114,7 @@ def test_what_an_agent_did_is_recorded_also_if_it_failed(ledger):
 
 def test_persons_and_requests_are_found_by_their_text(ledger, caplog):
     person = uuid4()
-    for given in (person, str(person).encode(), {person}, pd.DataFrame([[person]])):
+    for given in (person, str(person).encode(), {person: 1}.keys(), pd.DataFrame([[person]])):
         request = uuid4()
         with althing.allowed(AGENT, tool="refill", person=given, request=request):
             pass

@@ -277,4 +277,18 @@ fn lost_keys_are_reported_and_tombstones_are_not_silently_orphaned() {
     fs::remove_dir_all(place.path("althing-ledger/records/ledger")).unwrap();
     fs::remove_file(place.path("althing-ledger/records/LOCK")).unwrap();
     assert_ne!(record().code, 0);
+
+    let (tombstones, aside) = (
+        place.path("althing-ledger/records/forgotten"),
+        place.path("aside"),
+    );
+    fs::rename(&tombstones, &aside).unwrap();
+    record().exits(0);
+    fs::rename(&aside, &tombstones).unwrap();
+    assert!(
+        place
+            .run("records verify")
+            .stderr
+            .contains("another key file")
+    );
 }
