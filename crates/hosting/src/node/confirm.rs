@@ -19,7 +19,7 @@ use crate::place::Lock;
 use althing::authorization::{Authorizer, Role};
 use althing::receipts::confirmation::{Confirmation, PointCount};
 use althing::records::{EventKind, RecordEvent};
-use althing::side_files::{CONFIRMING, CONFIRMING_LOCK, LEASES};
+use althing::side_files::{CONFIRMING, CONFIRMING_LOCK, HOST_TOKEN, LEASES};
 use althing::{Digest, NodeId, ProposalId, Records, Seconds, State, Timestamp};
 
 /// How long a command waits for another process's round.
@@ -72,6 +72,18 @@ impl Signer<'_> {
         let mut own = self.node.verified(&self.shelf, stop, self.state);
         own.retain(|statement| statement.member == self.member);
         own.into_iter().map(|it| (it.installation, it)).collect()
+    }
+
+    /// As [`statements`](Self::statements), with those under the member's earlier keys. They were verified on arrival,
+    /// and an installation that has not signed again since a rotation may still be running.
+    fn ever_signed(&self, stop: ProposalId) -> BTreeMap<Uuid, Confirmation> {
+        let member = self.member.digest().to_string();
+        let names = self
+            .shelf
+            .names_of(stop)
+            .filter(|name| name.contains(&member));
+        let own = names.filter_map(|name| Some(self.shelf.read(name)?.content().clone()));
+        own.map(|it| (it.installation, it)).collect()
     }
 
     fn blank(&self) -> Confirmation {
@@ -148,7 +160,7 @@ impl Signer<'_> {
         count: PointCount,
         progress: &mut Progress,
     ) -> io::Result<()> {
-        let mut others = self.statements(ENROLMENTS);
+        let mut others = self.ever_signed(ENROLMENTS);
         others.retain(|id, other| *id != self.installation && other.enrols_for(stop.entry));
         let others = others.into_keys().collect();
         let count = Some(PointCount { others, ..count });
@@ -215,7 +227,7 @@ impl Node {
         let Some(signer) = self.signer(&view.state, &self.progress()?) else {
             return Ok(Vec::new());
         };
-        let mut others = signer.statements(ENROLMENTS);
+        let mut others = signer.ever_signed(ENROLMENTS);
         others.retain(|id, other| *id != signer.installation && other.since.is_some());
         Ok(others.into_keys().collect())
     }
@@ -229,7 +241,7 @@ impl Node {
             };
             let stops = Stop::recent(&authorizer).into_iter();
             for stop in stops.map(|stop| stop.proposal).chain([ENROLMENTS]) {
-                let known = signer.statements(stop).remove(&installation);
+                let known = signer.ever_signed(stop).remove(&installation);
                 let is_open =
                     |known: &Confirmation| !known.stop.iter().any(PointCount::is_finished);
                 if let Some(mut known) = known.filter(is_open) {
@@ -366,7 +378,12 @@ impl Node {
         };
         let due = leases.iter().filter(is_due);
         let due: Vec<_> = due.map(|stored| stored.lease.clone()).collect();
-        let Some((_, server)) = (!due.is_empty()).then(|| self.upstream(TIMEOUT)).flatten() else {
+        // A member's installation that lacks its new key must not have its points counted as the host's.
+        let is_fleet = progress.key.is_none() || HOST_TOKEN.exists(self.dir());
+        let Some((_, server)) = (is_fleet && !due.is_empty())
+            .then(|| self.upstream(TIMEOUT))
+            .flatten()
+        else {
             return Ok(false);
         };
         kept.extend(due.iter().map(|lease| lease.id));
