@@ -14,7 +14,7 @@ use althing::authorization::{Fault, Installation, host_signature};
 use althing::ledger::LedgerView;
 use althing::rules::tree_head::TreeHead;
 use althing::side_files::{HOST_CLOCK, REPLICAS};
-use althing::{Command, KeyStore, MlDsaVerifier, NodeId, State, Timestamp};
+use althing::{Command, KeyStore, MlDsaVerifier, NodeId, Seconds, State, Timestamp};
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct TrustedClock {
@@ -23,6 +23,9 @@ pub(crate) struct TrustedClock {
     /// True if the operator confirmed it, which also ends a starting host's wait.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) by_operator: bool,
+    /// The host has no replicas, so this only ends a long silence, and starts no guard.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_lone: bool,
 }
 
 impl TrustedClock {
@@ -44,7 +47,13 @@ impl TrustedClock {
         Some(Self {
             at,
             by_operator: false,
+            is_lone: false,
         })
+    }
+
+    /// Returns whether it still says anything at `now`.
+    pub(crate) fn counts(&self, now: Timestamp) -> bool {
+        !self.is_lone || (self.at..=self.at.saturating_add(Seconds::DAY)).contains(&now)
     }
 
     pub(crate) fn store(self, dir: &Path) -> io::Result<()> {
@@ -58,13 +67,20 @@ pub(crate) fn trust_clock(dir: &Path, at: Timestamp) -> io::Result<()> {
     TrustedClock {
         at,
         by_operator: false,
+        is_lone: false,
     }
     .store(dir)
 }
 
 /// Returns whether `dir` is the directory of a host that has had replicas.
 pub(crate) fn has_replicas(dir: &Path) -> bool {
-    HOST_CLOCK.exists(dir) || REPLICAS.exists(dir)
+    let is_lone = || {
+        matches!(
+            HOST_CLOCK.load(dir),
+            Ok(Some(TrustedClock { is_lone: true, .. }))
+        )
+    };
+    REPLICAS.exists(dir) || HOST_CLOCK.exists(dir) && !is_lone()
 }
 
 /// Returns whether the host in `dir` knows that it lacks entries which it signed.

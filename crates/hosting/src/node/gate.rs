@@ -228,11 +228,13 @@ impl Node {
             return;
         }
         // Without replicas only a long silence needs confirming. A command asks its user, but a server can't.
-        let is_after_silence =
-            self.server.is_some() && self.now() > view.state.now.saturating_add(MAX_SILENCE);
-        let trusted = TrustedClock::load(self.dir(), &view.state).map(|clock| clock.at);
+        let stored =
+            TrustedClock::load(self.dir(), &view.state).filter(|clock| clock.counts(self.now()));
+        let needs_word = (self.server.is_some() || stored.is_some())
+            && self.now() > view.state.now.saturating_add(MAX_SILENCE);
+        let trusted = stored.filter(|clock| !clock.is_lone).map(|clock| clock.at);
         (gate.trusted_at, gate.is_trusted) =
-            (trusted.or(is_after_silence.then_some(view.state.now)), None);
+            (trusted.or(needs_word.then_some(view.state.now)), None);
         let has_replicas = guards::has_replicas(self.dir());
         let known = || {
             gate.roster
@@ -390,13 +392,22 @@ impl Node {
         if let Some(stored) =
             TrustedClock::load(self.dir(), &view.state).filter(|stored| is_recent(stored.at))
         {
-            gate.trusted_at = Some(stored.at);
-            self.trust(&mut gate, now);
+            if stored.is_lone {
+                gate.trusted_at = None;
+                self.ledger.confirm_time();
+                self.local().clear(Fault::ClockSkew);
+            } else {
+                gate.trusted_at = Some(stored.at);
+                self.trust(&mut gate, now);
+            }
             return true;
         }
         if gate.is_trusted.replace(false) != Some(false) && self.server.is_some() {
             drop(gate);
-            let detail = self.declined(Reason::Clock, &view.state).to_string();
+            let refusal = self.declined(Reason::Clock, &view.state);
+            let detail = format!(
+                "{refusal}; if the clock is right, run `althing host confirm-time` on the host"
+            );
             self.local()
                 .report(Fault::ClockSkew, &view.tree_head(), &detail);
         }

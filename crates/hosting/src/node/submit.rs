@@ -10,7 +10,7 @@ use crate::copy::{SKEWED, check_offset};
 use crate::error::CopyError;
 use crate::fate::{self, Fate};
 use crate::installation::admit::{Admission, Reason};
-use crate::installation::guards::TrustedClock;
+use crate::installation::guards::{self, TrustedClock};
 use crate::installation::start::Phase;
 use crate::replica::Replica;
 use crate::stops::{Pool, unsigned_twins};
@@ -165,7 +165,8 @@ impl Node {
             // A host with replicas has its clock confirmed by them.
             Admission::Record
                 if self.options.given_time.is_none()
-                    && TrustedClock::load(self.dir(), &view.state).is_none() =>
+                    && TrustedClock::load(self.dir(), &view.state)
+                        .is_none_or(|clock| !clock.counts(self.now())) =>
             {
                 time_behind(view.state.now, self.now(), None)
                     .map(drop)
@@ -202,6 +203,8 @@ impl Node {
         TrustedClock {
             at,
             by_operator: true,
+            is_lone: !guards::has_replicas(self.dir())
+                && TrustedClock::load(self.dir(), &view.state).is_none_or(|clock| clock.is_lone),
         }
         .store(self.dir())?;
         if self.admission(&[])? == Admission::Keep {

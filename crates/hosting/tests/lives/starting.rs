@@ -242,4 +242,17 @@ fn a_lone_server_keeps_a_stop_after_a_long_silence_and_records_it_once_its_clock
     world.cli(0, Node::confirm_time).unwrap();
     world.step(0).unwrap();
     assert_eq!(statuses(&world, 0, &revoke("x")), [ProposalStatus::Passed]);
+
+    // The confirmation neither starts the guard of a host with replicas, nor covers a later silence.
+    for (days, is_recorded) in [(2, true), (3_000, false)] {
+        world.stop(0);
+        world.wait(days * DAY);
+        world.start(0);
+        let (state, now) = (world.view(0).state.clone(), world.clock(0));
+        let signed = world
+            .key(1, &state)
+            .propose(draft(authorize("y")), &state, now);
+        let outcome = world.submit(0, &Command::Propose(signed.unwrap()));
+        assert_eq!(outcome.is_ok(), is_recorded, "{days}");
+    }
 }
