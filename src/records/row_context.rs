@@ -171,9 +171,12 @@ impl<'a> ContextReader<'a> {
         let (keys, mut values) = (&subjects[index], Vec::new());
         keys.check_subject(self.options, row, report);
         if let Some(own) = &keys.subject
-            && let Some((path, other)) =
-                self.strays
-                    .find((self.options, self.state), row, own, &others)
+            && let Some((path, other)) = self.strays.find(
+                (self.options, self.state),
+                row,
+                (own, !keys.is_known && form.subject.is_some()),
+                &others,
+            )
         {
             row.marks = row.marks.with(RecordMark::Conflict, true);
             report.note(Problem::Conflict, "subject", || {

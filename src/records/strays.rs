@@ -35,13 +35,13 @@ pub(super) struct StrayNames {
 }
 
 impl StrayNames {
-    /// Returns the path of a field, or none for plain text, that names another subject than `own`, and that subject. Unless `own` comes from
-    /// `--subject`, only one that may not run counts. The verdict has already taken the names in `judged` into account.
+    /// Returns the path of a field, or none for plain text, that names another subject than `own`, and that subject. Unless `--subject`
+    /// stands in for the row's name, only one that may not run counts. The verdict has already taken the names in `judged` into account.
     pub(super) fn find(
         &mut self,
         (options, state): (&LogOptions, &State),
         row: &Row<'_>,
-        own: &Subject,
+        (own, is_stand_in): (&Subject, bool),
         judged: &[Cow<'_, str>],
     ) -> Option<(String, Subject)> {
         let (form, is_action) = (&options.form, row.kind == RecordKind::Action);
@@ -80,7 +80,7 @@ impl StrayNames {
                 subject
             });
             if let Some(subject) = subject.filter(|subject| subject != own)
-                && (form.subject.as_ref() == Some(own) || !is_allowed(&subject))
+                && (is_stand_in || !is_allowed(&subject))
             {
                 let path = format!("{path}{name}");
                 let is_dropped = |dropped: &String| step(&path, dropped).is_some();
@@ -108,9 +108,9 @@ impl StrayNames {
     }
 }
 
-/// What a router or an evaluator returns may name any model.
+/// What a router or an evaluator returns may name any model, and the LiteLLM callback has checked its `other_models`.
 fn is_result(field: &LoggedMember<'_>) -> bool {
-    matches!(&*field.name, "output" | "result")
+    matches!(&*field.name, "output" | "result" | "other_models")
 }
 
 /// Finds the values after names such as `model=` or `'model_id':` in text that is not JSON, or is broken.

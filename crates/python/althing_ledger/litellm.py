@@ -230,7 +230,7 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             if part in name and part not in self._unchecked:
                 advice = f"to run it unchecked, add {part} to ALTHING_UNCHECKED on the proxy"
                 # Some of these routes turn LiteLLM's own errors into a bare 500.
-                raise _fastapi.HTTPException(403, f"Althing cannot tell which model {name} runs; {advice}")
+                raise _fastapi.HTTPException(403, f"Althing cannot tell which model this {name} call runs; {advice}")
 
     async def async_pre_call_hook(
         self, user_api_key_dict: object, cache: object, data: object, call_type: object

@@ -418,6 +418,8 @@ fn no_second_name_or_spelling_hides_a_stopped_model() {
         (json!({"Span": {"llm.model_name": "large:v2"}}), "refused"),
         (json!({"models": ["small", "large"]}), "refused"),
         (json!({"engine": "large"}), "refused"),
+        (json!({"model": "small", "fallback_model": "spare"}), RUN[0]),
+        (json!({"model": "alias", "other_models": ["spare"]}), RUN[0]),
         (
             json!({"level": "info", "message": "predict model=large"}),
             "refused",
