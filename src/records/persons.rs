@@ -9,6 +9,7 @@
 //! level 1  four times as many, for those whose bucket in level 0 was full; and so on
 //! ```
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
@@ -219,7 +220,9 @@ impl PersonKeys {
 
     /// Returns whether the file has seen erasures whose tombstones are gone.
     pub(super) fn lacks_tombstones(&self) -> bool {
-        self.applied > self.tombstones.last_number()
+        // A later erasure must not hide the gap, so the numbers are counted.
+        let numbers = BTreeSet::from_iter(self.tombstones.iter().map(|stone| stone.number));
+        (numbers.range(1..=self.applied.max(1)).count() as u64) < self.applied
     }
 
     /// Returns whether keys have come back that the recorded erasures at these times destroyed.

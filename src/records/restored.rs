@@ -43,7 +43,7 @@ pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
     if keys.lacks_tombstones() {
         findings.push(
             "`records/forgotten` is missing or older than the person keys, so forgotten persons can come back; \
-             restore its latest backup, or forget them again"
+             restore its latest backup, or forget them all again, although this warning then stays"
                 .to_owned(),
         );
     }

@@ -174,6 +174,11 @@ fn verifying_applies_an_erasure_again_and_names_keys_that_a_backup_lacks() {
     );
     fs::remove_file(place.path("althing-ledger/records/forgotten")).unwrap();
     assert!(place.ok("records verify").stderr.contains("can come back"));
+    let keys = fs::read(place.path(KEYS)).unwrap();
+    place.run("records forget cy").exits(1);
+    assert!(place.ok("records verify").stderr.contains("can come back"));
+    place.file(KEYS, &keys);
+    fs::remove_file(place.path("althing-ledger/records/forgotten")).unwrap();
     place.file(KEYS, &backup);
     assert!(place.ok("records verify").stderr.contains("readable again"));
     place.ok("records forget ana");
