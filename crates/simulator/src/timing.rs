@@ -229,11 +229,13 @@ impl World<'_> {
                 .filter(|member| state.members.present(member.node).is_some());
             // What stops a member after a freeze is over is not that freeze.
             let over = planned.vote(state).and_then(|vote| freeze_end(vote, state));
+            let until_frozen = is_freeze && over.is_none();
             let over = over.map_or(self.observed_until(), |over| {
                 over.min(self.observed_until())
             });
             let members = members.map(|member| {
-                let mut periods = self.allowing(member, (&model, &grants), proposed_at, is_freeze);
+                let mut periods =
+                    self.allowing(member, (&model, &grants), proposed_at, until_frozen);
                 periods.retain(|period| period.start < over);
                 periods
                     .iter_mut()
@@ -286,8 +288,8 @@ impl World<'_> {
         exposures
     }
 
-    /// The periods after `since` in which a member honoured one of these grants. A freeze ends by itself, so
-    /// `until_frozen` leaves out what comes after it.
+    /// The periods after `since` in which a member honoured one of these grants. A freeze that was never recorded has
+    /// no known end, so `until_frozen` leaves out what comes after a member first denied.
     fn allowing(
         &self,
         member: &Participant,

@@ -275,3 +275,26 @@ fn a_later_revocation_does_not_pass_for_a_freeze_that_a_member_missed() {
     };
     assert_eq!([missed(0), missed(1)], [1, 0], "{report}");
 }
+
+#[test]
+fn an_earlier_freeze_does_not_pass_for_a_renewal_that_a_member_missed() {
+    let file: althing_simulator::ScenarioFile = r#"
+        name = "Cut off between two freezes"
+        mode = "rules"
+        members = [{ name = "a", count = 5 }]
+        votes = [{ day = 0, propose.authorize = "m" }, { day = 2, propose.freeze = "m" },
+                 { day = 4, propose.freeze = "m" }]
+        outages = [{ members = ["a-5"], from_day = 3, until_day = 15 }]
+    "#
+    .parse()
+    .unwrap();
+    let report = althing_simulator::Simulation::default()
+        .run_file(&file, 2)
+        .unwrap();
+    let last = report.stops[1].members.last().unwrap();
+    assert_eq!(
+        (last.member.as_str(), last.seconds),
+        ("a-5", None),
+        "{report}"
+    );
+}
