@@ -510,9 +510,12 @@ impl Pool {
     /// `state` as it would be with the open stops and their ballots recorded, but not decided. It is for signing.
     pub(crate) fn overlay(&self, state: &State, now: Timestamp) -> State {
         let mut overlaid = state.clone();
+        // One that was signed under a wrong clock must not attract the approvals that a new one needs.
+        let latest = now.max(state.now).saturating_add(MAX_LEAD);
         for stop in self
             .judge(state)
             .iter()
+            .filter(|stop| stop.vote.content.created_at <= latest)
             .filter(|stop| now < stop.vote.deadline && stop.takes_ballots(state, now))
         {
             for command in self.statements(&stop.vote.hash, state) {
