@@ -168,7 +168,7 @@ fn a_key_login_is_fresh_limited_and_ends_with_the_membership() {
     assert!(
         ask("GET", "/report?since=2020-01-01")
             .text()
-            .contains("are not included")
+            .contains("Use is not included: your login")
     );
     ask("POST", "/review").is(403);
     ask("POST", "/invitations?name=friend").is(401);
