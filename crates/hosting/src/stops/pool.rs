@@ -77,6 +77,11 @@ pub(super) struct Stop {
 }
 
 impl Stop {
+    /// Whether it was signed under a clock that was far ahead. It must not attract the approvals that a new one needs.
+    pub(super) fn is_misdated(&self, state: &State, now: Timestamp) -> bool {
+        self.vote.content.created_at > now.max(state.now).saturating_add(MAX_LEAD)
+    }
+
     pub(super) fn is_closed(&self) -> bool {
         self.vote.status != ProposalStatus::Open
     }
@@ -510,12 +515,10 @@ impl Pool {
     /// `state` as it would be with the open stops and their ballots recorded, but not decided. It is for signing.
     pub(crate) fn overlay(&self, state: &State, now: Timestamp) -> State {
         let mut overlaid = state.clone();
-        // One that was signed under a wrong clock must not attract the approvals that a new one needs.
-        let latest = now.max(state.now).saturating_add(MAX_LEAD);
         for stop in self
             .judge(state)
             .iter()
-            .filter(|stop| stop.vote.content.created_at <= latest)
+            .filter(|stop| !stop.is_misdated(state, now))
             .filter(|stop| now < stop.vote.deadline && stop.takes_ballots(state, now))
         {
             for command in self.statements(&stop.vote.hash, state) {

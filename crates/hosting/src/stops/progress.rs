@@ -113,6 +113,7 @@ impl Pool {
         };
         unrecorded
             .filter(|stop| !is_superfluous(stop))
+            .filter(|stop| stop.decided.is_some() || !stop.is_misdated(state, now))
             .filter_map(|stop| StopProgress::of(stop, state, now))
             .collect()
     }

@@ -247,16 +247,19 @@ fn a_freeze_after_a_lift_denies_although_its_signers_clocks_are_behind_the_lift(
 }
 
 #[test]
-fn a_stop_from_a_clock_that_was_years_ahead_is_not_joined() {
+fn a_stop_from_a_clock_that_was_years_ahead_is_neither_joined_nor_listed() {
     let world = World::new(3);
     world.stop(0);
     world.skew(1, 3_000 * DAY);
     let misdated = world.proposal(1, 1, freeze("x", 3)).unwrap();
     assert!(world.submit(1, &misdated).unwrap_err().is_kept());
+    let listed = world.node(1).unwrap().report().unwrap().pending_stops;
+    assert_eq!(listed.len(), 1);
     world.skew(1, 0);
     let node = world.node(1).unwrap();
     let state = node.signing_state(world.clock(1)).unwrap();
     assert!(node.stop_to_join(&state, &freeze("x", 3), None).is_none());
+    assert!(node.report().unwrap().pending_stops.is_empty());
 }
 
 #[test]
