@@ -251,7 +251,10 @@ def report_to_an_auditor(site, member):
     file = download(member, "text=Download as one file", site.dir / "report.html")
     site.inspect(member, "report-page")
     auditor = site.person(file.as_uri())
-    says(auditor, "1.0 s37", "[aria-label^=Revocations] tr:has-text('Triage assistant')")
+    revocation = "[aria-label^=Revocations] tr:has-text('Triage assistant')"
+    # The demo's members run no installations, so a local record of the stop must not count as theirs.
+    says(auditor, "stopped at 0 of 4 members; no confirmation from", revocation)
+    says(auditor, "37", f"{revocation} td:last-child")
     says(auditor, "For: medicine, Ethics", ".cards")
     says(auditor, "Cited file: ", ".cards")
     says(auditor, "retrained for children", ".cards")
