@@ -271,9 +271,9 @@ def test_no_override_or_spelling_reaches_a_revoked_model(clinic, provider, start
         assert reached(*OVERRIDES[route])
         wait_until(lambda count=count: len(subjects()) >= count)
     assert subjects() == ["urn:model:risky"] * 3
-    # On some routes, LiteLLM itself drops a model in `extra_body`.
+    # On some routes, LiteLLM itself drops a model in `extra_body`. A list is refused even if all are granted.
     ignored = [route for route, request in OVERRIDES.items() if not reached(*request)]
-    assert all(route.startswith("extra_body") for route in ignored), ignored
+    assert [route for route in ignored if not route.startswith("extra_body")] == ["list of models"]
     clinic.propose("revoke-model", "risky")
     assert [route for route, request in OVERRIDES.items() if reached(*request)] == []
 
