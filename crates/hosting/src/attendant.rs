@@ -113,7 +113,7 @@ impl Attendant {
 
     /// Hands the work over before this process exits, or else finishes what is left of it.
     pub fn finish(mut self) {
-        // The claim goes first: whoever has still seen it can rely on the round below.
+        // The claim goes first, so a process that still saw it can rely on the round below.
         let was_working = self.work.take().is_some();
         self.release();
         if was_working || !self.is_claimed() {

@@ -296,7 +296,7 @@ impl World<'_> {
                 }
             }
         }
-        // Whoever has no installation reads the host's pages.
+        // A member without an installation reads the host's pages.
         for member in machines
             .all()
             .filter(|member| machines.usage(*member) == Usage::Absent)
