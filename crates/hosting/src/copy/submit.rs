@@ -37,14 +37,16 @@ impl LedgerCopy {
         commands: &[Command],
         now: Timestamp,
     ) -> Result<(CopyStatus, Vec<Outcome>), CopyError> {
-        let term = self.existing()?.map_or(0, |view| view.state.term);
+        let before = self.existing()?;
+        let term = before.as_ref().map_or(0, |view| view.state.term);
+        let known = before.map_or(0, |view| view.head.seq);
         outbox::add(&self.dir, commands, term, now)?;
         let mut replies = Vec::new();
         for command in commands {
             replies.push(match host.submit(command) {
                 Ok(numbers) => Ok(Ok(numbers)),
                 Err(error) if !error.is_refusal() => return Err(CopyError::Kept(error)),
-                Err(refusal) => match self.confirms_refusal(host, command, now) {
+                Err(refusal) => match self.confirms_refusal(host, command, known, now) {
                     Ok(true) => Err(refusal),
                     Ok(false) => Ok(Err(refusal)),
                     Err(_) => return Err(CopyError::Kept(refusal)),
@@ -63,8 +65,13 @@ impl LedgerCopy {
                     }
                     Ok(_) if is_waiting => Err(CopyError::Dropped),
                     numbers => {
-                        let numbers = numbers.unwrap_or_default().into_iter();
+                        let numbers = numbers.unwrap_or_default();
+                        if numbers.is_empty() {
+                            // Another process that shares the outbox may have delivered it first.
+                            return Ok(history::entries_of(&self.files(), command, known));
+                        }
                         Ok(numbers
+                            .into_iter()
                             .filter_map(|seq| history::entry(&self.files(), seq))
                             .collect())
                     }
@@ -74,14 +81,19 @@ impl LedgerCopy {
         Ok((status, outcomes))
     }
 
-    /// Returns whether the rules refuse the statement here too. If so, it leaves the outbox.
+    /// Returns whether the rules refuse the statement here too. If so, it leaves the outbox. They also refuse a key
+    /// rotation that was recorded a moment ago, so one that follows the entry `known` does not count as refused.
     fn confirms_refusal(
         &mut self,
         host: &dyn HostConnection,
         command: &Command,
+        known: u64,
         now: Timestamp,
     ) -> Result<bool, CopyError> {
         let status = self.pull_and_cosign(host, now)?.status;
+        if !history::entries_of(&self.files(), command, known).is_empty() {
+            return Ok(false);
+        }
         let (state, at) = (&status.view.state, resend::host_time(&status, now));
         let pooled = crate::stops::Pool::load(&self.dir)
             .unwrap_or_default()

@@ -308,6 +308,16 @@ fn a_host_that_fetched_its_ledger_from_a_member_resumes_hosting() {
 }
 
 #[test]
+fn a_rotation_that_another_process_delivered_first_is_reported_as_recorded() {
+    let world = World::new(3);
+    world.settle();
+    let rotation = world.rotation(1).unwrap();
+    let recorded = world.submit(0, &rotation).unwrap();
+    assert_eq!(recorded.len(), 1);
+    assert_eq!(world.submit(1, &rotation).unwrap(), recorded);
+}
+
+#[test]
 fn running_servers_pick_up_rotated_keys() {
     let world = World::new(3);
     world.settle();
