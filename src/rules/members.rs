@@ -106,7 +106,8 @@ impl Member {
     }
 
     /// All keys that it has had since the group last replaced them. Each may have signed heads.
-    pub(super) fn keys(&self) -> impl Iterator<Item = &PublicKey> {
+    #[doc(hidden)]
+    pub fn keys(&self) -> impl Iterator<Item = &PublicKey> {
         let machine_keys = self.former_machine_keys.iter().chain(&self.machine_key);
         machine_keys.chain(&self.voting_keys)
     }

@@ -33,6 +33,18 @@ pub(crate) fn is_valid(signed: &Signed<Confirmation>, state: &State) -> bool {
     Confirmation::is_valid(signed, state.ledger, key, &MlDsaVerifier)
 }
 
+/// Returns whether it is an enrolment under a key that its member has rotated away. That installation may still be
+/// running, so the member's other installations must hear of it. It can only make them wait.
+fn is_former_enrolment(signed: &Signed<Confirmation>, state: &State) -> bool {
+    let content = signed.content();
+    let is_signed_by =
+        |key| Confirmation::is_valid(signed, state.ledger, Some(key), &MlDsaVerifier);
+    let member = state.members.get(content.member);
+    content.stop.is_none()
+        && content.since.is_some()
+        && member.is_some_and(|member| member.keys().any(is_signed_by))
+}
+
 /// The directory, as it was when it was listed.
 pub(crate) struct Shelf {
     dir: PathBuf,
@@ -100,10 +112,14 @@ impl Shelf {
         // One that was signed with a key that has been replaced since holds nothing back.
         let holds = |other: &String| self.read(other).is_some_and(|it| is_valid(&it, state));
         let is_full = older.is_empty() && self.starting_with(member).count() >= MAX_INSTALLATIONS;
-        if is_full
-            || older.iter().any(|other| *other >= name && holds(other))
-            || !is_valid(signed, state)
-        {
+        if is_full || older.iter().any(|other| *other >= name && holds(other)) {
+            return Ok(false);
+        }
+        let fills_gap = || {
+            older.iter().all(|other| *other < name && !holds(other))
+                && is_former_enrolment(signed, state)
+        };
+        if !is_valid(signed, state) && !fills_gap() {
             return Ok(false);
         }
         create_dir(&self.dir)?;

@@ -15,13 +15,14 @@ use crate::style::{bad, bold, dim, escaped, good};
 use althing::authorization::{Authorizer, Block, DroppedDecision, Health, PinnedHead};
 use althing::keys::MlDsaVerifier;
 use althing::ledger::Moment;
+use althing::receipts::confirmation::Outcome;
 use althing::records::UseCounts;
 use althing::rules::statements::id_of;
 use althing::rules::{Command, State};
 use althing::values::id::NodeId;
 use althing::values::time::Timestamp;
-use althing_hosting::SentStatement;
 use althing_hosting::internal::{ConfirmedStop, NodeReport, OpenLease, StopState};
+use althing_hosting::{Node, SentStatement};
 use althing_views::moment::MomentViews as _;
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusSubject, StatusView};
 use althing_views::stops::StopReport;
@@ -277,6 +278,16 @@ fn pending_text(node: &NodeReport) -> String {
         .collect()
 }
 
+/// What to do if this installation's member is not confirmed because of another of its installations.
+fn confirmation_hint(node: &Node, state: &State, stops: &[ConfirmedStop]) -> Option<&'static str> {
+    let name = state.members.name_of(node.own_member(state)?).to_string();
+    let mut silent = stops
+        .iter()
+        .flat_map(|stop| stop.members.with(Outcome::Unconfirmed));
+    (silent.any(|member| member.member == name) && !node.other_installations().ok()?.is_empty())
+        .then_some("this member's other installations have to confirm too; `althing leases` lists them, and `--clear` retires one that is gone")
+}
+
 /// A stop that has not taken effect everywhere is never pushed out by newer ones that have.
 fn confirmations_text(stops: &[ConfirmedStop]) -> String {
     let mut stops = Vec::from_iter(stops);
@@ -421,11 +432,14 @@ pub fn run(
     let leases = node
         .leases()
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));
+    let confirmations = node.recent_stops(&authorizer);
+    let hint = confirmation_hint(node, authorizer.state(), &confirmations);
     output.show(&StatusReport {
-        confirmations: node.recent_stops(&authorizer),
+        confirmations,
         leases: leases.unwrap_or_default(),
         ..report
     })?;
+    hint.inspect(|hint| output.note(hint));
     for id in member
         .into_iter()
         .flat_map(|member| node.unsigned_stops(member))

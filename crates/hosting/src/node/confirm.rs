@@ -315,7 +315,11 @@ impl Node {
             counts.push(stop.count(&counted, start, authorizer));
         }
         let is_unfinished = !counts.iter().all(PointCount::is_finished);
-        let has_work = progress.key.is_some() || !stops.is_empty() || !leases.is_empty();
+        // A server may get its first lease when it can't reach anyone, so it enrols beforehand.
+        let must_enrol =
+            self.server.is_some() || leases.iter().any(|stored| stored.lease.end.is_none());
+        let has_work =
+            must_enrol || progress.key.is_some() || !stops.is_empty() || !leases.is_empty();
         // At the limit, points may have been turned away.
         let signer = (has_work && leases.len() < MAX_LEASES)
             .then(|| self.signer(&authorizer.view().state, progress));
@@ -323,7 +327,7 @@ impl Node {
             return Ok(false);
         };
         signer.follow_rotation(progress)?;
-        if leases.iter().any(|stored| stored.lease.end.is_none()) {
+        if must_enrol {
             signer.enrol(progress)?;
         }
         for (stop, count) in stops.iter().zip(counts) {

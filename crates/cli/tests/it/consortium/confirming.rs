@@ -246,3 +246,26 @@ fn members_confirm_without_the_host_and_refuse_forged_and_replayed_confirmations
     assert!(!shelf("b").join(&name).exists());
     group.await_outcomes("c", stopped, &["c"]);
 }
+
+#[test]
+fn a_new_laptop_does_not_answer_for_a_server_that_went_down_before_a_rotation() {
+    let group = Year::begin(&["a", "b", "c", "d"]);
+    super::stopping::found_four(&group);
+    let shelf = group.one("a").home.join("althing-ledger/confirmations-v1");
+    // Both servers enrol, although neither has held a lease.
+    eventually(|| fs::read_dir(&shelf).is_ok_and(|files| files.count() == 2));
+    group.stop("b");
+    group.ok("b", "key new b2");
+    group.ok("b", "rotate-key b2 --as b");
+    let laptop =
+        |line: &str| group.ok("b", &format!("--ledger laptop --state laptop-state {line}"));
+    laptop(&format!("join {}", group.url("a")));
+    group.decide("revoke-model urn:m:x", &["a", "c", "d"]);
+    let outcome =
+        || laptop("status --json").json()["confirmations"][0]["members"][1]["outcome"].clone();
+    let others = || laptop("leases --json").json()["other_installations"].clone();
+    eventually(|| outcome() == "unconfirmed" && others()[0].is_string());
+    assert!(laptop("status").stderr.contains("other installations"));
+    laptop(&format!("leases --clear {}", others()[0].as_str().unwrap()));
+    assert_eq!(outcome(), "nothing-running");
+}
