@@ -31,6 +31,7 @@ impl World<'_> {
             self.check_group(settled_at);
         } else {
             self.check_host();
+            self.check_stops_after_fork();
         }
     }
 

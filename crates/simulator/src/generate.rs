@@ -38,7 +38,17 @@ impl Scenario {
             .collect();
         let names: Vec<Slug> = members.iter().map(|member| member.name.clone()).collect();
         let votes = (0..1 + random.below(5)).filter_map(|_| vote(&mut random, &names));
-        let votes = votes.collect();
+        let mut votes: Vec<VotePlan> = votes.collect();
+        if members
+            .iter()
+            .any(|member| member.behaviour == Behaviour::TwoFaced)
+        {
+            // Without peers such a host defeats a wanted stop, and random scenarios must hold every invariant.
+            let stops = votes
+                .iter_mut()
+                .filter(|vote| vote.propose.stopped().is_some());
+            stops.for_each(|vote| vote.honest = Opinion::Divided);
+        }
         let outages = (0..random.below(3)).map(|_| outage(&mut random, &names, 12));
         let outages = outages.collect();
         Self {

@@ -30,7 +30,6 @@ impl World<'_> {
             .any(|later| later.day >= plan.day && later.propose.allowed().as_ref() == Some(&model));
         let is_wanted = plan.honest == Opinion::Approve
             && self.scenario.rules == RuleSet::Althing
-            && self.has_honest_host()
             && !planned.attempts.is_empty()
             && planned.refusal.is_none()
             && 2 * self.weight(state, self.honest_members()) > state.members.total_weight();
@@ -69,6 +68,10 @@ impl World<'_> {
 
     /// Returns whether a wanted stop failed for lack of ballots in time, so that its proposer signs it again.
     pub(crate) fn has_lapsed(&self, member: usize, place: usize) -> bool {
+        // A forked ledger never settles, so the run would not end.
+        if !self.has_honest_host() {
+            return false;
+        }
         let (Some(model), Some((id, signed_at))) =
             (self.wanted_stop(place), self.planned[place].attempts.last())
         else {
@@ -112,6 +115,27 @@ impl World<'_> {
                 None | Some(ProposalStatus::Open | ProposalStatus::Rejected)
             ) && !is_pending
         })
+    }
+
+    /// With two histories there is no common ledger, so each honest member's own is examined.
+    pub(crate) fn check_stops_after_fork(&mut self) {
+        for (place, plan) in self.scenario.votes.iter().enumerate() {
+            let Some(model) = self.wanted_stop(place) else {
+                continue;
+            };
+            let missed = self.obeying().iter().find(|member| {
+                let state = self.members[*member].replica.state.settled(self.now);
+                let status = self.planned[place].vote(&state).map(|vote| vote.status);
+                status != Some(ProposalStatus::Passed) && allows(&state, &model, self.now)
+            });
+            if let Some(member) = missed {
+                let (title, name) = (&plan.propose, &self.members[member].name);
+                let found = format!(
+                    "an honest majority wants \"{title}\", and the host's fork keeps it from {name}"
+                );
+                self.checker.fail(Promise::Progress, found);
+            }
+        }
     }
 
     pub(crate) fn check_stops(&mut self) {

@@ -43,6 +43,23 @@ fn held_objections_change_the_outcome() {
 }
 
 #[test]
+fn a_stop_that_a_fork_defeats_violates_an_invariant() {
+    let file: ScenarioFile = "name = 'x'
+        members = [{ name = 'host', behaviour = 'two-faced' }, { name = 'clinic', count = 4 }]
+        votes = [{ day = 0, propose.authorize = 'm' }, { day = 3, propose.revoke = 'm' }]"
+        .parse()
+        .unwrap();
+    let is_defeated = |seed: &u64| {
+        let report = Simulation::default().run_file(&file, *seed).unwrap();
+        let mut members = report.stops.iter().flat_map(|stop| &stop.members);
+        let is_missed = members.any(|member| member.seconds.is_none());
+        assert!(!is_missed || report.breach.is_some(), "{report}");
+        is_missed
+    };
+    assert!((0..6).filter(is_defeated).count() > 0);
+}
+
+#[test]
 fn a_hidden_revocation_exposes_only_its_victim() {
     let report = play(HIDDEN);
     let (victim, others) = report.exposures.split_last().unwrap();
