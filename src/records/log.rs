@@ -189,7 +189,7 @@ impl RecordLog {
         restored::check(&self.ledger, wait)
     }
 
-    /// Destroys a person's keys, then records the erasure without the name or the pseudonym.
+    /// Destroys a person's keys, then records the erasure with the id of its tombstone, not the name or the pseudonym.
     /// Returns whether there was a key. Either way, rows from before `now` are erased when they arrive.
     ///
     /// # Errors
@@ -202,15 +202,16 @@ impl RecordLog {
     ) -> Result<bool, RecordsError> {
         let until = super::persons::erased_until(&self.ledger, person, now);
         let mut book = RecordBook::open(&self.ledger, wait)?;
-        let was_known = PersonKeys::open(&self.ledger, true)?.destroy(person, until)?;
-        if was_known {
-            RecordEvent::new(EventKind::Erased, now).write(&mut book, now)?;
-            let settings = Settings {
-                has_erasures: true,
-                ..Settings::load(&self.ledger)?
-            };
-            settings.save(&self.ledger)?;
-        }
+        let mut keys = PersonKeys::open(&self.ledger, true)?;
+        let was_known = keys.destroy(person, until)?;
+        RecordEvent::new(EventKind::Erased, now)
+            .with_detail(keys.tombstone_id(person).to_string())
+            .write(&mut book, now)?;
+        let settings = Settings {
+            has_erasures: true,
+            ..Settings::load(&self.ledger)?
+        };
+        settings.save(&self.ledger)?;
         Ok(was_known)
     }
 }

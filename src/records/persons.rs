@@ -9,7 +9,7 @@
 //! level 1  four times as many, for those whose bucket in level 0 was full; and so on
 //! ```
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
@@ -218,28 +218,49 @@ impl PersonKeys {
         markers.any(|marker| *marker != own)
     }
 
-    /// Returns whether the file has seen erasures whose tombstones are gone.
-    pub(super) fn lacks_tombstones(&self) -> bool {
-        // A later erasure must not hide the gap, so the numbers are counted.
-        let numbers = BTreeSet::from_iter(self.tombstones.iter().map(|stone| stone.number));
-        (numbers.range(1..=self.applied.max(1)).count() as u64) < self.applied
+    pub(super) const fn tombstones(&self) -> &Tombstones {
+        &self.tombstones
     }
 
-    /// Returns whether keys have come back that the recorded erasures at these times destroyed.
-    pub(super) fn has_undone(&self, erasures: &[Timestamp]) -> Result<bool, SecretError> {
-        let latest = self.tombstones.iter().map(|stone| stone.at).max();
-        if erasures.iter().all(|time| Some(*time) <= latest) {
-            return Ok(false);
-        }
-        // Earlier releases left no tombstones, only overwritten slots.
+    /// The number of the last erasure that the file has seen.
+    pub(super) const fn applied(&self) -> u64 {
+        self.applied
+    }
+
+    pub(super) fn tombstone_id(&self, person: &str) -> Digest {
+        Tombstone::id_of(&self.tag(&spelling::canonical(person)))
+    }
+
+    /// Counts the overwritten slots that no tombstone names, which is all that earlier releases left of an erasure.
+    pub(super) fn destroyed_without_tombstone(&self) -> Result<usize, SecretError> {
+        let named = BTreeSet::from_iter(self.tombstones.iter().map(|stone| stone.slot));
         let (mut bucket, mut destroyed) = (Zeroizing::new([0; BUCKET]), 0);
-        for offset in (BUCKET as u64..self.bytes).step_by(BUCKET) {
-            let read = self.file.read_exact_at(bucket.as_mut_slice(), offset);
+        for start in (BUCKET as u64..self.bytes).step_by(BUCKET) {
+            let read = self.file.read_exact_at(bucket.as_mut_slice(), start);
             read.map_err(failed(&self.path))?;
-            let slots = bucket.as_chunks::<SLOT>().0.iter();
-            destroyed += slots.filter(|slot| **slot == FORGOTTEN).count();
+            let slots = bucket
+                .as_chunks::<SLOT>()
+                .0
+                .iter()
+                .zip((start..).step_by(SLOT));
+            destroyed += slots
+                .filter(|(slot, offset)| **slot == FORGOTTEN && !named.contains(offset))
+                .count();
         }
-        Ok(destroyed < erasures.len())
+        Ok(destroyed)
+    }
+
+    /// The pseudonyms that forgotten persons have now, each with the time up to which they were erased.
+    pub(super) fn returned(&mut self) -> Result<BTreeMap<Digest, Timestamp>, SecretError> {
+        let mut returned = BTreeMap::new();
+        for stone in Vec::from_iter(self.tombstones.iter().copied()) {
+            let key = self.find(stone.tag)?.key;
+            if let Some(key) = key.filter(|_| !self.is_restored(&stone.tag)) {
+                let until = returned.entry(key.pseudonym()).or_insert(stone.at);
+                *until = stone.at.max(*until);
+            }
+        }
+        Ok(returned)
     }
 
     /// Returns whether the key in a slot was destroyed on purpose.

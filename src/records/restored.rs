@@ -1,23 +1,31 @@
 //! Finds what a restored backup of the person keys has brought back or lost.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+
+use memchr::memmem::Finder;
 
 use super::book::RecordBook;
 use super::persons::PersonKeys;
 use super::sealing::slot_of;
-use super::search::{has_any, reader};
+use super::search::{has_any, reader, scan};
 use super::settings::Settings;
+use super::tombstones::Tombstone;
 use super::{EventKind, RecordMark, RecordsError, StoredRecord};
 use crate::chain::lines::LineReader;
 use crate::storage::LockTimeout;
 use crate::values::digest::Digest;
 use crate::values::time::Timestamp;
 
+const PERSON_FIELD: &str = r#""person":""#;
+
+/// How many erasures a warning names.
+const SHOWN: usize = 20;
+
 pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, RecordsError> {
     // A key is written before its records, so the keys are opened after the records' end is fixed.
     let KeyUses { slots, erasures } = KeyUses::read(ledger)?;
-    let keys = match PersonKeys::open(ledger, false) {
+    let mut keys = match PersonKeys::open(ledger, false) {
         Err(RecordsError::NoPersons(_)) if !slots.is_empty() => {
             let finding = "the person keys are missing, so no erasable content can be read; unless this is an auditor's \
                            copy, restore `records/persons`";
@@ -40,20 +48,8 @@ pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
             Err(error) => format!("the person keys predate an erasure, and it cannot be applied again: {error}"),
         });
     }
-    if keys.lacks_tombstones() {
-        findings.push(
-            "`records/forgotten` is missing or older than the person keys, so forgotten persons can come back; \
-             restore its latest backup, or forget them all again, although this warning then stays"
-                .to_owned(),
-        );
-    }
-    if keys.has_undone(&erasures)? {
-        findings.push(
-            "the person keys predate an erasure that has no tombstone, so forgotten persons are readable again; \
-             restore the latest `records/forgotten`, or forget them again"
-                .to_owned(),
-        );
-    }
+    findings.extend(missing_tombstones(&keys, &erasures)?);
+    findings.extend(undone_erasures(ledger, &mut keys)?);
     let mut lost = BTreeSet::new();
     for (slot, person) in slots {
         // After a restore, another person may have been given the same slot.
@@ -74,12 +70,107 @@ pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
     Ok(findings)
 }
 
+/// Compares the recorded erasures with the tombstones.
+fn missing_tombstones(
+    keys: &PersonKeys,
+    erasures: &[Erasure],
+) -> Result<Vec<String>, RecordsError> {
+    let mut latest = BTreeMap::new();
+    for stone in keys.tombstones().iter() {
+        let until = latest
+            .entry(Tombstone::id_of(&stone.tag))
+            .or_insert(stone.at);
+        *until = stone.at.max(*until);
+    }
+    let (named, unnamed): (Vec<&Erasure>, Vec<_>) = erasures
+        .iter()
+        .partition(|erasure| erasure.tombstone.is_some());
+    let lacks_tombstone =
+        |erasure: &&&Erasure| erasure.tombstone.and_then(|id| latest.get(&id)) < Some(&erasure.at);
+    let missing = BTreeSet::from_iter(
+        named
+            .iter()
+            .filter(lacks_tombstone)
+            .map(|erasure| erasure.at),
+    );
+    let mut findings = Vec::new();
+    if !missing.is_empty() {
+        findings.push(format!(
+            "`records/forgotten` lacks the erasures of {}, so those persons can come back or are readable again; forget them again",
+            some_of(&missing)
+        ));
+    }
+    // The numbers show erasures that the records don't, as after they were restored too.
+    let numbers = BTreeSet::from_iter(keys.tombstones().iter().map(|stone| stone.number));
+    let kept = numbers.range(1..=keys.applied().max(1)).count();
+    if (kept.max(named.len()) as u64) < keys.applied() {
+        findings.push(
+            "`records/forgotten` is missing or older than the person keys, so forgotten persons can come back; \
+             restore its latest backup, or forget them all again, although this warning then stays"
+                .to_owned(),
+        );
+    }
+    if !unnamed.is_empty() && keys.destroyed_without_tombstone()? < unnamed.len() {
+        findings.push(
+            "the person keys predate an erasure by an earlier release, so forgotten persons are readable again; \
+             forget them all again, although this warning then stays"
+                .to_owned(),
+        );
+    }
+    Ok(findings)
+}
+
+/// Finds forgotten persons whose earlier records are under a key that still exists.
+fn undone_erasures(ledger: &Path, keys: &mut PersonKeys) -> Result<Option<String>, RecordsError> {
+    let returned = keys.returned()?;
+    if returned.is_empty() {
+        return Ok(None);
+    }
+    let field = Finder::new(PERSON_FIELD);
+    let is_returned = |rest: &[u8]| {
+        let person = rest.get(PERSON_FIELD.len()..PERSON_FIELD.len() + 64);
+        let person = person.and_then(|hex| str::from_utf8(hex).ok()?.parse().ok());
+        person.is_some_and(|person: Digest| returned.contains_key(&person))
+    };
+    let may_matter = |line: &[u8]| field.find_iter(line).any(|at| is_returned(&line[at..]));
+    let mut undone = BTreeSet::new();
+    scan::<RecordsError>(&reader(ledger)?, may_matter, |record| {
+        let until = person_of(record).and_then(|person| returned.get(&person));
+        undone.extend(until.filter(|until| record.happened_at <= **until));
+        Ok(())
+    })?;
+    Ok((!undone.is_empty()).then(|| {
+        format!(
+            "the erasures of {} are not in force, so those persons' earlier records are readable again; forget them again",
+            some_of(&undone)
+        )
+    }))
+}
+
+fn some_of(times: &BTreeSet<Timestamp>) -> String {
+    let shown = Vec::from_iter(times.iter().take(SHOWN).map(ToString::to_string)).join(", ");
+    match times.len().saturating_sub(SHOWN) {
+        0 => shown,
+        more => format!("{shown} and {more} later ones"),
+    }
+}
+
+fn person_of(record: &StoredRecord<'_>) -> Option<Digest> {
+    record.person?.trim_matches('"').parse().ok()
+}
+
+/// A recorded erasure. Those of earlier releases name no tombstone.
+struct Erasure {
+    at: Timestamp,
+    tombstone: Option<Digest>,
+}
+
 /// What the records say about the keys.
 #[derive(Default)]
 struct KeyUses {
     /// The key slots of erasable records, each with the pseudonym that its key must have.
     slots: BTreeSet<(u64, Option<Digest>)>,
-    erasures: Vec<Timestamp>,
+    erasures: Vec<Erasure>,
 }
 
 impl KeyUses {
@@ -97,15 +188,15 @@ impl KeyUses {
                 continue;
             };
             if let Some(slot) = slot_of(&record) {
-                let person = record
-                    .person
-                    .and_then(|person| person.trim_matches('"').parse().ok());
-                uses.slots.insert((slot, person));
+                uses.slots.insert((slot, person_of(&record)));
             }
             let erasure = record
                 .event()
                 .filter(|event| event.kind() == EventKind::Erased);
-            uses.erasures.extend(erasure.map(|event| event.at()));
+            uses.erasures.extend(erasure.map(|event| Erasure {
+                at: event.at(),
+                tombstone: event.detail().and_then(|id| id.parse().ok()),
+            }));
         }
         Ok(uses)
     }

@@ -15,6 +15,7 @@ use super::book::records_dir;
 use super::disk::failed;
 use crate::keys::private_files::FILE_MODE;
 use crate::storage::files;
+use crate::values::digest::Digest;
 use crate::values::time::Timestamp;
 
 const HEADER: &[u8] = b"althing.forgotten/1\n";
@@ -42,6 +43,11 @@ impl Tombstone {
             at: Timestamp::EARLIEST,
             slot: 0,
         }
+    }
+
+    /// Names the tombstones of one name in the records.
+    pub(super) fn id_of(tag: &Tag) -> Digest {
+        Digest::of(tag)
     }
 
     fn decode(entry: &[u8; ENTRY_BYTES]) -> Option<Self> {

@@ -174,15 +174,42 @@ fn verifying_applies_an_erasure_again_and_names_keys_that_a_backup_lacks() {
     );
     fs::remove_file(place.path("althing-ledger/records/forgotten")).unwrap();
     assert!(place.ok("records verify").stderr.contains("can come back"));
-    let keys = fs::read(place.path(KEYS)).unwrap();
     place.run("records forget cy").exits(1);
     assert!(place.ok("records verify").stderr.contains("can come back"));
-    place.file(KEYS, &keys);
-    fs::remove_file(place.path("althing-ledger/records/forgotten")).unwrap();
-    place.file(KEYS, &backup);
-    assert!(place.ok("records verify").stderr.contains("readable again"));
+    place.run("records forget ana").exits(1);
+    assert!(!place.ok("records verify").stderr.contains("can come back"));
+}
+
+#[test]
+fn verifying_warns_of_each_undone_erasure_until_that_person_is_forgotten_again() {
+    const FORGOTTEN: &str = "althing-ledger/records/forgotten";
+    let place = Place::founded();
+    let rows = br#"{"user":"ana","output":"of ana"}
+{"user":"bo","output":"of bo"}"#;
+    place
+        .run_with(&format!("{RECORD} --erasable"), rows)
+        .exits(0);
+    let warnings = || place.json("records verify")["key_warnings"].to_string();
+    let backup = fs::read(place.path(KEYS)).unwrap();
     place.ok("records forget ana");
-    assert!(!place.ok("records verify").stderr.contains("readable again"));
+    let first = fs::read(place.path(FORGOTTEN)).unwrap();
+    fs::remove_file(place.path(FORGOTTEN)).unwrap();
+    place.file(KEYS, &backup);
+    place.ok("records forget bo");
+    assert!(warnings().contains("lacks the erasures"));
+    // The two files number their erasures alike, so the first one is taken to be applied.
+    place.file(FORGOTTEN, &first);
+    place.run("records forget bo").exits(1);
+    assert_eq!(found(&place, "--text 'of ana'").len(), 1);
+    assert!(warnings().contains("not in force"));
+    place.ok("records forget ana");
+    assert_eq!(warnings(), "null");
+    // A person who returns is no reason for a warning.
+    place.wait_days(1);
+    let row = json!({"user": "ana", "at": place.now(), "output": "back"}).to_string();
+    place.run_with(RECORD, row.as_bytes()).exits(0);
+    assert_eq!(found(&place, "--person ana").len(), 1);
+    assert_eq!(warnings(), "null");
 }
 
 #[test]
@@ -195,7 +222,8 @@ fn a_person_can_be_forgotten_before_the_first_record() {
     let ahead = json!({"user": "ana", "at": "2027-01-01T00:00:00Z", "output": "secret"});
     let rows = format!("{row}\n{ahead}");
     place.run_with(RECORD, rows.as_bytes()).exits(0);
-    assert_eq!(found(&place, "").len(), 2);
+    // The erasure is a record too.
+    assert_eq!(found(&place, "").len(), 3);
     assert_eq!(found(&place, "--text secret").len(), 0);
 }
 
