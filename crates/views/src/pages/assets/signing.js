@@ -102,7 +102,7 @@
   /** @param {Awaited<ReturnType<typeof submit>>} answers */
   function showResult(answers) {
     if (answers.includes(undefined)) {
-      sessionStorage.setItem("kept", "The host can't record it now, so this server keeps what you signed and sends it on. You need not sign again.");
+      sessionStorage.setItem("kept", "The host can't record it now, so this server keeps what you signed and sends it on.");
       // The Stop page and Today say how far a stop has come.
       return location.pathname.endsWith("/stop") ? location.reload() : location.assign(`${home}/`);
     }
