@@ -1,7 +1,7 @@
 //! What peers send each other while nothing happens.
 //!
-//! Every member serves and announces an address. One announces that of a proxy, which counts the HTTP bytes in both
-//! directions.
+//! Every member serves, and ten announce an address: a full mesh of 100 does not fit on one machine. One announces that
+//! of a proxy, which counts the HTTP bytes in both directions.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -23,6 +23,8 @@ const PERIODS: u32 = 3;
 /// How often the benchmark looks for the end of the first exchanges.
 const SETTLING: usize = 60;
 
+const ANNOUNCING: usize = 10;
+
 /// A founding has at most this many members.
 const FOUNDERS: usize = 64;
 
@@ -40,12 +42,11 @@ fn measure(members: usize) -> Outcome {
     drop(grown_group(members)?.writer_in(&dir(0)));
     let start = |member, host| {
         let address = free_address();
-        let url = if member == 1 {
-            proxy(address)?
-        } else {
-            address
+        let url = match member {
+            1 => Some(proxy(address)?),
+            _ => (member < ANNOUNCING).then_some(address),
         };
-        Server::start(member, &dir(member), host, (address, Some(url)))
+        Server::start(member, &dir(member), host, (address, url))
     };
     let host = start(0, None)?;
     let replicas = (1..members).map(|member| start(member, Some(&host)));
