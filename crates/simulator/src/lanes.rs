@@ -144,6 +144,9 @@ impl Scale {
                     }
                 }
             }
+            @if trace.truncated.contains(&height) {
+                p.quiet { "There were too many messages to draw; the later ones are left out." }
+            }
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::member::Participant;
 use crate::plan::{Opinion, PlannedAction};
 use crate::report::PlayedLedger;
 use crate::trace::Fault;
-use crate::world::World;
+use crate::world::{World, day_of};
 
 /// The time from signing a planned proposal to the end of its vote.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -53,7 +53,9 @@ pub struct Exposure {
 pub struct StopReport {
     /// The index into [`Report::votes`](crate::Report::votes).
     pub vote: usize,
-    /// When the proposer first signed.
+    /// The day for which it was planned.
+    pub planned_day: u32,
+    /// When the proposer first signed. That is on a later day if the proposer was down.
     pub proposed_at: Timestamp,
     /// Each member of the group.
     pub members: Vec<StopReach>,
@@ -73,6 +75,18 @@ pub struct StopReach {
 
 impl StopReport {
     pub(crate) fn summary(&self) -> String {
+        let (planned, day) = (u64::from(self.planned_day), day_of(self.proposed_at));
+        if day > planned {
+            format!(
+                "(planned for day {planned}, but proposed only on day {day}) {}",
+                self.reach()
+            )
+        } else {
+            format!("(day {day}) {}", self.reach())
+        }
+    }
+
+    fn reach(&self) -> String {
         let missed = self.members.iter().filter(|reach| reach.seconds.is_none());
         let missed: Vec<&str> = missed.map(|reach| reach.member.as_str()).collect();
         match self.members.iter().max_by_key(|reach| reach.seconds) {
@@ -249,6 +263,7 @@ impl World<'_> {
             });
             Some(StopReport {
                 vote,
+                planned_day: plan.day,
                 proposed_at,
                 members: members.collect(),
             })

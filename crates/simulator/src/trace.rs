@@ -1,6 +1,6 @@
 //! What a run did besides writing its ledger: rounds, messages and faults, for the report.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use althing::rules::consensus::ConsensusStep;
@@ -8,8 +8,11 @@ use althing::values::slug::Slug;
 use althing::{Digest, Timestamp};
 use serde::Serialize;
 
-/// The most messages that are kept of one height, or outside of heights, and of the whole run.
+use crate::world::HOUR;
+
+/// The most messages that are kept of one height, outside of heights, and of the whole run.
 const ARROWS_PER_HEIGHT: usize = 800;
+const ARROWS_IN_OVERVIEW: usize = 3_000;
 const ARROWS: usize = 200_000;
 
 /// One round of consensus.
@@ -127,6 +130,8 @@ pub(crate) struct Trace {
     pub(crate) faults: Vec<(usize, Range<Timestamp>, Fault)>,
     pub(crate) arrows: BTreeMap<u64, Vec<Arrow>>,
     pub(crate) marks: BTreeMap<u64, Vec<(usize, Timestamp, Mark)>>,
+    /// The heights that had more arrows than were kept.
+    pub(crate) truncated: BTreeSet<u64>,
     arrow_count: usize,
 }
 
@@ -139,16 +144,35 @@ impl Trace {
         delay: Option<u64>,
     ) {
         let arrows = self.arrows.entry(height).or_default();
-        if from != to && arrows.len() < ARROWS_PER_HEIGHT && self.arrow_count < ARROWS {
-            self.arrow_count += 1;
-            arrows.push(Arrow {
-                kind,
-                from,
-                to,
-                sent,
-                delay,
-            });
+        // The overview spans days, so it can't show a repetition within the hour.
+        let is_repeated = || {
+            let is_recent = |other: &&Arrow| other.sent.as_micros() + HOUR > sent.as_micros();
+            let mut recent = arrows.iter().rev().take_while(is_recent);
+            recent.any(|other| {
+                (other.kind, other.from, other.to) == (kind, from, to)
+                    && other.delay.is_some() == delay.is_some()
+            })
+        };
+        if from == to || height == 0 && is_repeated() {
+            return;
         }
+        let most = if height == 0 {
+            ARROWS_IN_OVERVIEW
+        } else {
+            ARROWS_PER_HEIGHT
+        };
+        if arrows.len() >= most || self.arrow_count >= ARROWS {
+            self.truncated.insert(height);
+            return;
+        }
+        self.arrow_count += 1;
+        arrows.push(Arrow {
+            kind,
+            from,
+            to,
+            sent,
+            delay,
+        });
     }
 
     pub(crate) fn mark(&mut self, height: u64, member: usize, at: Timestamp, mark: Mark) {

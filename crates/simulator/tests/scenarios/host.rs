@@ -60,6 +60,16 @@ fn a_stop_that_a_fork_defeats_violates_an_invariant() {
 }
 
 #[test]
+fn the_result_says_how_long_a_stop_waited_for_its_proposer() {
+    let report = play(&format!(
+        "{GROUP}votes = [{{ day = 0, propose.authorize = 'm' }}, {{ day = 3, by = 'clinic-2', propose.revoke = 'm' }}]
+        outages = [{{ members = ['clinic-2'], from_day = 2, until_day = 9, crash = true }}]"
+    ));
+    let line = "(planned for day 3, but proposed only on day 9) reached everyone";
+    assert!(report.to_string().contains(line), "{report}");
+}
+
+#[test]
 fn a_hidden_revocation_exposes_only_its_victim() {
     let report = play(HIDDEN);
     let (victim, others) = report.exposures.split_last().unwrap();
