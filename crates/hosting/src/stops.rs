@@ -4,6 +4,7 @@
 //! [`count`] decides what they amount to, from the ledger and the pool alone.
 
 mod count;
+mod judged;
 mod pool;
 mod progress;
 mod votes;

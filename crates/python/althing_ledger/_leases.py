@@ -92,7 +92,7 @@ class Hold:
     def __init__(self, question: Question, point: str) -> None:
         self._key = (os.getpid(), point, question.query)
         with _lock:
-            lease = _open.setdefault(self._key, _Lease(question, point))
+            lease = _open.get(self._key) or _open.setdefault(self._key, _Lease(question, point))
             lease.holds += 1
             self._lease: _Lease | None = lease
             if lease.holds == 1:

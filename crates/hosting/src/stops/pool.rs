@@ -8,6 +8,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::count::{self, Resting};
+use super::judged::{Lack, Stop, latest_date};
 use crate::fate;
 use crate::place::Lock;
 use althing::authorization::{Installation, PendingDenial};
@@ -23,18 +24,11 @@ use althing::{
 /// How many incomplete stops are kept of each proposer. Nobody can crowd out another member's.
 const PER_MEMBER: usize = 32;
 
-/// How far ahead a statement may be dated. A slow clock here must not delay a stop.
-const MAX_LEAD: Seconds = Seconds::DAY;
-
 /// How long a stop goes on denying after the ledger closed its vote without it.
 const AFTER_CLOSING: Seconds = Seconds::days(3);
 
 /// Covers the voting day, and the 30 days for which a minority freeze counts against its supporters.
 const RETENTION: Seconds = Seconds::days(32);
-
-const ROTATED: &str = "a voter has changed keys";
-const OVERTAKEN: &str =
-    "its signers' one minority freeze went to another vote, so more than half have to approve";
 
 /// Every signature in it was verified when it was admitted.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -58,71 +52,6 @@ struct Pooled {
     /// When this installation saw that the ledger had closed the vote without passing it.
     closed_at: Option<Timestamp>,
     is_dismissed: bool,
-}
-
-/// A pooled stop, judged against a ledger.
-pub(super) struct Stop {
-    /// The vote with recorded and pooled ballots.
-    pub(super) vote: ProposalState,
-    pub(super) is_recorded: bool,
-    pub(super) decided: Option<count::Decided>,
-    /// What it denies if it is complete, even after that has ended.
-    pub(super) denial: Option<PendingDenial>,
-    pub(super) is_dismissed: bool,
-    pub(super) resting: Resting,
-    /// Its proposal is unrecorded, and the host would refuse the key that signed it.
-    pub(super) is_orphaned: bool,
-    /// Why it needs further ballots to be recorded, although it was complete and goes on denying.
-    lack: Option<&'static str>,
-}
-
-impl Stop {
-    /// Whether it was signed under a clock that was far ahead. It must not attract the approvals that a new one needs.
-    pub(super) fn is_misdated(&self, state: &State, now: Timestamp) -> bool {
-        self.vote.content.created_at > now.max(state.now).saturating_add(MAX_LEAD)
-    }
-
-    pub(super) fn is_closed(&self) -> bool {
-        self.vote.status != ProposalStatus::Open
-    }
-
-    pub(super) fn denies(&self, state: &State, now: Timestamp) -> bool {
-        self.denial
-            .as_ref()
-            .is_some_and(|denial| denial.applies(state, now))
-    }
-
-    /// Returns whether further ballots could get it recorded. Otherwise members have to propose it again.
-    fn takes_ballots(&self, state: &State, now: Timestamp) -> bool {
-        self.obstacle(state, now)
-            .is_none_or(|obstacle| Some(obstacle) == self.lack)
-    }
-
-    /// Why it must not be sent to the host, which would open its vote on arrival.
-    pub(super) fn obstacle(&self, state: &State, now: Timestamp) -> Option<&'static str> {
-        let is_later_grant = |other: &ProposalState| {
-            self.decided
-                .as_ref()
-                .is_some_and(|decided| other.content.created_at > decided.at)
-                && matches!(other.status, ProposalStatus::Open | ProposalStatus::Passed)
-                && althing::authorization::overtakes(
-                    &self.vote.content.action,
-                    &other.content.action,
-                )
-                && other.content.action.grants().is_some()
-        };
-        if self.is_closed() {
-            Some("the vote has closed")
-        } else if self.is_orphaned {
-            Some("its proposer has left or changed keys")
-        } else if state.proposals.iter().any(is_later_grant) {
-            Some("it would end a grant that was proposed later")
-        } else if !self.is_recorded && now >= self.vote.deadline && !self.denies(state, now) {
-            Some("its voting day ended before the host could record it")
-        } else {
-            self.lack
-        }
-    }
 }
 
 impl Pool {
@@ -174,7 +103,7 @@ impl Pool {
 
     /// Adds the valid stops and ballots among `commands`, and ignores everything else.
     pub(crate) fn admit(&mut self, commands: &[Command], state: &State, now: Timestamp) {
-        let latest = now.max(state.now).saturating_add(MAX_LEAD);
+        let latest = latest_date(state, now);
         let timely = || {
             commands
                 .iter()
@@ -343,10 +272,10 @@ impl Pool {
                 for ballot in pooled.unrevoked_ballots(state) {
                     count::enter(&mut vote, ballot, state);
                 }
-                (alone, lack) = (decided_at(&vote), Some(ROTATED));
+                (alone, lack) = (decided_at(&vote), Some(Lack::Rotated));
                 if alone.is_none() {
                     // Nor must a freeze that the host happened to record first.
-                    (alone, lack) = (decided_at(&count::unrested(&vote)), Some(OVERTAKEN));
+                    (alone, lack) = (decided_at(&count::unrested(&vote)), Some(Lack::Overtaken));
                 }
                 lack = alone.and(lack);
             }
@@ -365,7 +294,9 @@ impl Pool {
             .map(|(_, is_complete, vote, (pooled, lack))| {
                 let decided = match lack {
                     _ if !is_complete => None,
-                    Some(OVERTAKEN) => count::decide(&count::unrested(&vote), state, &resting),
+                    Some(Lack::Overtaken) => {
+                        count::decide(&count::unrested(&vote), state, &resting)
+                    }
                     _ => count::decide(&vote, state, &resting),
                 };
                 let before = resting.clone();

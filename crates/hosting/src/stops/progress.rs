@@ -5,7 +5,8 @@ use std::fmt;
 use serde::Serialize;
 
 use super::count::{self, Resting};
-use super::pool::{Pool, Stop};
+use super::judged::Stop;
+use super::pool::Pool;
 use althing::rules::state::ProposalState;
 use althing::{Digest, ProposalId, ProposalKind, ProposalStatus, State, Timestamp};
 
