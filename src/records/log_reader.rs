@@ -114,10 +114,12 @@ impl<'a> LogReader<'a> {
         requests: &'a mut RequestIndex,
     ) -> Result<Self, RecordsError> {
         requests.begin_turn(written);
+        let persons = PersonKeys::open(ledger, true)?;
+        persons.tombstones().check_has(persons.applied())?;
         Ok(Self {
             ledger,
             written,
-            persons: PersonKeys::open(ledger, true)?,
+            persons,
             drafts: RecordDrafts::default(),
             settings: Settings::load(ledger)?,
             requests,

@@ -250,14 +250,15 @@ impl PersonKeys {
         Ok(destroyed)
     }
 
-    /// The pseudonyms that forgotten persons have now, each with the time up to which they were erased.
-    pub(super) fn returned(&mut self) -> Result<BTreeMap<Digest, Timestamp>, SecretError> {
+    /// The pseudonyms that forgotten persons have now, each with the tombstone that reaches furthest.
+    pub(super) fn returned(&mut self) -> Result<BTreeMap<Digest, Tombstone>, SecretError> {
+        let mut stones = Vec::from_iter(self.tombstones.iter().copied());
+        stones.sort_by_key(|stone| stone.at);
         let mut returned = BTreeMap::new();
-        for stone in Vec::from_iter(self.tombstones.iter().copied()) {
+        for stone in stones {
             let key = self.find(stone.tag)?.key;
             if let Some(key) = key.filter(|_| !self.is_restored(&stone.tag)) {
-                let until = returned.entry(key.pseudonym()).or_insert(stone.at);
-                *until = stone.at.max(*until);
+                returned.insert(key.pseudonym(), stone);
             }
         }
         Ok(returned)

@@ -49,7 +49,7 @@ pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
         });
     }
     findings.extend(missing_tombstones(&keys, &erasures)?);
-    findings.extend(undone_erasures(ledger, &mut keys)?);
+    findings.extend(undone_erasures(ledger, &mut keys, &erasures)?);
     let mut lost = BTreeSet::new();
     for (slot, person) in slots {
         // After a restore, another person may have been given the same slot.
@@ -121,7 +121,11 @@ fn missing_tombstones(
 }
 
 /// Finds forgotten persons whose earlier records are under a key that still exists.
-fn undone_erasures(ledger: &Path, keys: &mut PersonKeys) -> Result<Option<String>, RecordsError> {
+fn undone_erasures(
+    ledger: &Path,
+    keys: &mut PersonKeys,
+    erasures: &[Erasure],
+) -> Result<Option<String>, RecordsError> {
     let returned = keys.returned()?;
     if returned.is_empty() {
         return Ok(None);
@@ -133,12 +137,24 @@ fn undone_erasures(ledger: &Path, keys: &mut PersonKeys) -> Result<Option<String
         person.is_some_and(|person: Digest| returned.contains_key(&person))
     };
     let may_matter = |line: &[u8]| field.find_iter(line).any(|at| is_returned(&line[at..]));
-    let mut undone = BTreeSet::new();
+    let mut undone = BTreeSet::<Tombstone>::new();
     scan::<RecordsError>(&reader(ledger)?, may_matter, |record| {
-        let until = person_of(record).and_then(|person| returned.get(&person));
-        undone.extend(until.filter(|until| record.happened_at <= **until));
+        let stone = person_of(record).and_then(|person| returned.get(&person));
+        undone.extend(stone.filter(|stone| record.happened_at <= stone.at));
         Ok(())
     })?;
+    // A tombstone may reach beyond the time of its erasure, which is what the operator has noted.
+    let times = BTreeMap::from_iter(
+        erasures
+            .iter()
+            .map(|erasure| (erasure.tombstone, erasure.at)),
+    );
+    let erased_at = |stone: &Tombstone| {
+        *times
+            .get(&Some(Tombstone::id_of(&stone.tag)))
+            .unwrap_or(&stone.at)
+    };
+    let undone = BTreeSet::from_iter(undone.iter().map(erased_at));
     Ok((!undone.is_empty()).then(|| {
         format!(
             "the erasures of {} are not in force, so those persons' earlier records are readable again; forget them again",

@@ -86,6 +86,17 @@ impl Tombstones {
         self.iter().map(|stone| stone.number).max().unwrap_or(0)
     }
 
+    /// Fails if erasures up to `applied` are missing at the end, since their rows would then be recorded readably.
+    pub(super) fn check_has(&self, applied: u64) -> Result<(), RecordsError> {
+        if self.last_number() >= applied {
+            return Ok(());
+        }
+        Err(failed(&self.path)(io::Error::other(
+            "missing or older than the person keys; restore its latest backup, or forget those persons again \
+             (`althing records verify` names the erasures)",
+        )))
+    }
+
     /// Returns the tombstones of one name.
     pub(super) fn of<'a>(&'a self, tag: &'a [u8]) -> impl Iterator<Item = &'a Tombstone> {
         let start = self.sorted.partition_point(|stone| stone.tag[..] < *tag);
@@ -121,7 +132,7 @@ fn read(path: &Path) -> io::Result<Vec<Tombstone>> {
     };
     decoded.filter(|stones| stones.is_sorted()).ok_or_else(|| {
         io::Error::other(
-            "damaged, or written by a newer version of Althing; restore its latest backup or upgrade",
+            "damaged, or written by a newer version of Althing; upgrade, restore its latest backup, or move it away and forget those persons again",
         )
     })
 }

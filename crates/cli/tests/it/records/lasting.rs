@@ -174,6 +174,8 @@ fn verifying_applies_an_erasure_again_and_names_keys_that_a_backup_lacks() {
     );
     fs::remove_file(place.path("althing-ledger/records/forgotten")).unwrap();
     assert!(place.ok("records verify").stderr.contains("can come back"));
+    let refused = place.run_with(RECORD, br#"{"user":"ana"}"#).exits(1);
+    assert!(refused.stderr.contains("missing or older"), "{refused:?}");
     place.run("records forget cy").exits(1);
     assert!(place.ok("records verify").stderr.contains("can come back"));
     place.run("records forget ana").exits(1);
