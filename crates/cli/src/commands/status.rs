@@ -221,7 +221,12 @@ impl CommandReport for StatusReport {
                 bold("Kept:")
             );
         }
-        if self.node.pending_stops.is_empty() || !self.sections.is_empty() {
+        let is_calm = self.node.pending_stops.is_empty()
+            && !self
+                .confirmations
+                .iter()
+                .any(ConfirmedStop::is_still_running);
+        if is_calm || !self.sections.is_empty() {
             text += &waiting(&self.sections, self.status.at);
         }
         text += &confirmations_text(&self.confirmations);

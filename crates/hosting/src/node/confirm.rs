@@ -341,14 +341,15 @@ impl Node {
         if self.is_cache || self.role() == Role::Copy {
             return None;
         }
-        // The lock is never replaced, so a copy or a restore has another, and can't overwrite what the original says.
+        // The lock is never replaced, so a copy or a restore has another, and can't overwrite what the original says. A
+        // copy by hard links has the same lock, but in a newer directory.
         let lock = CONFIRMING_LOCK.path(self.dir()).symlink_metadata().ok()?;
-        let born = lock
-            .created()
-            .ok()
-            .and_then(|at| at.duration_since(UNIX_EPOCH).ok());
-        let born = born.unwrap_or_default().as_nanos();
-        let hash = Digest::of(format!("{} {} {born}", progress.seed, lock.ino()).as_bytes());
+        let born = [&lock, &self.dir().metadata().ok()?].map(|file| {
+            let created = file.created().ok();
+            let created = created.and_then(|at| at.duration_since(UNIX_EPOCH).ok());
+            created.unwrap_or_default().as_nanos()
+        });
+        let hash = Digest::of(format!("{} {} {born:?}", progress.seed, lock.ino()).as_bytes());
         Some(Signer {
             node: self,
             state,

@@ -9,7 +9,7 @@ use crate::leases::Stop;
 use crate::lock;
 use crate::peers::Budget;
 use althing::authorization::Authorizer;
-use althing::receipts::confirmation::{Confirmation, GroupOutcome, MemberOutcome};
+use althing::receipts::confirmation::{Confirmation, GroupOutcome, MemberOutcome, Outcome};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::{ProposalId, Signed, State, Timestamp};
@@ -34,6 +34,14 @@ pub struct ConfirmedStop {
     pub sentence: String,
     /// The outcome at each of those who were members then.
     pub members: GroupOutcome,
+}
+
+impl ConfirmedStop {
+    /// Returns whether a member has reported a point that has not stopped.
+    #[must_use]
+    pub fn is_still_running(&self) -> bool {
+        self.members.with(Outcome::StillRunning).next().is_some()
+    }
 }
 
 #[doc(hidden)]

@@ -2,7 +2,7 @@
 
 use maud::html;
 
-use super::{Content, PageContent, PageSource, hosting, stop};
+use super::{Content, PageContent, PageSource, hosting, stop, system};
 use crate::error::HttpError;
 use crate::group::find_evidence;
 use crate::history::{HistoryCursor, HistoryQuery};
@@ -59,7 +59,7 @@ pub(super) fn today(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         // The source's names outlive `status`, and their lifetime can't be shortened.
         names: &Invitations::new(dir, source.authorizer.state(), source.authorizer.now()).names(),
         status: &status,
-        notices: html! { (stop::pending_notices(source, None)) (stop::block_list(source)) },
+        notices: html! { (stop::pending_notices(source, None)) (system::still_running(source)) (stop::block_list(source)) },
         unrecorded: &|proposal| source.unrecorded(proposal),
     };
     let body = html! {

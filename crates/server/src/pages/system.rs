@@ -7,9 +7,11 @@ use crate::error::HttpError;
 use crate::group::take_context;
 use crate::parameters::{Parameters, bad};
 use althing::authorization::Question;
+use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::values::scope::ScopeDimension;
 use althing::{Grant, GrantId, GrantKind, State, Subject, SubjectName};
+use althing_hosting::internal::ConfirmedStop;
 use althing_views::answer::AnswerView;
 use althing_views::board::inventory::{Status, System, short_name, system_kind, systems};
 use althing_views::board::register::current_grant;
@@ -120,6 +122,26 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         title: name.to_owned(),
         ..PageContent::of(NavItem::Authorizations, twin, body)
     })
+}
+
+/// The stops that a member has failed to carry out.
+pub(super) fn still_running(source: &PageSource<'_>) -> Markup {
+    let mut stops = source.asker.service.node.recent_stops(source.authorizer);
+    stops.retain(ConfirmedStop::is_still_running);
+    html! {
+        @for stop in stops.iter().take(SHOWN) {
+            p.notice.bad {
+                a href=(LinkStyle::Paths.proposal(stop.proposal)) {
+                    @match &stop.subject {
+                        FreezeTarget::Everything => "A system",
+                        FreezeTarget::Subject(subject) => (parts::said(&source.names.system(subject.as_str()))),
+                    }
+                    " has not stopped everywhere"
+                }
+                ": " (stop.sentence) "."
+            }
+        }
+    }
 }
 
 /// What the members have confirmed of the subject's recent stops, and where it runs under this server.

@@ -7,7 +7,7 @@ use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use serde_json::{Value, json};
 
 use super::Year;
-use super::following::eventually;
+use super::following::{eventually, forward};
 use crate::harness::copy_dir;
 
 /// A wrapper that is killed with its command if the test fails.
@@ -199,6 +199,13 @@ fn members_confirm_without_the_host_and_refuse_forged_and_replayed_confirmations
         &["c", "d"],
     );
     let stop = group.latest_stop("b");
+    let token = group.json("b", "token create reader --scope read")["secret"].clone();
+    let request = format!(
+        "GET / HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {}\r\n\r\n",
+        token.as_str().unwrap()
+    );
+    let today = String::from_utf8(forward(group.one("b").port, &request)).unwrap();
+    assert!(today.contains("has not stopped everywhere"), "{today}");
     assert_eq!(
         json!([stop["recorded"], stop["members"][3]["within_ms"]]),
         json!([false, null])
@@ -268,4 +275,39 @@ fn a_new_laptop_does_not_answer_for_a_server_that_went_down_before_a_rotation() 
     assert!(laptop("status").stderr.contains("other installations"));
     laptop(&format!("leases --clear {}", others()[0].as_str().unwrap()));
     assert_eq!(outcome(), "nothing-running");
+}
+
+#[test]
+fn a_backup_of_hard_links_is_another_installation_once_it_is_restored() {
+    let group = super::following::group();
+    let home = &group.one("a").home;
+    let shelf = home.join("althing-ledger/confirmations-v1");
+    let is_stored = |file: std::io::Result<fs::DirEntry>| {
+        !file
+            .unwrap()
+            .file_name()
+            .to_str()
+            .unwrap()
+            .ends_with(".tmp")
+    };
+    eventually(|| fs::read_dir(&shelf).is_ok_and(|mut files| files.any(is_stored)));
+    group.stop("a");
+    let others = || {
+        group.json("a", "leases")["other_installations"]
+            .as_array()
+            .unwrap()
+            .len()
+    };
+    let mut copy = std::process::Command::new("cp");
+    assert!(
+        copy.args(["-al", "althing-ledger", "backup"])
+            .current_dir(home)
+            .status()
+            .unwrap()
+            .success()
+    );
+    assert_eq!(others(), 0);
+    fs::rename(home.join("althing-ledger"), home.join("lost")).unwrap();
+    fs::rename(home.join("backup"), home.join("althing-ledger")).unwrap();
+    assert_eq!(others(), 1);
 }

@@ -71,7 +71,7 @@ fn mock(respond: impl Fn(String, &mut TcpStream) + Send + 'static) -> String {
     url
 }
 
-fn forward(port: u16, request: &str) -> Vec<u8> {
+pub(super) fn forward(port: u16, request: &str) -> Vec<u8> {
     let mut server = TcpStream::connect(("127.0.0.1", port)).unwrap();
     server
         .write_all(
