@@ -182,6 +182,16 @@ impl Node {
                 signed.content().url.as_ref()?.as_str(),
             ))
         });
+        // After a handover, the former host's address is the new host's.
+        let is_hosts = |url: &str| {
+            state
+                .host
+                .url
+                .iter()
+                .any(|host| is_same_url(host.as_str(), url))
+        };
+        let announced =
+            announced.filter(|(member, url)| *member == state.host.node || !is_hosts(url));
         let former = book.former_hosts().filter(|_| with_former_hosts);
         // What it follows is the host's server, unless that has said otherwise.
         let named = state

@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 use super::facts::SystemFacts;
 use super::progress::is_outgrown;
 use super::register::same_again;
+use super::servers::has_own_server;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::hash_of;
 use althing::{Action, Command, Decision, GrantId, State};
@@ -166,9 +167,11 @@ impl Hazard {
             _ => false,
         };
         let (mut with_server, mut total) = (0, 0);
-        for (_, other) in state.members.iter().filter(|(node, _)| *node != host) {
+        for (node, other) in state.members.iter().filter(|(node, _)| *node != host) {
             total += other.weight.get();
-            with_server += other.machine_key.as_ref().map_or(0, |_| other.weight.get());
+            if has_own_server(state, node) {
+                with_server += other.weight.get();
+            }
         }
         // The rules themselves refuse to remove the last member.
         if !ends_hosting || total == 0 || with_server * 2 > total {

@@ -11,6 +11,7 @@ pub mod names;
 pub mod progress;
 pub mod register;
 pub mod report;
+mod servers;
 pub(crate) mod subjects;
 pub mod table;
 pub mod today;

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::hazards::Hazard;
+use super::servers::has_own_server;
 use crate::text::plural;
 use crate::uses::date;
 use althing::rules::action::FreezeTarget;
@@ -362,27 +363,31 @@ fn freeze_rule(state: &State, at: Timestamp) -> String {
 /// Passkey members have no machine key, so no replica signs for them.
 fn replica_warning(state: &State, action: &Action) -> Option<String> {
     let present = |node| state.members.present(node);
-    let (node, weight, machine_key) = match action {
-        Action::AddNode(new) => (new.keys.node, new.weight.get(), &new.keys.machine_key),
+    let (node, weight, has_server) = match action {
+        Action::AddNode(new) => (
+            new.keys.node,
+            new.weight.get(),
+            new.keys.machine_key.is_some(),
+        ),
         Action::ReplaceKey { keys } => (
             keys.node,
             present(keys.node)?.weight.get(),
-            &keys.machine_key,
+            keys.machine_key.is_some(),
         ),
         Action::ChangeNode(change) => (
             change.node,
             change.weight?.get(),
-            &present(change.node)?.machine_key,
+            has_own_server(state, change.node),
         ),
-        Action::RemoveNode { node } => (*node, 0, &None),
+        Action::RemoveNode { node } => (*node, 0, false),
         _ => return None,
     };
     let others = state.members.iter().filter(|(other, _)| *other != node);
-    let after = others.map(|(_, member)| (member.weight.get(), &member.machine_key));
+    let after = others.map(|(other, member)| (member.weight.get(), has_own_server(state, other)));
     let (mut without, mut total) = (0, 0);
-    for (weight, machine_key) in after.chain([(weight, machine_key)]) {
+    for (weight, has_server) in after.chain([(weight, has_server)]) {
         total += weight;
-        without += if machine_key.is_none() { weight } else { 0 };
+        without += if has_server { 0 } else { weight };
     }
     let consequence = match without {
         _ if without * 3 <= total => return None,

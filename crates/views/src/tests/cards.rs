@@ -1,9 +1,11 @@
 //! Decision cards, display names, reviews, and the guards around members.
 
-use althing::rules::statements::{Ballot, Proposal};
+use std::sync::Arc;
+
+use althing::rules::statements::{Ballot, KeyRotation, Proposal};
 use althing::testing::{TestGroup, actions};
 use althing::values::time::Seconds;
-use althing::{Action, Command, Decision, GrantTerms, Policy, ProposalId, ProposalStatus};
+use althing::{Action, Command, Decision, Event, GrantTerms, Policy, ProposalId, ProposalStatus};
 use serde_json::{Map, Value, json};
 
 use super::{approve, settled};
@@ -300,6 +302,39 @@ fn any_outgrown_vote_can_be_proposed_again_and_keeps_its_objections() {
     assert!(!card(&group, again).allows_bulk_approval());
     vote(&mut group, 1, again, Decision::Approve, "");
     assert!(!card(&group, again).text().contains("Untested"));
+}
+
+#[test]
+fn members_who_have_hosted_in_the_browser_have_no_server_of_their_own() {
+    /// Registers a machine key, without or after a passkey that had none.
+    fn give_machine_key(group: &mut TestGroup, member: usize, by_group: bool) {
+        let (_, mut keys) = group.keys(Some(member));
+        keys.machine_key = Some(group.keys(None).1.voting_key);
+        let event = if by_group {
+            let proposal_id = group.propose(member, actions::authorize("anything"));
+            Event::KeyReplaced {
+                keys: Box::new(keys),
+                proposal_id,
+            }
+        } else {
+            let (ledger, rotated_at) = (group.state.ledger, group.now);
+            Event::KeyRotated(Box::new(group.signers[member].sign(KeyRotation {
+                keys,
+                ledger,
+                rotated_at,
+            })))
+        };
+        Arc::make_mut(&mut group.state).apply(group.now, &event);
+    }
+    for (has_own_servers, size) in [(true, 2), (false, 2), (true, 4), (false, 4)] {
+        let mut group = TestGroup::of(&vec![1; size]);
+        for member in 0..size {
+            give_machine_key(&mut group, member, has_own_servers || member == 0);
+        }
+        Arc::make_mut(&mut group.state).host.node = group.id(1);
+        let removal = Hazard::check_draft(&group.state, &group.remove(1), &Map::new());
+        assert_eq!(removal.is_ok(), has_own_servers, "{size} members");
+    }
 }
 
 #[test]
