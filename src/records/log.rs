@@ -4,12 +4,13 @@ use std::path::PathBuf;
 
 use super::anchors::AnchorMemory;
 use super::book::RecordBook;
+use super::erasures;
 use super::persons::PersonKeys;
 use super::settings::Settings;
 use super::verifying::verify_chain;
 use super::{
-    EventKind, LOG, OpenedRecord, RecordEvent, RecordMark, RecordQuery, RecordsError, StoredRecord,
-    VerifiedRecords, restored, spelling,
+    LOG, OpenedRecord, RecordMark, RecordQuery, RecordsError, StoredRecord, VerifiedRecords,
+    restored, spelling,
 };
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
@@ -189,7 +190,7 @@ impl RecordLog {
         restored::check(&self.ledger, wait)
     }
 
-    /// Destroys a person's keys, then records the erasure with the id of its tombstone, not the name or the pseudonym.
+    /// Destroys a person's keys, then records the erasure with a copy of its tombstones, but not the name or the pseudonym.
     /// Returns whether there was a key. Either way, rows from before `now` are erased when they arrive.
     ///
     /// # Errors
@@ -202,16 +203,6 @@ impl RecordLog {
     ) -> Result<bool, RecordsError> {
         let until = super::persons::erased_until(&self.ledger, person, now);
         let mut book = RecordBook::open(&self.ledger, wait)?;
-        let mut keys = PersonKeys::open(&self.ledger, true)?;
-        let was_known = keys.destroy(person, until)?;
-        RecordEvent::new(EventKind::Erased, now)
-            .with_detail(keys.tombstone_id(person).to_string())
-            .write(&mut book, now)?;
-        let settings = Settings {
-            has_erasures: true,
-            ..Settings::load(&self.ledger)?
-        };
-        settings.save(&self.ledger)?;
-        Ok(was_known)
+        erasures::erase(&self.ledger, &mut book, person, (now, until))
     }
 }

@@ -114,14 +114,13 @@ impl<'a> LogReader<'a> {
         requests: &'a mut RequestIndex,
     ) -> Result<Self, RecordsError> {
         requests.begin_turn(written);
-        let persons = PersonKeys::open(ledger, true)?;
-        persons.tombstones().check_has(persons.applied())?;
+        let settings = Settings::load(ledger)?;
         Ok(Self {
             ledger,
             written,
-            persons,
+            persons: super::erasures::keys_for_writing(ledger, &settings)?,
             drafts: RecordDrafts::default(),
-            settings: Settings::load(ledger)?,
+            settings,
             requests,
             sealer: Sealer::default(),
             output: String::new(),

@@ -11,6 +11,7 @@ mod calls;
 mod deletion;
 mod disk;
 mod draft;
+mod erasures;
 mod error;
 mod event;
 mod follow_ups;

@@ -63,7 +63,10 @@ pub fn pseudonym(ledger: &Path, person: &str) -> Result<Option<Digest>, RecordsE
 pub fn forget(ledger: &Path, person: &str, wait: LockTimeout) -> Result<(), RecordsError> {
     let until = erased_until(ledger, person, system_time());
     let _turn = RecordBook::open(ledger, wait)?;
-    PersonKeys::open(ledger, true)?.destroy(person, until)?;
+    let mut keys = PersonKeys::open(ledger, true)?;
+    // Damaged records must not prevent an erasure.
+    let _ = super::erasures::recover(ledger, &mut keys);
+    keys.destroy(person, until)?;
     Ok(())
 }
 
@@ -227,8 +230,11 @@ impl PersonKeys {
         self.applied
     }
 
-    pub(super) fn tombstone_id(&self, person: &str) -> Digest {
-        Tombstone::id_of(&self.tag(&spelling::canonical(person)))
+    /// A MAC that is no name's tag.
+    pub(super) fn authenticate(&self, text: &str) -> Digest {
+        // Names are UTF-8, which never has this byte.
+        let message = [&[0xff], text.as_bytes()].concat();
+        Digest::of(hmac::sign(&self.names, &message).as_ref())
     }
 
     /// Counts the overwritten slots that no tombstone names, which is all that earlier releases left of an erasure.
@@ -332,8 +338,12 @@ impl PersonKeys {
         Ok(found)
     }
 
-    /// Leaves tombstones for all spellings of a name and durably overwrites their keys. Returns whether there were any.
-    pub(super) fn destroy(&mut self, person: &str, at: Timestamp) -> Result<bool, RecordsError> {
+    /// Leaves tombstones for all spellings of a name and durably overwrites their keys. Returns the tombstones.
+    pub(super) fn destroy(
+        &mut self,
+        person: &str,
+        at: Timestamp,
+    ) -> Result<Vec<Tombstone>, RecordsError> {
         let (number, mut stones) = (self.applied.saturating_add(1), Vec::new());
         let canonical = spelling::canonical(person);
         for name in spelling::variants(person) {
@@ -349,19 +359,24 @@ impl PersonKeys {
                 });
             }
         }
-        let marker = Tombstone::marker(self.tag(""));
+        self.add_tombstones(&stones)?;
+        Ok(stones)
+    }
+
+    /// Stores tombstones, and overwrites the keys of those that have not been applied.
+    pub(super) fn add_tombstones(&mut self, new: &[Tombstone]) -> Result<(), RecordsError> {
+        let (mut stones, marker) = (new.to_vec(), Tombstone::marker(self.tag("")));
         if !self.tombstones.iter().any(|stone| *stone == marker) {
             stones.push(marker);
         }
         // A full disk must not keep the keys alive.
         if let Err(error) = self.tombstones.add(&stones) {
-            stones
-                .iter()
-                .try_for_each(|stone| self.overwrite(stone.tag))?;
+            let applied = self.applied;
+            let mut due = new.iter().filter(|stone| stone.number > applied);
+            due.try_for_each(|stone| self.overwrite(stone.tag))?;
             return Err(error);
         }
-        self.apply_tombstones()?;
-        Ok(stones.iter().any(|stone| stone.slot != PersonKey::NO_SLOT))
+        Ok(self.apply_tombstones()?)
     }
 
     fn apply_tombstones(&mut self) -> Result<(), SecretError> {
@@ -373,7 +388,7 @@ impl PersonKeys {
             self.overwrite(tag)?;
         }
         // This is durable before a returning person gets a key, which must not be taken for a restored one.
-        self.applied = self.tombstones.last_number();
+        self.applied = self.applied.max(self.tombstones.last_number());
         let written = self
             .file
             .write_all_at(&self.applied.to_be_bytes(), APPLIED as u64);

@@ -1,17 +1,18 @@
 //! Finds what a restored backup of the person keys has brought back or lost.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use memchr::memmem::Finder;
 
 use super::book::RecordBook;
+use super::erasures::{Erasure, recover};
 use super::persons::PersonKeys;
 use super::sealing::slot_of;
 use super::search::{has_any, reader, scan};
 use super::settings::Settings;
 use super::tombstones::Tombstone;
-use super::{EventKind, RecordMark, RecordsError, StoredRecord};
+use super::{EventKind, RecordEvent, RecordMark, RecordsError, StoredRecord};
 use crate::chain::lines::LineReader;
 use crate::storage::LockTimeout;
 use crate::values::digest::Digest;
@@ -24,7 +25,7 @@ const SHOWN: usize = 20;
 
 pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, RecordsError> {
     // A key is written before its records, so the keys are opened after the records' end is fixed.
-    let KeyUses { slots, erasures } = KeyUses::read(ledger)?;
+    let KeyUses { slots, events } = KeyUses::read(ledger)?;
     let mut keys = match PersonKeys::open(ledger, false) {
         Err(RecordsError::NoPersons(_)) if !slots.is_empty() => {
             let finding = "the person keys are missing, so no erasable content can be read; unless this is an auditor's \
@@ -33,7 +34,18 @@ pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
         }
         keys => keys?,
     };
+    let erasures = Vec::from_iter(events.iter().map(|event| Erasure::read(event, &keys)));
     let mut findings = Vec::new();
+    if erasures.iter().any(|erasure| erasure.is_lost(&keys)) {
+        let recovered = RecordBook::open(ledger, wait).and_then(|_lock| {
+            keys = PersonKeys::open(ledger, true)?;
+            recover(ledger, &mut keys)
+        });
+        findings.push(match recovered {
+            Ok(()) => "`records/forgotten` lacked erasures, which have now been applied again from the records; delete older backups of the keys".to_owned(),
+            Err(error) => format!("`records/forgotten` lacks erasures, so those persons can come back, and they cannot be applied again: {error}"),
+        });
+    }
     if keys.has_foreign_tombstones() {
         findings.push(
             "`records/forgotten` has erasures from another key file, which cannot be applied, so those persons can come \
@@ -48,7 +60,7 @@ pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
             Err(error) => format!("the person keys predate an erasure, and it cannot be applied again: {error}"),
         });
     }
-    findings.extend(missing_tombstones(&keys, &erasures)?);
+    findings.extend(missing_tombstones(&keys, &erasures, &events)?);
     findings.extend(undone_erasures(ledger, &mut keys, &erasures)?);
     let mut lost = BTreeSet::new();
     for (slot, person) in slots {
@@ -70,47 +82,33 @@ pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
     Ok(findings)
 }
 
-/// Compares the recorded erasures with the tombstones.
+/// Finds signs of erasures that have left no tombstone anywhere.
 fn missing_tombstones(
     keys: &PersonKeys,
     erasures: &[Erasure],
+    events: &[RecordEvent],
 ) -> Result<Vec<String>, RecordsError> {
-    let mut latest = BTreeMap::new();
-    for stone in keys.tombstones().iter() {
-        let until = latest
-            .entry(Tombstone::id_of(&stone.tag))
-            .or_insert(stone.at);
-        *until = stone.at.max(*until);
-    }
-    let (named, unnamed): (Vec<&Erasure>, Vec<_>) = erasures
-        .iter()
-        .partition(|erasure| erasure.tombstone.is_some());
-    let lacks_tombstone =
-        |erasure: &&&Erasure| erasure.tombstone.and_then(|id| latest.get(&id)) < Some(&erasure.at);
-    let missing = BTreeSet::from_iter(
-        named
-            .iter()
-            .filter(lacks_tombstone)
-            .map(|erasure| erasure.at),
-    );
     let mut findings = Vec::new();
-    if !missing.is_empty() {
-        findings.push(format!(
-            "`records/forgotten` lacks the erasures of {}, so those persons can come back or are readable again; forget them again",
-            some_of(&missing)
-        ));
-    }
     // The numbers show erasures that the records don't, as after they were restored too.
-    let numbers = BTreeSet::from_iter(keys.tombstones().iter().map(|stone| stone.number));
-    let kept = numbers.range(1..=keys.applied().max(1)).count();
-    if (kept.max(named.len()) as u64) < keys.applied() {
+    let recorded = erasures.iter().flat_map(|erasure| &erasure.tombstones);
+    let numbers = BTreeSet::from_iter(
+        keys.tombstones()
+            .iter()
+            .chain(recorded)
+            .map(|stone| stone.number),
+    );
+    if (numbers.range(1..=keys.applied().max(1)).count() as u64) < keys.applied() {
         findings.push(
             "`records/forgotten` is missing or older than the person keys, so forgotten persons can come back; \
              restore its latest backup, or forget them all again, although this warning then stays"
                 .to_owned(),
         );
     }
-    if !unnamed.is_empty() && keys.destroyed_without_tombstone()? < unnamed.len() {
+    let earlier = events
+        .iter()
+        .filter(|event| event.detail().is_none())
+        .count();
+    if earlier > 0 && keys.destroyed_without_tombstone()? < earlier {
         findings.push(
             "the person keys predate an erasure by an earlier release, so forgotten persons are readable again; \
              forget them all again, although this warning then stays"
@@ -144,15 +142,17 @@ fn undone_erasures(
         Ok(())
     })?;
     // A tombstone may reach beyond the time of its erasure, which is what the operator has noted.
-    let times = BTreeMap::from_iter(
+    let erased_at = |stone: &Tombstone| {
+        let is_it = |erasure: &&Erasure| {
+            erasure
+                .tombstones
+                .iter()
+                .any(|other| other.tag == stone.tag)
+        };
         erasures
             .iter()
-            .map(|erasure| (erasure.tombstone, erasure.at)),
-    );
-    let erased_at = |stone: &Tombstone| {
-        *times
-            .get(&Some(Tombstone::id_of(&stone.tag)))
-            .unwrap_or(&stone.at)
+            .rfind(is_it)
+            .map_or(stone.at, |erasure| erasure.at)
     };
     let undone = BTreeSet::from_iter(undone.iter().map(erased_at));
     Ok((!undone.is_empty()).then(|| {
@@ -175,24 +175,19 @@ fn person_of(record: &StoredRecord<'_>) -> Option<Digest> {
     record.person?.trim_matches('"').parse().ok()
 }
 
-/// A recorded erasure. Those of earlier releases name no tombstone.
-struct Erasure {
-    at: Timestamp,
-    tombstone: Option<Digest>,
-}
-
 /// What the records say about the keys.
 #[derive(Default)]
 struct KeyUses {
     /// The key slots of erasable records, each with the pseudonym that its key must have.
     slots: BTreeSet<(u64, Option<Digest>)>,
-    erasures: Vec<Erasure>,
+    /// The events of the erasures.
+    events: Vec<RecordEvent>,
 }
 
 impl KeyUses {
     fn read(ledger: &Path) -> Result<Self, RecordsError> {
         let (mut uses, settings) = (Self::default(), Settings::load(ledger)?);
-        if !settings.has_erasable && !settings.has_erasures {
+        if !settings.has_erasable && settings.last_erasure == 0 {
             return Ok(uses);
         }
         let may_matter = has_any(&[RecordMark::Erasable.name(), EventKind::Erased.name()]);
@@ -206,13 +201,7 @@ impl KeyUses {
             if let Some(slot) = slot_of(&record) {
                 uses.slots.insert((slot, person_of(&record)));
             }
-            let erasure = record
-                .event()
-                .filter(|event| event.kind() == EventKind::Erased);
-            uses.erasures.extend(erasure.map(|event| Erasure {
-                at: event.at(),
-                tombstone: event.detail().and_then(|id| id.parse().ok()),
-            }));
+            uses.events.extend(Erasure::event_of(&record));
         }
         Ok(uses)
     }

@@ -18,9 +18,9 @@ pub(super) struct Settings {
     pub(super) erasable: bool,
     /// Some record is encrypted, so follow-ups must look up their request.
     pub(super) has_erasable: bool,
-    /// Somebody was forgotten, so a restored backup of the keys is worth looking for.
+    /// The number of the last recorded erasure, which restored keys and tombstones lack.
     #[serde(default)]
-    pub(super) has_erasures: bool,
+    pub(super) last_erasure: u64,
 }
 
 impl Settings {

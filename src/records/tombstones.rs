@@ -15,7 +15,6 @@ use super::book::records_dir;
 use super::disk::failed;
 use crate::keys::private_files::FILE_MODE;
 use crate::storage::files;
-use crate::values::digest::Digest;
 use crate::values::time::Timestamp;
 
 const HEADER: &[u8] = b"althing.forgotten/1\n";
@@ -43,11 +42,6 @@ impl Tombstone {
             at: Timestamp::EARLIEST,
             slot: 0,
         }
-    }
-
-    /// Names the tombstones of one name in the records.
-    pub(super) fn id_of(tag: &Tag) -> Digest {
-        Digest::of(tag)
     }
 
     fn decode(entry: &[u8; ENTRY_BYTES]) -> Option<Self> {
@@ -86,14 +80,20 @@ impl Tombstones {
         self.iter().map(|stone| stone.number).max().unwrap_or(0)
     }
 
-    /// Fails if erasures up to `applied` are missing at the end, since their rows would then be recorded readably.
-    pub(super) fn check_has(&self, applied: u64) -> Result<(), RecordsError> {
-        if self.last_number() >= applied {
+    /// Returns whether it has a tombstone, with whichever slot.
+    pub(super) fn has(&self, wanted: &Tombstone) -> bool {
+        self.of(&wanted.tag)
+            .any(|stone| (stone.number, stone.at) == (wanted.number, wanted.at))
+    }
+
+    /// Fails if the erasure with this number is missing.
+    pub(super) fn check_has(&self, number: u64) -> Result<(), RecordsError> {
+        if self.last_number() >= number {
             return Ok(());
         }
         Err(failed(&self.path)(io::Error::other(
-            "missing or older than the person keys; restore its latest backup, or forget those persons again \
-             (`althing records verify` names the erasures)",
+            "it lacks erasures that the records don't have either; restore its latest backup, or repeat every erasure since \
+             your backup: the first `althing records forget` lets recording go on, so stop the writers until the last",
         )))
     }
 
@@ -132,7 +132,7 @@ fn read(path: &Path) -> io::Result<Vec<Tombstone>> {
     };
     decoded.filter(|stones| stones.is_sorted()).ok_or_else(|| {
         io::Error::other(
-            "damaged, or written by a newer version of Althing; upgrade, restore its latest backup, or move it away and forget those persons again",
+            "damaged, or written by a newer version of Althing; upgrade, restore its latest backup, or move it away, so that it is rebuilt from the records",
         )
     })
 }

@@ -17,6 +17,7 @@ use super::formats::RECORD;
 use super::*;
 
 const KEYS: &str = "althing-ledger/records/persons/keys";
+const FORGOTTEN: &str = "althing-ledger/records/forgotten";
 const WAIT: LockTimeout = LockTimeout::For(Duration::from_secs(60));
 
 /// Follows a file until it has been read to its end.
@@ -91,7 +92,7 @@ fn run_history(seed: u64) -> usize {
             .collect();
         let text: String = some.iter().map(|(_, text, _)| text.as_str()).collect();
         let has_forgotten = some.iter().any(|(.., is_forgotten)| *is_forgotten);
-        match random(7) {
+        match random(8) {
             0 => {
                 let file = path(&format!("export-{step}"));
                 fs::write(&file, text).unwrap();
@@ -112,6 +113,10 @@ fn run_history(seed: u64) -> usize {
                 .for_each(send),
             3 => backups.push(fs::read(&keys).unwrap()),
             4 => fs::write(&keys, &backups[random(backups.len())]).unwrap(),
+            5 => {
+                let _ = fs::remove_file(path("records/forgotten"));
+                log.check_keys(WAIT).unwrap();
+            }
             _ => {
                 log.forget(person, WAIT, now).unwrap();
                 rows.iter_mut().for_each(|row| row.2 |= row.0 == person);
@@ -172,40 +177,69 @@ fn verifying_applies_an_erasure_again_and_names_keys_that_a_backup_lacks() {
             .chunks(64)
             .all(|slot| slot != key)
     );
-    fs::remove_file(place.path("althing-ledger/records/forgotten")).unwrap();
-    assert!(place.ok("records verify").stderr.contains("can come back"));
-    let refused = place.run_with(RECORD, br#"{"user":"ana"}"#).exits(1);
-    assert!(refused.stderr.contains("missing or older"), "{refused:?}");
-    place.run("records forget cy").exits(1);
-    assert!(place.ok("records verify").stderr.contains("can come back"));
-    place.run("records forget ana").exits(1);
-    assert!(!place.ok("records verify").stderr.contains("can come back"));
 }
 
-#[test]
-fn verifying_warns_of_each_undone_erasure_until_that_person_is_forgotten_again() {
-    const FORGOTTEN: &str = "althing-ledger/records/forgotten";
-    let place = Place::founded();
+/// Records a row of `ana` and one of `bo`, and returns the key file.
+fn record_two(place: &Place) -> Vec<u8> {
     let rows = br#"{"user":"ana","output":"of ana"}
 {"user":"bo","output":"of bo"}"#;
     place
         .run_with(&format!("{RECORD} --erasable"), rows)
         .exits(0);
-    let warnings = || place.json("records verify")["key_warnings"].to_string();
-    let backup = fs::read(place.path(KEYS)).unwrap();
+    fs::read(place.path(KEYS)).unwrap()
+}
+
+#[test]
+fn lost_tombstones_are_recovered_from_the_records_by_whatever_runs_next() {
+    for restores_keys in [false, true] {
+        for next in ["records verify", "records forget bo", "status"] {
+            let place = Place::founded();
+            let backup = record_two(&place);
+            place.ok("records forget ana");
+            fs::remove_file(place.path(FORGOTTEN)).unwrap();
+            if restores_keys {
+                place.file(KEYS, &backup);
+            }
+            place.ok(next);
+            record_two(&place);
+            assert_eq!(found(&place, "--text 'of ana'").len(), 0, "{next}");
+            assert_eq!(place.ok("records verify -q").stderr, "");
+        }
+    }
+}
+
+#[test]
+fn recording_stops_if_an_erasure_is_in_neither_the_tombstones_nor_the_records() {
+    let place = Place::founded();
+    record_two(&place);
+    let segment = "althing-ledger/records/ledger/00000000000000000001.jsonl";
+    let backup = fs::read(place.path(segment)).unwrap();
     place.ok("records forget ana");
-    let first = fs::read(place.path(FORGOTTEN)).unwrap();
     fs::remove_file(place.path(FORGOTTEN)).unwrap();
-    place.file(KEYS, &backup);
+    place.file(segment, backup);
+    let refused = place.run_with(RECORD, br#"{"user":"ana"}"#).exits(1);
+    assert!(refused.stderr.contains("lacks erasures"), "{refused:?}");
     place.ok("records forget bo");
-    assert!(warnings().contains("lacks the erasures"));
-    // The two files number their erasures alike, so the first one is taken to be applied.
-    place.file(FORGOTTEN, &first);
-    place.run("records forget bo").exits(1);
-    assert_eq!(found(&place, "--text 'of ana'").len(), 1);
+    assert!(place.ok("records verify").stderr.contains("can come back"));
+}
+
+#[test]
+fn verifying_warns_of_an_undone_erasure_until_that_person_is_forgotten_again() {
+    let place = Place::founded();
+    record_two(&place);
+    let (records, backup) = (place.path("althing-ledger/records"), place.path("backup"));
+    crate::harness::copy_dir(&records, &backup);
+    place.ok("records forget ana");
+    let other_side = fs::read(place.path(FORGOTTEN)).unwrap();
+    fs::remove_dir_all(&records).unwrap();
+    fs::rename(backup, records).unwrap();
+    place.ok("records forget bo");
+    // Both erasures have the number 1, so the first is taken to be applied.
+    place.file(FORGOTTEN, other_side);
+    let warnings = || place.json("records verify")["key_warnings"].to_string();
+    assert!(warnings().contains("applied again from the records"));
     assert!(warnings().contains("not in force"));
     place.ok("records forget ana");
-    assert_eq!(warnings(), "null");
     // A person who returns is no reason for a warning.
     place.wait_days(1);
     let row = json!({"user": "ana", "at": place.now(), "output": "back"}).to_string();
@@ -318,6 +352,7 @@ fn lost_keys_are_reported_and_tombstones_are_not_silently_orphaned() {
         place.path("aside"),
     );
     fs::rename(&tombstones, &aside).unwrap();
+    fs::remove_file(place.path("althing-ledger/records/settings.json")).unwrap();
     record().exits(0);
     fs::rename(&aside, &tombstones).unwrap();
     assert!(
