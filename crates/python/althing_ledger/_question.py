@@ -36,6 +36,7 @@ class Question:
         self.grant: str | None = None
         self.entry = 0
         """The last entry behind the latest yes."""
+        self.checked_at = time.monotonic()
         pairs = sorted(("context", f"{key}={value}") for key, value in context.items())
         self.query = urlencode([("subject", subject), *pairs])
         self._query_with_kind = f"{urlencode({'kind': kind})}&{self.query}"
@@ -52,6 +53,8 @@ class Question:
             if any(_denied_at(marker) is not None for marker in self._markers()):
                 raise Rejected(f"{self.subject} stays denied until the server allows it: {outage}") from outage
             raise
+        finally:
+            self.checked_at = time.monotonic()
         if self.kind == "delegation" and answer.get("allowed") is True:
             answer = self._unless_holder_is_revoked(answer)
         deliver_meanwhile()

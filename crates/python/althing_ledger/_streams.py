@@ -29,7 +29,8 @@ class Watch:
     def __init__(self, question: Question, tolerance: float = TOLERANCE, point: str = "python") -> None:
         self.hold = Hold(question, point)
         self._question, self._tolerance = question, tolerance
-        self._due = time.monotonic() + INTERVAL
+        # The call may have waited long for its stream.
+        self._due = question.checked_at + INTERVAL
         self._outage_since: float | None = None
 
     def is_due(self) -> bool:

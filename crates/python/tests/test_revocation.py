@@ -257,6 +257,17 @@ def test_a_stream_is_still_running_until_it_is_cut(ledger, model):
     assert [bool(event["decision"]) for event in events if event.get("event") == "stopped"] == [True]
 
 
+def test_a_stream_that_was_revoked_before_it_was_returned_delivers_nothing(ledger, model):
+    @althing.audited(model)
+    def slow():
+        revoke(ledger, model)
+        time.sleep(_streams.INTERVAL)
+        return iter("ab")
+
+    with pytest.raises(althing.NotAllowed):
+        next(slow())
+
+
 def test_the_next_process_ends_the_lease_of_one_that_died(ledger, model):
     program = f"import althing_ledger as a; stream = a.audited({model!r})(lambda: iter('ab'))(); input()"
     with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE) as other:

@@ -69,7 +69,7 @@ impl Integrity {
             let kept_from = recorded_at(dir, verified.deleted + 1).unwrap_or(state.now);
             if kept_from > since {
                 found.warnings.push(format!(
-                    "the records from before {} UTC were pruned, so that period is not counted",
+                    "old records were pruned and are not counted; the first that remains is from {} UTC",
                     time(kept_from)
                 ));
             }
