@@ -46,6 +46,8 @@ struct Progress {
     /// The last entry when it began to keep leases. It can't speak of earlier stops.
     since: u64,
     is_off: bool,
+    /// The member that it last acted for.
+    member: Option<NodeId>,
     /// The fingerprint of the key that signed its confirmations.
     key: Option<Digest>,
     last_signed_at: Option<Timestamp>,
@@ -140,7 +142,7 @@ impl Signer<'_> {
                 self.sign(signed.content().clone(), progress)?;
             }
         }
-        progress.key = key;
+        (progress.key, progress.member) = (key, Some(self.member));
         Ok(())
     }
 
@@ -293,6 +295,14 @@ impl Node {
         if progress.is_off {
             return Ok(false);
         }
+        // After a handover, the earlier stops stay the former member's, or one process would count for both.
+        if let Some(former) = progress.member
+            && self
+                .own_member(authorizer.state())
+                .is_some_and(|member| member != former)
+        {
+            progress.since = authorizer.state().entries;
+        }
         let mut stops = Stop::recent(authorizer);
         stops.retain(|stop| stop.entry.is_none_or(|entry| entry > progress.since));
         let (known, mut offset) = (std::mem::take(&mut progress.starts), None);
@@ -430,6 +440,7 @@ impl Node {
                 seed: Uuid::new_v4(),
                 since: self.ledger.view()?.head.seq,
                 is_off: false,
+                member: None,
                 key: None,
                 last_signed_at: None,
                 starts: BTreeMap::new(),
