@@ -58,6 +58,8 @@ pub const TOKEN_BINDINGS: SideFile = SideFile::bare("token-bindings.json");
 pub const INVITATIONS: SideFile = SideFile::flat("invitations.json");
 /// The handover of hosting that is under way in browsers.
 pub const HANDOVER: SideFile = SideFile::flat("handover.json");
+/// The last anchors of the members that this server acted for before a handover.
+pub const FORMER_ANCHORS: SideFile = SideFile::versioned("former-anchors.json");
 /// A founding that is under way in browsers.
 pub const FOUNDERS: SideFile = SideFile::flat("founders.json");
 /// What the server knows of its members' passkeys.

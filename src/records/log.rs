@@ -14,6 +14,7 @@ use super::{
 };
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
+use crate::side_files::FORMER_ANCHORS;
 use crate::storage::{AppendError, LockTimeout};
 use crate::values::digest::Digest;
 use crate::values::id::NodeId;
@@ -115,14 +116,43 @@ impl RecordLog {
         let signed = owners
             .iter()
             .filter_map(|node| state.records.get(node)?.get(name.unwrap_or(&own)));
+        let inherited = self.inherited(state)?;
+        let inherited = inherited
+            .iter()
+            .filter(|anchor| anchor.log == *name.unwrap_or(&own));
         if let Some(anchor) = signed
             .chain(remembered)
+            .chain(inherited)
             .find(|anchor| !verified.continues(anchor))
         {
             return Err(VerifyLogError::Anchor(Box::new(anchor.clone())));
         }
         memory.update(&self.ledger, state, &verified);
         Ok(verified)
+    }
+
+    /// Keeps this directory's records bound to a member's anchors after it has passed to another member.
+    #[doc(hidden)]
+    pub fn inherit(&self, state: &State, member: NodeId) -> Result<(), RecordsError> {
+        let mut anchors = self.inherited(state)?;
+        anchors.retain(|anchor| anchor.node != member);
+        let logs = state.records.get(&member).into_iter();
+        anchors.extend(logs.flat_map(|logs| logs.values().cloned()));
+        Ok(FORMER_ANCHORS
+            .store(&self.ledger, &anchors)
+            .map_err(AppendError::Io)?)
+    }
+
+    /// The anchors from [`inherit`](Self::inherit), unless their members have anchored other records since.
+    #[doc(hidden)]
+    pub fn inherited(&self, state: &State) -> Result<Vec<RecordsAnchor>, RecordsError> {
+        let stored = FORMER_ANCHORS.load(&self.ledger).map_err(AppendError::Io)?;
+        let mut anchors: Vec<RecordsAnchor> = stored.unwrap_or_default();
+        anchors.retain(|anchor| {
+            let logs = state.records.get(&anchor.node);
+            logs.and_then(|logs| logs.get(&anchor.log)) == Some(anchor)
+        });
+        Ok(anchors)
     }
 
     /// Returns a person's pseudonyms. There are several if an earlier version recorded another

@@ -13,6 +13,7 @@ use crate::service::Service;
 use crate::side_file::SideFile;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
+use althing::records::RecordLog;
 use althing::rules::statements::{Host, HostChange, HostElection};
 use althing::values::key::Signature;
 use althing::{
@@ -243,6 +244,10 @@ impl<'a> Handover<'a> {
         if !is_won {
             return Ok(None);
         }
+        let records = RecordLog::at(&self.service.dir);
+        records
+            .inherit(state, state.host.node)
+            .map_err(|error| HttpError::from(&error))?;
         for key in consenting
             .into_iter()
             .filter_map(|member| self.key_of(member))

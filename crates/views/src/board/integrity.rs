@@ -43,9 +43,13 @@ impl Integrity {
             owner.is_some() && own_name.as_ref() == Some(&other.log)
                 || held.clone().any(|anchor| anchor == other)
         };
+        let inherited = log.inherited(state).unwrap_or_default();
+        let is_own = |other: &RecordsAnchor| {
+            owner.is_none_or(|owner| owner == other.node) || inherited.contains(other)
+        };
         let anchors = state.records.values().flat_map(|logs| logs.values());
         let missing: Vec<String> = anchors
-            .filter(|other| owner.is_none_or(|owner| owner == other.node) && !is_here(other))
+            .filter(|other| is_own(other) && !is_here(other))
             .map(|other| {
                 format!(
                     "`{}` of {} ({})",

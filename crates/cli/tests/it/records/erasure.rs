@@ -168,3 +168,31 @@ fn a_server_saves_its_log_name_and_erasability_for_every_writer() {
     assert_eq!(place.json("records verify")["log"], "ward");
     assert_eq!(place.json("records forget P-17")["erased"], 1);
 }
+
+#[test]
+fn records_stay_bound_to_the_anchor_of_the_member_who_handed_the_server_over() {
+    let place = Place::founded();
+    let (dir, backup) = (place.path("althing-ledger"), place.path("backup"));
+    place.run_with(RECORD, LOG).exits(0);
+    crate::harness::copy_dir(&dir.join("records"), &backup);
+    place.run_with(RECORD, LOG).exits(0);
+    place.ok("records anchor --as ada");
+    let view = althing::ledger::LedgerView::open(&dir, &althing::keys::MlDsaVerifier).unwrap();
+    let [former, host] = ["ada", "bea"].map(|name| view.state.members.named(name).unwrap().0);
+    althing::records::RecordLog::at(&dir)
+        .inherit(&view.state, former)
+        .unwrap();
+    let integrity = || {
+        althing_views::board::integrity::Integrity::of(
+            &dir,
+            &view.state,
+            Some(host),
+            view.state.now,
+        )
+    };
+    assert_eq!((integrity().failure, integrity().warnings.len()), (None, 0));
+    fs::remove_dir_all(dir.join("records")).unwrap();
+    assert!(integrity().warnings[0].contains("of ada"));
+    fs::rename(backup, dir.join("records")).unwrap();
+    assert!(integrity().failure.is_some());
+}

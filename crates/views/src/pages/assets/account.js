@@ -30,7 +30,7 @@
    */
   const withOwnKey = ({ fingerprint }, task, input) =>
     votingKeys.use(inputIn(document, input)?.files?.length ? chosenKey(input) : passkeys.open(), async (key) => {
-      if (key.fingerprint !== fingerprint) throw new Error("That is not the passkey or key file that you vote with here.");
+      if (key.fingerprint !== fingerprint) throw new Error("That is not the passkey or key file that you vote with here. If you have several, choose the newest.");
       return task(key);
     });
 
