@@ -16,7 +16,9 @@ use crate::storage::files;
 pub const HOST: SideFile = SideFile::bare("host.json");
 /// A cluster node's settings. Its presence makes the directory a cluster node.
 pub const CLUSTER: SideFile = SideFile::bare("cluster.toml");
-/// The host's last checkpoint, with every signature that was seen.
+/// The socket of a running cluster node.
+pub const NODE_SOCKET: SideFile = SideFile::bare("node.sock");
+/// The last checkpoint of the host or the cluster, with every signature that was seen.
 pub const CHECKPOINT: SideFile = SideFile::bare("checkpoint.txt");
 /// The last checkpoint that a majority cosigned.
 pub const SETTLED: SideFile = SideFile::bare("settled.txt");

@@ -66,3 +66,27 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} enforcement points under {{ $labels.instance }} are lost. See `althing leases`."
+      - alert: AlthingClusterNoQuorum
+        expr: althing_cluster_quorum == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} hears from no quorum, so nothing is recorded. See `althing cluster status`."
+      - alert: AlthingClusterNodeMissing
+        expr: althing_cluster_missing_validators > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not hear from {{ $value }} validators."
+      - alert: AlthingClusterNoPeers
+        expr: althing_cluster_peers == 0 and althing_cluster_missing_validators > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is connected to no other node. Check its network and its peers' addresses."
+      - alert: AlthingClusterStuck
+        expr: althing_cluster_round > 2 and changes(althing_cluster_height[2m]) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is in round {{ $value }} without a decision. Compare the nodes' clocks."

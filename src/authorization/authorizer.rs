@@ -516,7 +516,9 @@ impl Authorizer {
             Role::Copy => {
                 "this is a copy that follows nobody; `althing join URL` keeps it up to date"
             }
-            Role::ClusterNode => "check the node's peers with `althing cluster status`",
+            Role::ClusterNode => {
+                "see which nodes are missing with `althing cluster status`, and compare their clocks"
+            }
             Role::Host => "check the connection to the database",
         }
     }

@@ -28,7 +28,7 @@ pub(crate) struct Facts {
     pub(super) markers: Vec<(Marker, Note)>,
     /// The name of a marker that this version can't read.
     pub(super) unknown: Option<String>,
-    /// The host's last checkpoint, on a replica.
+    /// The last checkpoint, on a replica or a cluster node.
     pub(super) checkpoint: Option<String>,
 }
 
@@ -43,7 +43,9 @@ impl Facts {
             role,
             has_replicas: names.iter().any(|name| name == side_files::REPLICAS.name()),
             markers: found.map(|marker| (marker, marker.note(dir))).collect(),
-            checkpoint: (role == Role::Replica).then(checkpoint).flatten(),
+            checkpoint: matches!(role, Role::Replica | Role::ClusterNode)
+                .then(checkpoint)
+                .flatten(),
             unknown: names
                 .into_iter()
                 .find(|name| markers::is_newer_format(name)),

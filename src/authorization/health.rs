@@ -8,6 +8,9 @@ use crate::values::time::{Seconds, Timestamp};
 /// A healthy host signs at least once a minute. This leaves room for a long poll and for clock skew.
 const SILENCE: Seconds = Seconds::FIVE_MINUTES;
 
+/// A cluster's nodes attest their heads every two seconds.
+const NO_QUORUM: Seconds = Seconds::new(15).unwrap();
+
 /// How well an installation is following the group.
 #[derive(Debug, Clone, Serialize)]
 pub struct Health {
@@ -26,7 +29,7 @@ impl Health {
     /// Every value of [`state`](Self::state) in this version.
     pub fn states() -> impl Iterator<Item = &'static str> {
         let faults = Fault::ALL.iter().map(|fault| fault.name());
-        ["ok", "silent", "stale", "rolled-back"]
+        ["ok", "silent", "no-quorum", "stale", "rolled-back"]
             .into_iter()
             .chain(faults)
     }
@@ -37,8 +40,8 @@ impl Health {
         self.role
     }
 
-    /// `ok`, `silent` (unconfirmed for five minutes), `stale` (past the staleness limit), `rolled-back`,
-    /// `unreadable`, or the name of the most serious [`Fault`].
+    /// `ok`, `silent` (unconfirmed for five minutes), `no-quorum` (a cluster node, for 15 seconds), `stale` (past the
+    /// staleness limit), `rolled-back`, `unreadable`, or the name of the most serious [`Fault`].
     #[must_use]
     pub const fn state(&self) -> &'static str {
         self.state
@@ -148,7 +151,15 @@ impl Authorizer {
                 Unavailable::new("clock.head-in-future", message, Fault::ClockSkew.hint());
             return Some((Fault::ClockSkew.name(), problem));
         }
-        let age = self.host_age_at(self.now()).filter(|age| *age > SILENCE)?;
+        let age = self.host_age_at(self.now())?;
+        if self.local.role == Role::ClusterNode && age > NO_QUORUM {
+            let message = format!("this node has not heard from a quorum for {} s", age.get());
+            let problem = Unavailable::new("cluster.no-quorum", message, self.staleness_hint());
+            return Some(("no-quorum", problem));
+        }
+        if age <= SILENCE {
+            return None;
+        }
         let message = format!(
             "this ledger was last confirmed {} minutes ago",
             age.get() / 60

@@ -33,6 +33,8 @@ mod markers;
 mod monitor;
 mod pending;
 mod pinned;
+#[doc(hidden)]
+pub mod quorum;
 
 use crate::values::time::{Seconds, Timestamp};
 

@@ -5,13 +5,13 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use super::checkpoints::host_signature_with;
 use super::delegations::RevokedAgents;
 use super::dropped::target_with;
 use super::facts::{Facts, FactsCache, Stamp};
 use super::fault::ReportedFault;
 use super::markers::{Marker, Note};
 use super::pinned::{is_entry, verify_entry};
+use super::quorum::vouched_at;
 use super::{
     Block, DroppedDecision, Fault, HeadError, Installation, PinnedHead, Role, verify_tree_head,
 };
@@ -31,7 +31,7 @@ use crate::values::time::{Seconds, Timestamp};
 #[derive(Debug)]
 pub(crate) struct Snapshot {
     pub(super) role: Role,
-    /// When the host last signed, or the cluster node last had its quorum.
+    /// When the host last signed, or a cluster last had its quorum.
     pub(super) confirmed_at: Option<Timestamp>,
     /// How many entries the host had signed then.
     pub(super) signed_size: Option<u64>,
@@ -82,7 +82,7 @@ impl Snapshot {
                         self.role == Role::Replica
                     }
                     // A host that became a replica no longer signs for the group.
-                    Fault::MissingKey => self.role != Role::Replica,
+                    Fault::MissingKey => matches!(self.role, Role::Host | Role::Copy),
                     _ => true,
                 };
                 if is_relevant && reported.applies_to(state) {
@@ -115,8 +115,8 @@ impl Snapshot {
         verifier: &dyn SignatureVerifier,
     ) {
         let head = checkpoint.head();
-        let signature = host_signature_with(checkpoint, &view.state, verifier);
-        let Some(signature) = signature.filter(|_| head.origin.term == view.state.term) else {
+        let signed_at = vouched_at(checkpoint, &view.state, verifier);
+        let Some(signed_at) = signed_at.filter(|_| head.origin.term == view.state.term) else {
             return;
         };
         // Replication compared a shorter head when it stored it. Doing so again would read the whole ledger.
@@ -126,8 +126,8 @@ impl Snapshot {
             self.rollback.get_or_insert((error, None));
             return;
         }
-        self.confirmed_at =
-            Timestamp::from_micros(signature.posix_seconds.saturating_mul(1_000_000));
+        let signed_at = Timestamp::from_micros(signed_at.saturating_mul(1_000_000));
+        self.confirmed_at = self.confirmed_at.max(signed_at);
         self.signed_size = Some(head.tree.size);
     }
 

@@ -1,6 +1,7 @@
 //! What a cluster node decides without its consensus engine: which commands it proposes, and which values it votes for.
 //! `althing-cluster` and the simulator share this. It is not part of the stable API.
 
+mod running;
 mod watch;
 
 use std::slice;
@@ -13,6 +14,7 @@ use crate::storage::EntryStore;
 use crate::values::id::LedgerId;
 use crate::values::time::{Seconds, Timestamp};
 
+pub use running::{QuorumCount, RunningNodes, changes_members, concerns_members};
 pub use watch::{ConsensusMessage, MessageWatch};
 
 /// The maximum number of commands in a value.
@@ -50,6 +52,10 @@ pub enum Objection {
          than a third, and change its weight once it takes part"
     )]
     Newcomer { weight: u64, total: u64 },
+    #[error("this would halt the cluster: afterwards, {0}. Start those nodes, and vote again")]
+    WouldHalt(QuorumCount),
+    #[error("this needs a running node of version 0.1.1 or later at every validator; none is heard from {}", .0.missing.join(", "))]
+    NotUpgraded(QuorumCount),
     #[error("the value's time {found} is too far from this node's clock, {now}")]
     Clock { found: Timestamp, now: Timestamp },
     #[error(
@@ -76,6 +82,8 @@ impl Objection {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Newcomer { .. } => "cluster.newcomer",
+            Self::WouldHalt(_) => "cluster.would-halt",
+            Self::NotUpgraded(_) => "cluster.not-upgraded",
             Self::Clock { .. } => "cluster.clock",
             Self::Place { .. } => "cluster.place",
             Self::NothingNew(_) => "cluster.nothing-new",

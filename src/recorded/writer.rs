@@ -58,6 +58,13 @@ impl Decisions {
         self.batch.as_ref().map(EncodedBatch::head)
     }
 
+    /// The state once they are recorded.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn state(&self) -> &State {
+        &self.state
+    }
+
     /// The number of events that follow from each command, or why there are none.
     pub fn outcomes(&self) -> impl Iterator<Item = Result<usize, &Refusal>> {
         self.answers.iter().map(|it| it.as_ref().map(Range::len))

@@ -224,7 +224,7 @@ pub enum CliCommand {
     #[command(subcommand, after_long_help = help!("  althing simulate run examples/scenarios/one-liar.toml\n  althing simulate search --runs 10000\n  althing simulate sweep --svg rules.svg"))]
     Simulate(commands::simulate::SimulateCommand),
     /// Run a Byzantine fault-tolerant cluster.
-    #[command(after_long_help = help!("  althing cluster init --nodes 4 demo\n  althing cluster run demo/node1\n\nFor more: althing-cluster --help"))]
+    #[command(after_long_help = help!("  althing cluster setup --listen 0.0.0.0:26000 --peer node.borealis.example:26000\n  althing cluster status\n  althing cluster init --nodes 4 demo\n  althing cluster run demo/node1\n\nFor more: althing-cluster --help"))]
     Cluster(commands::cluster::ClusterArgs),
     /// Print a completion script for a shell.
     Completions(commands::completions::CompletionsArgs),

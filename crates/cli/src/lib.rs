@@ -174,7 +174,7 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         CliCommand::Serve(it) => commands::serve::run(&it, session, output),
         CliCommand::Token(it) => commands::token::run(&it, session, output),
         CliCommand::Simulate(it) => commands::simulate::run(&it, output),
-        CliCommand::Cluster(it) => Err(commands::cluster::start(&it)),
+        CliCommand::Cluster(it) => Err(commands::cluster::start(&it, &args.global, session)),
         CliCommand::Completions(it) => {
             commands::completions::completions(&it, &mut CliArgs::command(), output)
         }

@@ -1,6 +1,6 @@
 //! An offline check that every entry in a node's ledger was decided by a quorum. It needs only the node's directory.
 //!
-//! Starting from the genesis lines, it verifies each height's certificate against the members at that height, and
+//! Starting from the genesis lines, it verifies each height's certificate against the validators at that height, and
 //! re-executes the commands. The result must equal the ledger, byte for byte.
 
 use std::io::Read as _;
@@ -9,10 +9,12 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::config::first_height;
 use super::engine::ValidatorSet;
 use super::error::ClusterError;
 use super::replica::{carry_out, genesis};
 use super::store::DecisionStore;
+use super::value::is_second;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::{LedgerError, LedgerWriter};
 use althing::storage::LedgerReader;
@@ -47,13 +49,18 @@ pub fn audit(dir: &Path) -> Result<ClusterAudit, ClusterError> {
     let ledger = writer.state().ledger;
     let decisions = DecisionStore::read(dir)?;
     let mut signatures = 0;
-    for decision in decisions.range(1..=decisions.height()) {
+    let mut uses_role = first_height(dir)?.is_some();
+    for decision in decisions.range(decisions.first()..=decisions.height()) {
         let decision = decision?;
-        let (certificate, deciders) = (&decision.certificate, ValidatorSet::of(writer.state()));
+        let (certificate, deciders) = (
+            &decision.certificate,
+            ValidatorSet::under(writer.state(), uses_role),
+        );
         let verified = certificate.verify(ledger, &deciders);
         verified.map_err(|error| error.about(format!("height {}", certificate.height)))?;
         signatures += certificate.signatures.len();
         carry_out(&mut writer, &decision)?;
+        uses_role |= is_second(decision.value.get());
     }
     let decided = writer.store().bytes();
     if !decided.starts_with(&recorded) {
@@ -67,7 +74,7 @@ pub fn audit(dir: &Path) -> Result<ClusterAudit, ClusterError> {
     }
     Ok(ClusterAudit {
         ledger,
-        heights: decisions.height(),
+        heights: decisions.height() + 1 - decisions.first(),
         signatures,
         entries: writer.head().seq,
         head: writer.head().hash,

@@ -28,8 +28,8 @@ impl ClusterClient {
         Ok(Self(BufReader::new(stream)))
     }
 
-    /// Submits a command and waits for its outcome. If the connection breaks, the outcome is unknown; submitting again
-    /// is safe.
+    /// Submits a command and waits for its outcome. After an error, such as `cluster.no-quorum`, it may still be
+    /// recorded; submitting again is safe.
     pub fn submit(&mut self, command: Command) -> Result<CommandOutcome, ClusterError> {
         self.ask(&ControlRequest::Submit(Box::new(command)))
     }
@@ -39,7 +39,10 @@ impl ClusterClient {
         self.ask(&ControlRequest::Status)
     }
 
-    fn ask<T: DeserializeOwned>(&mut self, request: &ControlRequest) -> Result<T, ClusterError> {
+    pub(crate) fn ask<T: DeserializeOwned>(
+        &mut self,
+        request: &ControlRequest,
+    ) -> Result<T, ClusterError> {
         self.exchange(request).unwrap_or_else(|error| {
             let problem = format!("the node did not answer: {error}");
             Err(ClusterError::new("cluster.no-answer", problem))

@@ -7,9 +7,16 @@ use serde::{Deserialize, Serialize};
 
 use super::error::ClusterError;
 use super::store::put;
+use althing::side_files::CLUSTER;
 use althing::values::id::NodeId;
 
-const CONFIG_FILE: &str = "cluster.toml";
+const CONFIG_FILE: &str = CLUSTER.name();
+
+/// The key that marks a cluster which began with the second protocol. Earlier releases refuse a file with it.
+const FIRST_HEIGHT: &str = "first_height";
+
+/// The highest first height. It leaves room below the limit on heights.
+const MAX_FIRST_HEIGHT: u64 = 1 << 52;
 
 /// A node's own settings. Parameters that nodes must agree on are not configurable.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,15 +36,49 @@ pub struct ClusterConfig {
 impl ClusterConfig {
     /// Reads the configuration of the node in `dir`.
     pub fn read(dir: &Path) -> Result<Self, ClusterError> {
-        let path = dir.join(CONFIG_FILE);
-        let text = fs::read_to_string(&path).map_err(ClusterError::file(&path))?;
-        toml::from_str(&text).map_err(|error| ClusterError::malformed(&path, error))
+        let mut table = read_table(dir)?;
+        table.remove(FIRST_HEIGHT);
+        table
+            .try_into()
+            .map_err(|error| ClusterError::malformed(&CLUSTER.path(dir), error))
     }
 
     /// Writes the configuration of the node in `dir`.
     pub fn write(&self, dir: &Path) -> Result<(), ClusterError> {
+        self.write_with(dir, first_height(dir).ok().flatten())
+    }
+
+    pub(crate) fn write_with(
+        &self,
+        dir: &Path,
+        first_height: Option<u64>,
+    ) -> Result<(), ClusterError> {
         let text = toml::to_string(self);
-        let text = text.map_err(|error| ClusterError::malformed(&dir.join(CONFIG_FILE), error))?;
+        let mut text = text.map_err(|error| ClusterError::malformed(&CLUSTER.path(dir), error))?;
+        text.extend(first_height.map(|height| format!("{FIRST_HEIGHT} = {height}\n")));
         put(dir, CONFIG_FILE, text.as_bytes())
     }
+}
+
+fn read_table(dir: &Path) -> Result<toml::Table, ClusterError> {
+    let path = CLUSTER.path(dir);
+    let text = fs::read_to_string(&path).map_err(ClusterError::file(&path))?;
+    text.parse()
+        .map_err(|error| ClusterError::malformed(&path, error))
+}
+
+/// The first height of a cluster that began with the second protocol. Any other begins with 1.
+pub(crate) fn first_height(dir: &Path) -> Result<Option<u64>, ClusterError> {
+    let table = CLUSTER.exists(dir).then(|| read_table(dir)).transpose()?;
+    let Some(value) = table.and_then(|mut table| table.remove(FIRST_HEIGHT)) else {
+        return Ok(None);
+    };
+    let height = value
+        .as_integer()
+        .and_then(|height| u64::try_from(height).ok());
+    let height = height.filter(|height| (1..=MAX_FIRST_HEIGHT).contains(height));
+    let problem = || format!("expected {FIRST_HEIGHT} as at the other nodes, found {value}");
+    height
+        .map(Some)
+        .ok_or_else(|| ClusterError::malformed(&CLUSTER.path(dir), problem()))
 }

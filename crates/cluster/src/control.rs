@@ -4,21 +4,31 @@
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{UnixListener, UnixStream};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use super::error::ClusterError;
 use super::outcome::CommandOutcome;
 use althing::Command;
+use althing::ledger::cluster::{QuorumCount, RunningNodes};
+use althing::side_files::NODE_SOCKET;
 use althing::storage::files::remove_if_there;
 use althing::values::digest::Digest;
 use althing::values::id::{LedgerId, NodeId};
+use althing_hosting::internal::{ClusterStart, RECORD_STATE};
 
 /// The name of the socket.
-pub const SOCKET: &str = "node.sock";
+pub const SOCKET: &str = NODE_SOCKET.name();
+
+/// How long a client waits before it is told that there is no quorum.
+const NO_QUORUM: Duration = Duration::from_secs(3);
+
+/// How long a node that has just started may take to connect.
+const CONNECTING: Duration = Duration::from_secs(10);
 
 /// The longest line of a client's: more than any command whose entry fits into a line of the ledger.
 const MAX_LINE_BYTES: u64 = 1 << 20;
@@ -64,6 +74,31 @@ pub struct ReplicaStatus {
     pub waiting: usize,
 }
 
+/// The validators that a node hears from.
+#[derive(Debug, Clone, Default, Serialize)]
+pub(crate) struct Quorum {
+    #[serde(rename = "quorum")]
+    pub(crate) count: QuorumCount,
+    pub(crate) nodes: RunningNodes,
+}
+
+/// What a node knows beyond its [`ReplicaStatus`].
+#[derive(Debug, Clone)]
+pub(crate) struct Health {
+    pub(crate) quorum: watch::Receiver<Quorum>,
+    pub(crate) start: ClusterStart,
+    pub(crate) started_at: Instant,
+}
+
+#[derive(Serialize)]
+struct FullStatus {
+    #[serde(flatten)]
+    status: ReplicaStatus,
+    #[serde(flatten)]
+    quorum: Option<Quorum>,
+    start: Option<ClusterStart>,
+}
+
 /// A request to the application.
 #[derive(Debug)]
 pub enum ApplicationRequest {
@@ -100,9 +135,17 @@ impl ControlSocket {
 
     /// Serves clients until the application is gone.
     pub async fn serve(&self, requests: mpsc::Sender<ApplicationRequest>) {
+        self.serve_with(requests, None).await;
+    }
+
+    pub(crate) async fn serve_with(
+        &self,
+        requests: mpsc::Sender<ApplicationRequest>,
+        health: Option<Health>,
+    ) {
         while !requests.is_closed() {
             if let Ok((stream, _)) = self.listener.accept().await {
-                tokio::spawn(serve_client(stream, requests.clone()));
+                tokio::spawn(serve_client(stream, requests.clone(), health.clone()));
             }
         }
     }
@@ -111,6 +154,7 @@ impl ControlSocket {
 async fn serve_client(
     stream: UnixStream,
     requests: mpsc::Sender<ApplicationRequest>,
+    health: Option<Health>,
 ) -> io::Result<()> {
     let (reader, mut writer) = stream.into_split();
     let mut reader = BufReader::new(reader);
@@ -123,7 +167,7 @@ async fn serve_client(
         if line.last() != Some(&b'\n') {
             return Ok(());
         }
-        let Some(answer) = answer(&line, &requests).await else {
+        let Some(answer) = answer(&line, &requests, health.as_ref()).await else {
             return Ok(());
         };
         writer
@@ -136,8 +180,13 @@ async fn serve_client(
 async fn answer(
     line: &[u8],
     requests: &mpsc::Sender<ApplicationRequest>,
+    health: Option<&Health>,
 ) -> Option<serde_json::Result<String>> {
-    match serde_json::from_slice(line) {
+    let request = match line.trim_ascii() == RECORD_STATE.as_bytes() {
+        true => Ok(ControlRequest::Submit(Box::new(Command::RecordState))),
+        false => serde_json::from_slice(line),
+    };
+    match request {
         Err(problem) => {
             let error = ClusterError::new("cluster.request", problem);
             Some(serde_json::to_string(&Err::<(), _>(error)))
@@ -146,11 +195,7 @@ async fn answer(
             let (client, outcome) = oneshot::channel();
             let request = ApplicationRequest::Submit(command, client);
             requests.send(request).await.ok()?;
-            let unknown =
-                "the node stopped, or too many commands are waiting; it is safe to submit again";
-            let outcome = outcome.await;
-            let outcome = outcome.map_err(|_| ClusterError::new("cluster.no-outcome", unknown));
-            Some(serde_json::to_string(&outcome))
+            Some(serde_json::to_string(&wait(outcome, health).await))
         }
         Ok(ControlRequest::Status) => {
             let (client, status) = oneshot::channel();
@@ -158,8 +203,32 @@ async fn answer(
                 .send(ApplicationRequest::Status(client))
                 .await
                 .ok()?;
-            let status = Ok::<_, ClusterError>(status.await.ok()?);
+            let status = Ok::<_, ClusterError>(FullStatus {
+                status: status.await.ok()?,
+                quorum: health.map(|health| health.quorum.borrow().clone()),
+                start: health.map(|health| health.start),
+            });
             Some(serde_json::to_string(&status))
+        }
+    }
+}
+
+/// Waits for an outcome while there is a quorum. The command stays in the mempool either way.
+async fn wait(
+    mut outcome: oneshot::Receiver<CommandOutcome>,
+    health: Option<&Health>,
+) -> Result<CommandOutcome, ClusterError> {
+    loop {
+        if let Ok(outcome) = tokio::time::timeout(NO_QUORUM, &mut outcome).await {
+            let unknown =
+                "the node stopped, or too many commands are waiting; it is safe to submit again";
+            return outcome.map_err(|_| ClusterError::new("cluster.no-outcome", unknown));
+        }
+        let settled = health.filter(|health| health.started_at.elapsed() > CONNECTING);
+        let count = settled.map(|health| health.quorum.borrow().count.clone());
+        if let Some(count) = count.filter(|count| !count.has_quorum()) {
+            let problem = format!("the cluster has no quorum, so this waits at the node: {count}");
+            return Err(ClusterError::new("cluster.no-quorum", problem));
         }
     }
 }

@@ -16,6 +16,7 @@ use althing::rules::Refusal;
 use althing::rules::statement::StatementError;
 use althing::storage::OpenError;
 use althing::values::label::ParseTextError;
+use althing_hosting::{CopyError, HostError, NodeError};
 
 /// An error with a stable code, and a message that says what was expected and what was found.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
@@ -92,6 +93,20 @@ errors_with_codes!(
     SecretError,
     SignError
 );
+
+impl From<NodeError> for ClusterError {
+    fn from(error: NodeError) -> Self {
+        let hint = error.hint().map(|hint| format!("; {hint}"));
+        let message = match &error {
+            NodeError::Copy(CopyError::Host(HostError::Refused { detail, .. })) => detail.clone(),
+            error => error.to_string(),
+        };
+        Self {
+            code: error.code().to_owned().into(),
+            message: message + &hint.unwrap_or_default(),
+        }
+    }
+}
 
 impl From<StatementError> for ClusterError {
     fn from(error: StatementError) -> Self {

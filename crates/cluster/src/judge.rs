@@ -10,10 +10,11 @@ use althing::storage::EntryStore;
 pub fn judge<L: EntryStore>(
     writer: &LedgerWriter<L>,
     height: u64,
-    ClusterValue { batch, .. }: &ClusterValue,
+    value: &ClusterValue,
 ) -> Result<Decisions, ClusterError> {
+    let (batch, commands) = (&value.batch, value.commands());
     let batch = Batch {
-        commands: &batch.commands,
+        commands: &commands,
         height: batch.height,
         ledger: batch.ledger,
         previous: batch.previous(),

@@ -1,6 +1,6 @@
 //! Byzantine fault-tolerant replication of one ledger among nodes that don't trust each other.
 //!
-//! Consensus (Malachite, an implementation of Tendermint) orders the commands, and every member takes part with its
+//! Consensus (Malachite, an implementation of Tendermint) orders the commands, and every validator takes part with its
 //! weight and voting key. Each height decides a batch of signed commands, the entry that they follow, and a time. Every
 //! node executes the commands itself, so all ledgers are identical, byte for byte. While less than a third of the
 //! weight is faulty, honest nodes never record different histories. While more than two thirds is up and connected,
@@ -13,10 +13,11 @@
 //! | `judge` | whether a value may be decided |
 //! | `replica` | ledger, decisions and candidates of one node |
 //! | `mempool` | pending commands |
+//! | `mesh` | heartbeats, pending stops and kept statements |
 //! | `application` | connects the engine to the replica |
 //! | `certificate`, [`audit`] | proofs of decisions, and their offline verification |
 //! | [`run`], [`control`], [`client`] | the node's process and its local clients |
-//! | `setup`, [`config`] | a new cluster |
+//! | `setup`, `convert`, [`config`] | a new cluster, or a host or replica that becomes a node |
 //! | [`program`] | the program |
 
 #![allow(
@@ -31,10 +32,12 @@ mod certificate;
 pub mod client;
 pub mod config;
 pub mod control;
+mod convert;
 pub mod engine;
 pub mod error;
 mod judge;
 mod mempool;
+mod mesh;
 pub mod outcome;
 pub mod program;
 mod replica;

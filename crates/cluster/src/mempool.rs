@@ -14,6 +14,7 @@ use super::error::ClusterError;
 use super::outcome::CommandOutcome;
 use althing::Command;
 use althing::values::digest::Digest;
+use althing_hosting::internal::RECORD_STATE;
 
 /// The most commands of a node's own clients, and the most of others.
 const MAX_COMMANDS: usize = 10_000;
@@ -47,9 +48,10 @@ pub struct PendingCommand {
 #[derive(Debug, Default)]
 pub struct Mempool(IndexMap<Digest, PendingCommand>);
 
-/// The JSON of a command, as it travels between nodes. Empty for what never does.
+/// The JSON of a command, as it travels between nodes.
 pub fn line_of(command: &Command) -> String {
-    serde_json::to_string(command).unwrap_or_default()
+    // Only `RecordState` can't be serialized.
+    serde_json::to_string(command).unwrap_or_else(|_| RECORD_STATE.to_owned())
 }
 
 /// The name of a command here: the hash of its JSON.
@@ -71,6 +73,7 @@ impl Mempool {
         match self.0.entry(Digest::of(line.as_bytes())) {
             Entry::Occupied(mut known) => {
                 let known = known.get_mut();
+                known.clients.retain(|client| !client.is_closed());
                 known.clients.extend(client);
                 known.is_own = true;
                 Ok(None)
@@ -109,9 +112,7 @@ impl Mempool {
         if self.0.contains_key(&name) || count >= MAX_COMMANDS || bytes > MAX_FOREIGN_BYTES {
             return;
         }
-        let Ok(command) = serde_json::from_str(&line) else {
-            return;
-        };
+        let command = serde_json::from_str(&line).unwrap_or(Command::RecordState);
         // One command, one name.
         if line_of(&command) != line {
             return;

@@ -7,17 +7,20 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tracing_subscriber::EnvFilter;
 
 use crate::audit::audit;
 use crate::client::ClusterClient;
+use crate::control::{ControlRequest, ReplicaStatus};
+use crate::convert::{SetupArgs, convert};
 use crate::error::ClusterError;
 use crate::outcome::CommandOutcome;
-use crate::run::{NodeExit, run};
+use crate::run::{KEY_DIR, NodeExit, run};
 use crate::setup;
 use althing::Command;
+use althing::ledger::cluster::{QuorumCount, RunningNodes};
 
 /// Runs a ledger on nodes that do not trust each other.
 #[derive(Debug, Parser)]
@@ -31,13 +34,27 @@ struct Arguments {
     /// Print JSON.
     #[arg(long, global = true)]
     json: bool,
+    /// The node's directory, for commands that are given none.
+    #[arg(
+        long,
+        global = true,
+        value_name = "DIR",
+        env = "ALTHING_LEDGER",
+        default_value = "./althing-ledger"
+    )]
+    ledger: PathBuf,
+    /// The key directory, for `setup`. [default: that of `althing`, or DIR/keys]
+    #[arg(long, global = true, value_name = "DIR", env = "ALTHING_KEYS")]
+    keys: Option<PathBuf>,
     #[command(subcommand)]
     command: ClusterCommand,
 }
 
 #[derive(Debug, Subcommand)]
 enum ClusterCommand {
-    /// Set up a new cluster on this machine: keys, configuration, founding.
+    /// Turn this host or replica into a node, or change a node's addresses. The host goes first.
+    Setup(SetupArgs),
+    /// Create a cluster on this machine, with its keys, to try it out.
     Init {
         /// The directory to make; each node gets a directory in it.
         dir: PathBuf,
@@ -60,15 +77,18 @@ enum ClusterCommand {
         #[arg(long, value_name = "HOST:PORT")]
         listen: String,
     },
-    /// Run one node until SIGTERM or SIGINT.
+    /// Run one node until SIGTERM or SIGINT. `althing serve` does this by itself.
     Run {
         /// The node's directory.
-        dir: PathBuf,
+        dir: Option<PathBuf>,
+        /// Exit when standard input closes.
+        #[arg(long, hide = true)]
+        attached: bool,
     },
     /// Show the status of a running node.
     Status {
         /// The node's directory.
-        dir: PathBuf,
+        dir: Option<PathBuf>,
     },
     /// Submit signed statements through a running node, and wait for each outcome.
     Submit {
@@ -81,7 +101,7 @@ enum ClusterCommand {
     /// Check every decision of a node's directory offline: certificates, rules, ledger.
     Verify {
         /// The node's directory.
-        dir: PathBuf,
+        dir: Option<PathBuf>,
     },
 }
 
@@ -95,10 +115,11 @@ const REFUSED: u8 = 3;
 /// Runs the command that the process was started with.
 pub fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    let (exit, text) = match carry_out(arguments.command) {
-        Ok((exit, report)) if arguments.json => (exit, format!("{report}\n")),
+    let is_json = arguments.json;
+    let (exit, text) = match carry_out(arguments) {
+        Ok((exit, report)) if is_json => (exit, format!("{report}\n")),
         Ok((exit, report)) => (exit, plain(&report)),
-        Err(error) if arguments.json => (FAILED, format!("{}\n", json!({"error": error}))),
+        Err(error) if is_json => (FAILED, format!("{}\n", json!({"error": error}))),
         Err(ClusterError { code, message }) => {
             let _ = writeln!(io::stderr(), "error: {message} [{code}]");
             (FAILED, String::new())
@@ -116,6 +137,13 @@ fn plain(report: &Value) -> String {
         Value::Object(members) => members
             .iter()
             .map(|(name, value)| match value {
+                Value::Array(names) if names.iter().all(Value::is_string) => {
+                    let names: Vec<_> = names.iter().filter_map(Value::as_str).collect();
+                    format!("{name:<14} {}", names.join(", "))
+                        .trim_end()
+                        .to_owned()
+                        + "\n"
+                }
                 Value::Array(_) | Value::Object(_) => plain(value),
                 Value::String(text) => format!("{name:<14} {text}\n"),
                 value => format!("{name:<14} {value}\n"),
@@ -141,19 +169,52 @@ fn report(content: impl Serialize) -> CommandResult {
     ))
 }
 
-fn carry_out(command: ClusterCommand) -> CommandResult {
+fn carry_out(
+    Arguments {
+        ledger,
+        keys,
+        command,
+        ..
+    }: Arguments,
+) -> CommandResult {
     match command {
+        ClusterCommand::Setup(args) => {
+            let keys = keys.unwrap_or_else(|| ledger.join(KEY_DIR));
+            report(convert(&ledger, &keys, args)?)
+        }
         ClusterCommand::Init { dir, nodes, port } => report(setup::init(&dir, nodes, port)?),
         ClusterCommand::Join { dir, like, listen } => report(setup::join(&dir, &like, &listen)?),
-        ClusterCommand::Run { dir } => run_node(&dir),
-        ClusterCommand::Status { dir } => {
-            report(ClusterClient::connect(&dir, Some(PATIENCE))?.status()?)
-        }
+        ClusterCommand::Run { dir, attached } => run_node(&dir.unwrap_or(ledger), attached),
+        ClusterCommand::Status { dir } => status(&dir.unwrap_or(ledger)),
         ClusterCommand::Submit { dir, file } => {
             submit(&mut ClusterClient::connect(&dir, None)?, &read(&file)?)
         }
-        ClusterCommand::Verify { dir } => report(audit(&dir)?),
+        ClusterCommand::Verify { dir } => report(audit(&dir.unwrap_or(ledger))?),
     }
+}
+
+#[derive(Serialize, Deserialize)]
+struct StatusReport {
+    #[serde(flatten)]
+    status: ReplicaStatus,
+    /// A node of an earlier release reports neither.
+    #[serde(skip_serializing)]
+    quorum: Option<QuorumCount>,
+    #[serde(skip_serializing)]
+    nodes: Option<RunningNodes>,
+}
+
+fn status(dir: &Path) -> CommandResult {
+    let mut client = ClusterClient::connect(dir, Some(PATIENCE))?;
+    let found: StatusReport = client.ask(&ControlRequest::Status)?;
+    let (exit, mut status) = report(&found)?;
+    if let (Some(quorum), Some(nodes)) = (found.quorum, found.nodes) {
+        status["has_quorum"] = quorum.has_quorum().into();
+        status["weight_running"] = quorum.running.into();
+        status["missing"] = quorum.missing.into();
+        status["protocol"] = (1 + u8::from(nodes.uses_role)).into();
+    }
+    Ok((exit, status))
 }
 
 /// What a node logs where `RUST_LOG` doesn't say it: the engine's network would report each dial to a peer that is
@@ -161,7 +222,14 @@ fn carry_out(command: ClusterCommand) -> CommandResult {
 const LOGGED: &str = "info,arc_malachitebft=warn,arc_malachitebft_network=off,\
                       arc_malachitebft_discovery=off,libp2p=error";
 
-fn run_node(dir: &Path) -> CommandResult {
+fn run_node(dir: &Path, is_attached: bool) -> CommandResult {
+    if is_attached {
+        std::thread::spawn(|| {
+            let _ = io::copy(&mut io::stdin(), &mut io::sink());
+            // Everything that counts is on disk.
+            std::process::exit(0)
+        });
+    }
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(LOGGED));
     tracing_subscriber::fmt()
         .with_env_filter(filter)

@@ -1,22 +1,28 @@
 //! A node's state without the engine: its ledger, its decisions and the candidate values.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::certificate::DecisionCertificate;
+use super::config::first_height;
 use super::engine::{Height, ValidatorSet, ValueId};
 use super::error::ClusterError;
 use super::judge::judge;
 use super::mempool::{self, Mempool};
 use super::outcome::{CommandOutcome, RecordedEntry};
 use super::store::{DecisionStore, HeightDecision, UndecidedValues, put};
-use super::value::{ClusterValue, CommandBatch, MAX_COMMANDS, MAX_VALUE_BYTES};
+use super::value::{ClusterValue, CommandBatch, MAX_COMMANDS, MAX_VALUE_BYTES, is_second};
+use althing::authorization::quorum::validators;
+use althing::chain::line::Line;
 use althing::keys::MlDsaVerifier;
-use althing::ledger::cluster::{check_time, is_new, select};
+use althing::ledger::cluster::{
+    Objection, RunningNodes, check_time, concerns_members, is_new, select,
+};
 use althing::ledger::{Decisions, LedgerWriter};
 use althing::rules::due;
-use althing::storage::{EntryStore, FileStore, LockTimeout, MemoryStore};
+use althing::storage::{EntryStore, FileStore, LedgerFiles, LockTimeout, MemoryStore};
 use althing::values::digest::Digest;
 use althing::values::time::Timestamp;
 use althing::{Command, Head, State};
@@ -40,6 +46,9 @@ pub struct ClusterReplica {
     pub undecided: UndecidedValues,
     /// The value that was judged last, and what follows from it.
     judged: Option<(ValueId, Decisions)>,
+    /// The nodes that are heard from, and whether the cluster runs the second protocol.
+    pub running: RunningNodes,
+    files: LedgerFiles,
 }
 
 impl ClusterReplica {
@@ -55,7 +64,15 @@ impl ClusterReplica {
             carry_out(&mut writer, &decision?)?;
         }
         let undecided = UndecidedValues::open(dir, decisions.height() + 1)?;
+        let last = decisions.get(decisions.height())?;
+        let running = RunningNodes {
+            uses_role: first_height(dir)?.is_some()
+                || last.is_some_and(|last| is_second(last.value.get())),
+            keys: BTreeSet::new(),
+        };
         Ok(Self {
+            running,
+            files: LedgerFiles::of_dir(dir),
             writer,
             decisions,
             undecided,
@@ -70,7 +87,7 @@ impl ClusterReplica {
 
     /// The nodes that decide it.
     pub fn deciders(&self) -> ValidatorSet {
-        ValidatorSet::of(self.state())
+        ValidatorSet::under(self.state(), self.running.uses_role)
     }
 
     /// The state after the last decided height.
@@ -83,7 +100,7 @@ impl ClusterReplica {
         *self.writer.head()
     }
 
-    /// Checks that a value may be decided next, as far as this node's clock goes, too.
+    /// Checks that a value may be decided next, as far as this node's clock and the nodes that it hears go, too.
     pub fn judge(
         &mut self,
         value: &ClusterValue,
@@ -91,7 +108,50 @@ impl ClusterReplica {
         round: u32,
     ) -> Result<(), ClusterError> {
         check_time(value.batch.time, now, round)?;
-        self.judge_decided(value)
+        self.judge_decided(value)?;
+        match &self.judged {
+            // Others may be locked on a value that this node has accepted, so it must not change its mind.
+            Some((id, decisions)) if self.undecided.get(id).is_none() => {
+                Ok(self.check_running(value, decisions.state(), &self.running.keys)?)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks that the nodes with these keys could go on deciding after `value`, which leads to `after`.
+    fn check_running(
+        &self,
+        value: &ClusterValue,
+        after: &State,
+        keys: &BTreeSet<Digest>,
+    ) -> Result<(), Objection> {
+        let running = RunningNodes {
+            keys: keys.clone(),
+            uses_role: value.is_second(),
+        };
+        if value.is_second() && !self.running.uses_role {
+            running.check_upgrade(after)?;
+        }
+        running.check(&value.batch.commands, value.batch.time, self.state(), after)
+    }
+
+    /// As [`check_running`](Self::check_running), for a value that has not been judged.
+    fn check_own(&self, value: &ClusterValue, keys: &BTreeSet<Digest>) -> Result<(), ClusterError> {
+        let decisions = judge(&self.writer, self.next_height().0, value)?;
+        Ok(self.check_running(value, decisions.state(), keys)?)
+    }
+
+    /// Returns whether a command is of the few that depend on which nodes run.
+    fn needs_nodes(&self, command: &Command) -> bool {
+        *command == Command::RecordState || concerns_members(command, self.state())
+    }
+
+    /// Returns whether the group has named validators, and only the first protocol is in the way.
+    fn awaits_upgrade(&self) -> bool {
+        let state = self.state();
+        !self.running.uses_role
+            && validators(state).len() < state.members.iter().count()
+            && self.running.check_upgrade(state).is_ok()
     }
 
     /// Checks that a value that others have decided can be carried out next. They have seen its time.
@@ -99,6 +159,10 @@ impl ClusterReplica {
         let id = value.id();
         if self.judged.as_ref().is_none_or(|(judged, _)| *judged != id) {
             let decisions = judge(&self.writer, self.next_height().0, value)?;
+            if self.running.uses_role && !value.is_second() {
+                let problem = "expected a value of the second protocol, found one of the first";
+                return Err(ClusterError::new("cluster.value", problem));
+            }
             self.judged = Some((id, decisions));
         }
         Ok(())
@@ -108,18 +172,29 @@ impl ClusterReplica {
     pub fn is_worthwhile(&mut self, value: &ClusterValue, now: Timestamp, round: u32) -> bool {
         let is_good = self.judge(value, now, round).is_ok();
         let judged = self.judged.as_ref().filter(|_| is_good);
-        judged.is_some_and(|(_, decisions)| decisions.head().is_some())
+        let upgrades = value.is_second() && self.awaits_upgrade();
+        judged.is_some_and(|(_, decisions)| decisions.head().is_some() || upgrades)
     }
 
-    /// Returns whether time alone calls for an entry by `now`: a vote is over.
+    /// Returns whether there is something to decide without a command: a vote is over, or the protocol has to change.
     pub fn is_due(&self, now: Timestamp) -> bool {
-        due(self.state(), now).is_some()
+        due(self.state(), now).is_some() || self.awaits_upgrade()
     }
 
     /// The outcome of a command by itself now, where that is no new entry.
     pub fn foresee(&self, command: &Command, now: Timestamp) -> Option<CommandOutcome> {
+        self.foresee_with(&self.running.keys, command, now)
+    }
+
+    /// As [`foresee`](Self::foresee), if only the nodes with these keys run.
+    pub fn foresee_with(
+        &self,
+        keys: &BTreeSet<Digest>,
+        command: &Command,
+        now: Timestamp,
+    ) -> Option<CommandOutcome> {
         let height = self.decisions.height();
-        match is_new(&self.writer, command, now).map_err(ClusterError::from) {
+        match self.is_new(keys, command, now) {
             Ok(true) => None,
             Ok(false) => Some(CommandOutcome::Unchanged { height }),
             Err(ClusterError { code, message }) => Some(CommandOutcome::Refused {
@@ -128,6 +203,30 @@ impl ClusterReplica {
                 message,
             }),
         }
+    }
+
+    fn is_new(
+        &self,
+        keys: &BTreeSet<Digest>,
+        command: &Command,
+        now: Timestamp,
+    ) -> Result<bool, ClusterError> {
+        // Anyone can ask for it, so it is recorded at most once per entry.
+        let is_repeated = *command == Command::RecordState && self.ends_with_state();
+        if is_repeated || !is_new(&self.writer, command, now)? {
+            return Ok(false);
+        }
+        if self.needs_nodes(command) {
+            self.check_own(&self.value_of(vec![command.clone()], now)?, keys)?;
+        }
+        Ok(true)
+    }
+
+    fn ends_with_state(&self) -> bool {
+        let last = self.files.find(self.head().seq).ok().flatten();
+        last.is_some_and(|(_, raw)| {
+            Line::decode(&raw).is_ok_and(|line| line.operation == "state_recorded")
+        })
     }
 
     /// A value of the next height, of what waits. It has no commands where only time calls for something, or nothing
@@ -141,16 +240,39 @@ impl ClusterReplica {
                 offered.push(waiting.command.clone());
             }
         }
-        let (commands, time) = select(&self.writer, offered, now)?;
+        // Changes that are harmless one by one may halt the cluster together.
+        while offered.iter().any(|command| self.needs_nodes(command)) {
+            let value = self.value_of(offered.clone(), now)?;
+            if self.check_own(&value, &self.running.keys).is_ok() {
+                return Ok(value);
+            }
+            offered.truncate(offered.len() / 2);
+        }
+        self.value_of(offered, now)
+    }
+
+    fn value_of(
+        &self,
+        offered: Vec<Command>,
+        now: Timestamp,
+    ) -> Result<ClusterValue, ClusterError> {
+        let (mut commands, time) = select(&self.writer, offered, now)?;
+        let records_state = commands.contains(&Command::RecordState);
+        commands.retain(|command| *command != Command::RecordState);
         let head = self.head();
-        ClusterValue::new(CommandBatch {
+        let batch = CommandBatch {
             commands,
             head: head.hash,
             height: self.next_height().0,
             ledger: self.state().ledger,
             seq: head.seq,
             time,
-        })
+        };
+        // The first protocol stays until it is in the way, so that an upgrade can be undone.
+        if self.running.uses_role || records_state || self.awaits_upgrade() {
+            return ClusterValue::second(batch, records_state);
+        }
+        ClusterValue::new(batch)
     }
 
     /// Carries out a decision: keeps it, records what follows, and says what became of each command, by its name. All
@@ -177,8 +299,9 @@ impl ClusterReplica {
         })?;
         let recorded = self.writer.record(decisions)?;
         self.undecided.clear();
-        let commands = value.batch.commands.iter().zip(recorded);
-        let outcomes = commands.map(|(command, entries)| {
+        self.running.uses_role |= value.is_second();
+        let commands = value.commands();
+        let outcomes = commands.iter().zip(recorded).map(|(command, entries)| {
             let entries = entries?.iter().map(RecordedEntry::from).collect();
             let outcome = CommandOutcome::Recorded { height, entries };
             Ok((mempool::name_of(command), outcome))
@@ -216,9 +339,9 @@ pub(super) fn carry_out<L: EntryStore>(
     Ok(())
 }
 
-/// The last height that the ledger, which ends at `head`, has carried out; 0 where it is as it began.
+/// The last height that the ledger, which ends at `head`, has carried out; the one before the first if none.
 fn last_done(dir: &Path, head: Head, decisions: &DecisionStore) -> Result<u64, ClusterError> {
-    for height in (1..=decisions.height()).rev() {
+    for height in (decisions.first()..=decisions.height()).rev() {
         match decisions.get(height)?.map(|decision| decision.last()) {
             Some(last) if last == head => return Ok(height),
             Some(last) if last.seq > head.seq => {}
@@ -229,7 +352,7 @@ fn last_done(dir: &Path, head: Head, decisions: &DecisionStore) -> Result<u64, C
     if head != *genesis(dir)?.head() {
         return Err(out_of_step(head));
     }
-    Ok(0)
+    Ok(decisions.first() - 1)
 }
 
 fn out_of_step(head: Head) -> ClusterError {
@@ -247,7 +370,7 @@ pub(super) fn genesis(dir: &Path) -> Result<MemoryStore, ClusterError> {
 }
 
 /// Begins the ledger in a directory that has none.
-fn begin_ledger(dir: &Path) -> Result<(), ClusterError> {
+pub(super) fn begin_ledger(dir: &Path) -> Result<(), ClusterError> {
     let ledger = dir.join("ledger");
     if fs::metadata(ledger.join(FIRST_SEGMENT)).is_ok_and(|metadata| metadata.len() > 0) {
         return Ok(());

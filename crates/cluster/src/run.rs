@@ -1,21 +1,28 @@
 //! One node as a process.
 
 use std::fs;
+use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tracing::{info, warn};
 use zeroize::Zeroizing;
 
 use super::application::{ClusterApplication, engine_stopped};
-use super::config::ClusterConfig;
-use super::control::{ApplicationRequest, ControlSocket, SOCKET};
+use super::config::{ClusterConfig, first_height};
+use super::control::{ApplicationRequest, ControlSocket, Health, Quorum, SOCKET};
 use super::engine::{self, ConsensusSigner, FindKey, SharedSigner, ValidatorAddress};
 use super::error::ClusterError;
-use super::replica::ClusterReplica;
+use super::mesh::MeshLink;
+use super::replica::{ClusterReplica, genesis};
 use althing::keys::{ConsensusJournal, KeyStore};
-use althing::{Member, State};
+use althing::side_files::CLUSTER;
+use althing::storage::EntryStore as _;
+use althing::{Member, PublicKey, State};
+use althing_hosting::Node;
+use althing_hosting::internal::ClusterStart;
 
 /// The subdirectory with a node's keys.
 pub const KEY_DIR: &str = "keys";
@@ -26,7 +33,7 @@ const REQUESTS: usize = 1000;
 /// Why a node exited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NodeExit {
-    /// It received SIGTERM or SIGINT.
+    /// It received SIGTERM or SIGINT, or its directory has left the cluster.
     Asked,
     /// It has caught up with what its key signed before. It needs a new process to vote again, because the engine can't
     /// be restarted in the same one.
@@ -51,14 +58,52 @@ async fn run_node(dir: &Path) -> Result<NodeExit, ClusterError> {
     let mut interrupt = signals(SignalKind::interrupt())?;
     let config = ClusterConfig::read(dir)?;
     let replica = ClusterReplica::open(dir)?;
+    check_port(&config.listen)?;
+    let (report, quorum) = watch::channel(Quorum::default());
+    let health = Health {
+        quorum,
+        start: ClusterStart {
+            entries: genesis(dir)?.head().seq,
+            first_height: first_height(dir)?,
+        },
+        started_at: Instant::now(),
+    };
     let control = ControlSocket::listen(dir).map_err(ClusterError::file(&dir.join(SOCKET)))?;
     let (send, requests) = mpsc::channel(REQUESTS);
     tokio::select! {
-        ended = run_engine(dir, &config, replica, requests) => ended.map(|()| NodeExit::CaughtUp),
-        () = control.serve(send) => Err(engine_stopped()),
+        ended = run_engine(dir, &config, replica, requests, report) => ended.map(|()| NodeExit::CaughtUp),
+        () = control.serve_with(send, Some(health)) => Err(engine_stopped()),
+        () = has_left(dir) => Ok(NodeExit::Asked),
         _ = terminate.recv() => Ok(NodeExit::Asked),
         _ = interrupt.recv() => Ok(NodeExit::Asked),
     }
+}
+
+/// The engine would only log that it can't listen, and it shares a port with another node that has it.
+fn check_port(listen: &str) -> Result<(), ClusterError> {
+    TcpListener::bind(listen_address(listen)?)
+        .map(drop)
+        .map_err(|error| {
+            ClusterError::new(
+                "cluster.listen",
+                format!("can't listen on {listen}: {error}"),
+            )
+        })
+}
+
+pub(crate) fn listen_address(listen: &str) -> Result<SocketAddr, ClusterError> {
+    listen.parse().map_err(|_| {
+        let expected = "expected an IP address and a port to listen on, such as 0.0.0.0:26000";
+        ClusterError::new("cluster.address", format!("{expected}, found {listen:?}"))
+    })
+}
+
+/// Ends once an election has taken the directory out of the cluster.
+async fn has_left(dir: &Path) {
+    while CLUSTER.path(dir).try_exists().unwrap_or(true) {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    warn!("this directory has left the cluster");
 }
 
 /// Runs the engine and its application. Ends well only where the node has caught up.
@@ -67,6 +112,7 @@ async fn run_engine(
     config: &ClusterConfig,
     replica: ClusterReplica,
     requests: mpsc::Receiver<ApplicationRequest>,
+    quorum: watch::Sender<Quorum>,
 ) -> Result<(), ClusterError> {
     let signer = signer(dir, config, replica.state())?;
     let next = replica.next_height();
@@ -83,7 +129,16 @@ async fn run_engine(
     let (channels, handle, highest) = engine::start(dir, config, ledger, signer.clone()).await?;
     info!(node = %config.node, height = %next, "running");
     let me = ValidatorAddress(config.node);
-    let mut application = ClusterApplication::new(replica, me, signer, watches_until, highest);
+    // A node that only observes helps no quorum, so it attests nothing.
+    let find = signer
+        .is_some()
+        .then(|| key_finder(dir, config))
+        .transpose()?;
+    let find = Box::new(move |key: &PublicKey| find.as_ref()?(key).ok());
+    let node = Node::builder(dir).keys(KeyStore::new(dir.join(KEY_DIR)));
+    let mesh = MeshLink::start(node.open()?, config.node, find)?;
+    let mut application =
+        ClusterApplication::new(replica, me, signer, watches_until, highest, mesh, quorum);
     tokio::select! {
         ended = application.run(channels, requests) => ended,
         _ = handle.handle => Err(engine_stopped()),
@@ -96,35 +151,47 @@ pub fn signer(
     config: &ClusterConfig,
     state: &State,
 ) -> Result<SharedSigner, ClusterError> {
-    let passphrase = config.passphrase_file.as_ref().map(|path| {
-        let path = dir.join(path);
-        let text = fs::read_to_string(&path).map_err(ClusterError::file(&path))?;
-        let text = Zeroizing::new(text);
-        let line = text.lines().next().unwrap_or_default();
-        Ok::<_, ClusterError>(Zeroizing::new(line.to_owned()))
-    });
-    let passphrase = passphrase.transpose()?;
-    let keys = dir.join(KEY_DIR);
+    let (keys, find) = (dir.join(KEY_DIR), key_finder(dir, config)?);
     let journal = ConsensusJournal::open(&keys, state.ledger)?;
-    let store = KeyStore::new(&keys);
-    let missing = ClusterError::new(
-        "key.not-found",
-        format!(
-            "{} has no key that {} votes with",
-            keys.display(),
-            config.node
-        ),
-    );
-    let stored = store.list()?;
+    let stored = KeyStore::new(&keys).list()?;
     let first = stored.iter().find(|key| key.export.node == config.node);
     let member = state.members.get(config.node);
-    let key = member.and_then(Member::voting_key);
-    let key = key.or(first.map(|first| &first.export.key));
-    let key = key.ok_or_else(|| missing.clone())?;
-    let find: FindKey = Box::new(move |key| {
+    let key = member.and_then(Member::voting_key).map(&find);
+    let key = key.or_else(|| Some(find(&first?.export.key)));
+    let key = key.ok_or_else(|| missing_key(dir, config))??;
+    Ok(SharedSigner::new(ConsensusSigner::new(
+        state.ledger,
+        key,
+        journal,
+        find,
+    )))
+}
+
+fn missing_key(dir: &Path, config: &ClusterConfig) -> ClusterError {
+    let problem = format!(
+        "{} has no key that {} votes with",
+        dir.join(KEY_DIR).display(),
+        config.node
+    );
+    ClusterError::new("key.not-found", problem)
+}
+
+/// Opens the node's voting keys.
+fn key_finder(dir: &Path, config: &ClusterConfig) -> Result<FindKey, ClusterError> {
+    let passphrase = config.passphrase_file.as_ref();
+    let passphrase = passphrase
+        .map(|path| read_passphrase(&dir.join(path)))
+        .transpose()?;
+    let (store, missing) = (KeyStore::new(dir.join(KEY_DIR)), missing_key(dir, config));
+    Ok(Box::new(move |key| {
         let name = store.find_by_key(key)?.ok_or_else(|| missing.clone())?;
         Ok(store.load(&name, || Ok(passphrase.clone()))?)
-    });
-    let signer = ConsensusSigner::new(state.ledger, find(key)?, journal, find);
-    Ok(SharedSigner::new(signer))
+    }))
+}
+
+pub(crate) fn read_passphrase(path: &Path) -> Result<Zeroizing<String>, ClusterError> {
+    let text = Zeroizing::new(fs::read_to_string(path).map_err(ClusterError::file(path))?);
+    Ok(Zeroizing::new(
+        text.lines().next().unwrap_or_default().to_owned(),
+    ))
 }

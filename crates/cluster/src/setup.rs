@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::config::ClusterConfig;
+use super::config::{ClusterConfig, first_height};
 use super::error::ClusterError;
 use super::replica::{GENESIS_FILE, genesis};
 use super::run::KEY_DIR;
@@ -67,7 +67,7 @@ pub fn init(dir: &Path, nodes: u16, port: u16) -> Result<Vec<PreparedNode>, Clus
             peers: peers.filter(|peer| *peer != address).cloned().collect(),
             passphrase_file: None,
         };
-        write_node(dir, writer.store().bytes(), &config)
+        write_node(dir, writer.store().bytes(), &config, Some(1))
     });
     prepared.collect()
 }
@@ -86,7 +86,7 @@ pub fn join(dir: &Path, like: &Path, listen: &str) -> Result<PreparedNode, Clust
         peers,
         passphrase_file: None,
     };
-    write_node(dir, lines.bytes(), &config)
+    write_node(dir, lines.bytes(), &config, first_height(like)?)
 }
 
 /// Makes a node's directory with its keys.
@@ -102,9 +102,9 @@ fn make_node(dir: &Path) -> Result<SigningKey, ClusterError> {
         .create(dir)
         .map_err(ClusterError::file(dir))?;
     let keys = dir.join(KEY_DIR);
-    let key = SigningKey::generate(KeyAlgorithm::MlDsa65).map_err(KeyStoreError::from)?;
-    KeyStore::new(&keys).import(name.as_str(), &key, None)?;
-    Ok(key)
+    let keys = KeyStore::new(keys);
+    keys.create(name.as_str(), KeyAlgorithm::MlDsa65, None)?;
+    Ok(keys.load(name.as_str(), || Ok(None))?)
 }
 
 /// The name of a member, and of its key: that of the node's directory.
@@ -116,10 +116,13 @@ fn name_of(dir: &Path) -> Result<Slug, ClusterError> {
 
 fn found(members: &[NewNode], now: Timestamp) -> Result<Genesis, ClusterError> {
     let founders = members.iter().map(|NewNode { dir, key, .. }| {
+        let name = name_of(dir)?;
         Ok(Founder {
             domain: None,
-            machine_key: None,
-            name: name_of(dir)?,
+            machine_key: KeyStore::new(dir.join(KEY_DIR))
+                .public(name.as_str())?
+                .machine_key,
+            name,
             roles: BTreeSet::new(),
             voting_key: key.public_key().clone(),
             weight: Weight::ONE,
@@ -154,9 +157,10 @@ fn write_node(
     dir: &Path,
     genesis: &[u8],
     config: &ClusterConfig,
+    first_height: Option<u64>,
 ) -> Result<PreparedNode, ClusterError> {
     put(dir, GENESIS_FILE, genesis)?;
-    config.write(dir)?;
+    config.write_with(dir, first_height)?;
     Ok(PreparedNode {
         directory: dir.to_owned(),
         node: config.node,

@@ -2,7 +2,7 @@
 //! height that it has seen or made.
 //!
 //! ```text
-//! DIR/decisions.jsonl   one line a height, from 1
+//! DIR/decisions.jsonl   one line a height
 //! DIR/undecided/        one file a value, until the height is decided
 //! ```
 //!
@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::certificate::DecisionCertificate;
+use super::config;
 use super::engine::ValueId;
 use super::error::ClusterError;
 use super::value::{self, ClusterValue};
@@ -55,6 +56,8 @@ impl HeightDecision {
 pub struct DecisionStore {
     path: PathBuf,
     file: File,
+    /// The height before the first.
+    base: u64,
     /// The end of each height's line. The lines themselves are read when they are asked for.
     ends: Vec<u64>,
 }
@@ -81,12 +84,23 @@ impl DecisionStore {
         let path = dir.join("decisions.jsonl");
         let file = options.open(&path).map_err(ClusterError::file(&path))?;
         let ends = ends_of_lines(&file).map_err(ClusterError::file(&path))?;
-        Ok(Self { path, file, ends })
+        let base = config::first_height(dir)?.map_or(0, |first| first - 1);
+        Ok(Self {
+            path,
+            file,
+            base,
+            ends,
+        })
     }
 
-    /// The last decided height, 0 before the first.
+    /// The last decided height, or the one before the first.
     pub fn height(&self) -> u64 {
-        self.ends.len() as u64
+        self.base + self.ends.len() as u64
+    }
+
+    /// The first height.
+    pub const fn first(&self) -> u64 {
+        self.base + 1
     }
 
     fn end(&self) -> u64 {
@@ -95,7 +109,7 @@ impl DecisionStore {
 
     /// The decision of a height.
     pub fn get(&self, height: u64) -> Result<Option<HeightDecision>, ClusterError> {
-        let index = usize::try_from(height).unwrap_or(usize::MAX);
+        let index = usize::try_from(height.saturating_sub(self.base)).unwrap_or(usize::MAX);
         let (Some(before), true) = (index.checked_sub(1), index <= self.ends.len()) else {
             return Ok(None);
         };
@@ -107,7 +121,7 @@ impl DecisionStore {
             .map_err(ClusterError::file(&self.path))?;
         let decision = read_line(height, &line);
         let malformed =
-            |problem| ClusterError::malformed(&self.path, format!("line {height}: {problem}"));
+            |problem| ClusterError::malformed(&self.path, format!("line {index}: {problem}"));
         decision.map(Some).map_err(malformed)
     }
 

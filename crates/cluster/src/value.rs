@@ -2,7 +2,12 @@
 //!
 //! A value is one JSON object, identified by the hash of a domain tag and its text. Each value has one canonical text,
 //! and parsing refuses any other.
+//!
+//! The second protocol wraps the batch, so that a value can record the state, and lets a role name the validators.
+//! Nodes of earlier releases can't parse such a value, so they halt at the first one instead of disagreeing about who
+//! validates after it.
 
+use std::borrow::Cow;
 use std::fmt::Display;
 use std::sync::Arc;
 
@@ -52,6 +57,21 @@ impl CommandBatch {
     }
 }
 
+/// A value of the second protocol.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Second<B> {
+    batch: B,
+    protocol: u8,
+    /// True if the state is recorded after the commands.
+    records_state: bool,
+}
+
+/// Returns whether the canonical text of a value is of the second protocol.
+pub(crate) fn is_second(text: &str) -> bool {
+    text.starts_with("{\"batch\":")
+}
+
 /// A batch with its canonical text.
 #[derive(Debug, Clone)]
 pub struct ClusterValue {
@@ -65,6 +85,21 @@ impl ClusterValue {
     /// Serializes a batch.
     pub fn new(batch: CommandBatch) -> Result<Self, ClusterError> {
         let text = to_raw_value(&batch).map_err(malformed)?;
+        Self::with_text(batch, text)
+    }
+
+    /// Serializes a batch in the second protocol.
+    pub(crate) fn second(batch: CommandBatch, records_state: bool) -> Result<Self, ClusterError> {
+        let second = Second {
+            protocol: 2,
+            records_state,
+            batch: &batch,
+        };
+        let text = to_raw_value(&second).map_err(malformed)?;
+        Self::with_text(batch, text)
+    }
+
+    fn with_text(batch: CommandBatch, text: Box<RawValue>) -> Result<Self, ClusterError> {
         check_size(text.get(), batch.commands.len())?;
         let text = text.into();
         Ok(Self { batch, text })
@@ -73,11 +108,29 @@ impl ClusterValue {
     /// Parses a value from its canonical text.
     pub fn parse(text: &str) -> Result<Self, ClusterError> {
         check_size(text, 0)?;
-        let value = Self::new(serde_json::from_str(text).map_err(malformed)?)?;
+        let value = if is_second(text) {
+            let second: Second<_> = serde_json::from_str(text).map_err(malformed)?;
+            Self::second(second.batch, second.records_state)?
+        } else {
+            Self::new(serde_json::from_str(text).map_err(malformed)?)?
+        };
         if value.text.get() != text {
             return Err(malformed("it is not in canonical form"));
         }
         Ok(value)
+    }
+
+    pub(crate) fn is_second(&self) -> bool {
+        is_second(self.text.get())
+    }
+
+    /// The batch's commands, and the record of the state if there is one.
+    pub(crate) fn commands(&self) -> Cow<'_, [Command]> {
+        let mut commands = Cow::from(&self.batch.commands);
+        if self.text.get().ends_with("\"records_state\":true}") {
+            commands.to_mut().push(Command::RecordState);
+        }
+        commands
     }
 
     /// The value's id in votes.
@@ -170,7 +223,7 @@ mod tests {
         let long = " ".repeat(MAX_VALUE_BYTES + 1);
         let error = ClusterValue::parse(&long).unwrap_err();
         assert_eq!(error.code, "cluster.value-size");
-        // The host of a ledger does this for itself; in a cluster nobody is the host.
+        // It is no statement, so only a flag of the second protocol can ask for it.
         assert_eq!(made(vec![Command::RecordState]), "cluster.value");
     }
 

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use crate::confirmations::Holdings;
 use crate::history::RestoredEntries;
 use crate::leases::Lease;
@@ -17,6 +19,15 @@ pub type Connection = Arc<dyn HostConnection + Send + Sync>;
 
 /// Connects to an address by other means than HTTP.
 pub type Connector = Arc<dyn Fn(&str) -> Connection + Send + Sync>;
+
+/// What all nodes of a cluster begin with.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterStart {
+    /// The number of entries.
+    pub entries: u64,
+    /// The first height; `None` for a cluster that began with the first protocol.
+    pub first_height: Option<u64>,
+}
 
 /// A connection to a host. Its responses are untrusted, and callers verify them.
 pub trait HostConnection {
@@ -83,6 +94,12 @@ pub trait HostConnection {
     /// The confirmations that `has` lacks, of the stops that it names.
     #[doc(hidden)]
     fn confirmations(&self, _has: &Holdings) -> Result<Vec<Signed<Confirmation>>, HostError> {
+        Err(unsupported())
+    }
+
+    /// Where the cluster of this server's node began.
+    #[doc(hidden)]
+    fn cluster_start(&self) -> Result<ClusterStart, HostError> {
         Err(unsupported())
     }
 

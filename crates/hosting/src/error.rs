@@ -96,7 +96,8 @@ pub enum CopyError {
     Dropped,
     /// The statement is stored, and will be sent when the host answers.
     #[error(
-        "the statement is signed and kept: it will be sent as soon as the host accepts writes ({0})"
+        "the statement is signed and kept: it will be sent as soon as the {writer} accepts writes ({0})",
+        writer = if .0.code().starts_with("cluster.") { "cluster" } else { "host" }
     )]
     Kept(#[source] HostError),
     /// A file beside the replica can't be read or written.

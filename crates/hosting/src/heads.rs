@@ -9,10 +9,13 @@ use std::path::{Path, PathBuf};
 
 use crate::place;
 use crate::time::{TOLERANCE, seconds};
+use althing::authorization::quorum::{attestors, is_attested, quorum_time};
 use althing::chain::checkpoint::CheckpointError;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::{JournaledKey, SignError};
+use althing::replay::UncheckedSignatures;
+use althing::rules::record::HeadSigner;
 use althing::rules::tree_head::{Cosignature, TreeHead};
 use althing::side_files::CHECKPOINT;
 use althing::storage::LedgerFiles;
@@ -163,8 +166,27 @@ pub(crate) fn merge(
     state: &State,
     now: Timestamp,
 ) -> Result<Checkpoint, SignError> {
-    let mut all = Checkpoint::unsigned(*head)?;
-    for member in state.head_signers() {
+    let add = |all, signers| add_best(all, signers, verified, others, now);
+    let cosigned = add(Checkpoint::unsigned(*head)?, state.head_signers())?;
+    let mut sources = others.iter().chain(verified);
+    if !sources.any(|source| is_attested(source, state)) {
+        return Ok(cosigned);
+    }
+    // Attestations mark a checkpoint as a cluster's, which a single member must not be able to do.
+    let attested = add(cosigned.clone(), attestors(state))?;
+    let has_quorum = quorum_time(&attested, state, &UncheckedSignatures).is_some();
+    Ok(if has_quorum { attested } else { cosigned })
+}
+
+fn add_best(
+    mut all: Checkpoint,
+    signers: Vec<HeadSigner>,
+    verified: Option<&Checkpoint>,
+    others: &[Checkpoint],
+    now: Timestamp,
+) -> Result<Checkpoint, SignError> {
+    let head = &{ *all.head() };
+    for member in signers {
         let signature_in = |checkpoint: &Checkpoint| {
             let found = checkpoint.cosignature_of(member.node, &member.key);
             found.filter(|_| checkpoint.head() == head)

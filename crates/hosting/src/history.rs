@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use althing::authorization::host_signature;
+use althing::authorization::quorum::vouched_at;
 use althing::chain::line::Line;
 use althing::chain::verify::DatedHead;
 use althing::keys::MlDsaVerifier;
@@ -75,7 +75,7 @@ impl RestoredEntries {
         let is_covered =
             reached == signed || proof.is_ok_and(|proof| proof.proves(&reached, &signed));
         // The lines may include a change of the host or of its key.
-        host_signature(&checkpoint, &replayed.state)?;
+        vouched_at(&checkpoint, &replayed.state, &MlDsaVerifier)?;
         let (origin, state) = (checkpoint.head().origin, replayed.state);
         (is_covered && (origin.ledger, origin.term) == (state.ledger, state.term))
             .then_some((lines, state))

@@ -9,8 +9,9 @@ use serde_json::json;
 use ureq::{Agent, RequestBuilder};
 use zeroize::Zeroizing;
 
+use crate::cluster::ClusterStatus;
 use crate::confirmations::Holdings;
-use crate::connection::{HostConnection, HostError};
+use crate::connection::{ClusterStart, HostConnection, HostError};
 use crate::history::RestoredEntries;
 use crate::leases::Lease;
 use crate::login::{self, HostLogin};
@@ -384,6 +385,11 @@ impl HostConnection for HttpHost {
         let body = json!({"has": has}).to_string();
         let answer = self.ask("/v1/confirmations", Some(&body), Duration::ZERO)?;
         Ok(self.read::<Missing>(&answer)?.confirmations)
+    }
+
+    fn cluster_start(&self) -> Result<ClusterStart, HostError> {
+        let answer = self.ask("/v1/cluster", None, Duration::ZERO)?;
+        Ok(self.read::<ClusterStatus>(&answer)?.start)
     }
 
     fn hold(&self, leases: &[Lease], now: Timestamp) -> Result<(), HostError> {

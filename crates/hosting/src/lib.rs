@@ -15,6 +15,7 @@
 mod attendant;
 mod candidacy;
 mod changes;
+mod cluster;
 mod confirmations;
 mod connection;
 mod copy;
@@ -73,16 +74,18 @@ pub use transport::HttpReceiver;
 pub mod internal {
     pub use crate::attendant::Attendant;
     pub use crate::changes::Changes;
+    pub use crate::cluster::{ClusterStatus, RECORD_STATE};
     pub use crate::confirmations::Holdings;
-    pub use crate::connection::{Connection, Connector};
+    pub use crate::connection::{ClusterStart, Connection, Connector};
     pub use crate::installation::admit::Reason;
     pub use crate::installation::roster::ReplicaId;
     pub use crate::leases::{Lease, Point, RENEWAL};
-    pub use crate::node::{ConfirmedStop, OpenLease};
+    pub use crate::node::{ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{
         Election, JoinOptions, NodeReport, Reach, Serving, SyncOptions, check_address,
     };
     pub use crate::peers::{Parcel, PeerRequest, StopFeed, Summary};
+    pub use crate::place::is_node_running;
     pub use crate::stops::{StopProgress, StopState, open_stop};
 }
 

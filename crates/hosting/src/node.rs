@@ -5,13 +5,16 @@
 
 mod ballots;
 mod builder;
+mod cluster;
 mod confirm;
 mod election;
 mod error;
 mod exchange;
 mod gate;
 mod gossip;
+mod heartbeats;
 mod leasing;
+mod mesh;
 mod outcomes;
 mod report;
 mod requests;
@@ -34,6 +37,7 @@ use althing::authorization::{
 };
 use althing::ledger::past::{AsOf, NoSuchPoint};
 use althing::ledger::{LedgerView, Moment};
+use althing::side_files::CLUSTER;
 use althing::storage::Upstream;
 use althing::{Context, Head, Ledger, SubjectName, Subscription, Timestamp};
 
@@ -41,12 +45,14 @@ pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub use election::{Election, check_address};
 pub use error::{Declined, NodeError};
 pub(crate) use gossip::Peer;
+pub use heartbeats::FindVotingKey;
 pub use leasing::OpenLease;
+pub use mesh::Mesh;
 pub use outcomes::ConfirmedStop;
 pub use report::{NodeReport, Reach};
 pub use sync::{SyncOptions, SyncReport};
 
-/// An installation: a ledger directory with its keys, as the host or as a replica.
+/// An installation: a ledger directory with its keys, as the host, a replica or a cluster node.
 ///
 /// ```no_run
 /// use althing::{Context, KeyStore};
@@ -165,11 +171,11 @@ impl Node {
         Some(&self.server.as_ref()?.instance)
     }
 
-    /// Returns whether this directory follows nobody.
+    /// Returns whether this directory follows nobody and is in no cluster.
     #[doc(hidden)]
     #[must_use]
     pub fn is_host(&self) -> bool {
-        matches!(followed_host(self.dir()), Ok(None))
+        matches!(followed_host(self.dir()), Ok(None)) && !CLUSTER.exists(self.dir())
     }
 
     pub(crate) fn dir(&self) -> &Path {

@@ -2,14 +2,16 @@
 
 use std::fs::File;
 use std::io;
+use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
+use althing::authorization::quorum::is_attested;
 use althing::authorization::{Installation, host_signature};
-use althing::side_files::{self, CHECKPOINT, HOST, SideFile};
+use althing::side_files::{self, CHECKPOINT, CLUSTER, HOST, NODE_SOCKET, SideFile};
 use althing::storage::files;
 use althing::{Checkpoint, State, Timestamp};
 
@@ -24,7 +26,8 @@ struct FollowedHost {
 /// # Errors
 /// If the file that says so can't be read.
 pub fn followed_host(dir: &Path) -> io::Result<Option<String>> {
-    Ok(HOST.load::<FollowedHost>(dir)?.map(|host| host.url))
+    let host = HOST.load::<FollowedHost>(dir)?;
+    Ok(host.filter(|_| !CLUSTER.exists(dir)).map(|host| host.url))
 }
 
 /// Makes the ledger in `dir` a replica of the server at `url`; with `None`, the host's.
@@ -41,6 +44,7 @@ pub fn set_followed_host(dir: &Path, url: Option<&str>) -> io::Result<()> {
 
 /// Only a join, a failover and a resume call this.
 pub(crate) fn change_role(dir: &Path, followed: Option<&str>) -> io::Result<()> {
+    leave_cluster(dir)?;
     match followed {
         Some(url) => HOST.store(
             dir,
@@ -53,6 +57,27 @@ pub(crate) fn change_role(dir: &Path, followed: Option<&str>) -> io::Result<()> 
             HOST.remove(dir)
         }
     }
+}
+
+/// Returns whether a cluster node runs in `dir`.
+#[must_use]
+pub fn is_node_running(dir: &Path) -> bool {
+    UnixStream::connect(NODE_SOCKET.path(dir)).is_ok()
+}
+
+/// Takes `dir` out of its cluster, if it is in one. Its node notices, exits and releases the ledger's write lock.
+pub(crate) fn leave_cluster(dir: &Path) -> io::Result<()> {
+    if !CLUSTER.exists(dir) {
+        return Ok(());
+    }
+    // If it named the host, the directory would otherwise pass for the host's.
+    Installation::at(dir).mark_copy()?;
+    CLUSTER.remove(dir)?;
+    let start = Instant::now();
+    while is_node_running(dir) && start.elapsed() < Duration::from_secs(10) {
+        thread::sleep(Duration::from_millis(20));
+    }
+    Ok(())
 }
 
 pub(crate) fn is_same_url(one: &str, other: &str) -> bool {
@@ -72,6 +97,16 @@ pub fn vouched_until(dir: &Path, state: &State) -> Option<Timestamp> {
     // A directory that can't be read counts as a replica of which nothing is known.
     let is_host = matches!(followed_host(dir), Ok(None));
     (!is_host).then(|| last_signed(dir, state).unwrap_or(state.now))
+}
+
+/// Returns whether a cluster has attested the stored checkpoint in the term of `shown`, and `shown` lacks attestations.
+/// The member whom the ledger still names as its host no longer vouches for it alone.
+pub(crate) fn lacks_attestations(dir: &Path, shown: &Checkpoint, state: &State) -> bool {
+    known_checkpoint(dir).is_some_and(|known| {
+        known.head().origin == shown.head().origin
+            && is_attested(&known, state)
+            && !is_attested(shown, state)
+    })
 }
 
 /// When the host signed the stored checkpoint.

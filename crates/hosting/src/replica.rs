@@ -15,11 +15,12 @@ use crate::copy::{LedgerCopy, Synced};
 use crate::discarded::Discarded;
 use crate::error::CopyError;
 use crate::http::HttpHost;
+use crate::installation::admit::Reason;
 use crate::machine_key::MachineKey;
 use crate::peers::Book;
 use crate::place::{change_role, followed_host, is_same_url};
 use crate::transport::PATIENCE;
-use althing::authorization::Fault;
+use althing::authorization::{Fault, Role};
 use althing::side_files::{ELECTION, HOST_TOKEN};
 use althing::storage::LockTimeout;
 use althing::{KeyStore, Timestamp};
@@ -178,6 +179,16 @@ impl Replica {
             None => self.settings.connect(url)?,
         };
         let (dir, local) = (self.settings.dir.clone(), self.copy.local());
+        if local.role() == Role::ClusterNode {
+            // Only an election ends a cluster.
+            if host.checkpoint()?.head().origin.term <= self.copy.current()?.state.term {
+                let detail =
+                    "this is a cluster node's ledger, and that server knows of no election";
+                let hint = "to keep a replica too, join with another --ledger directory";
+                return Err(CopyError::coded(Reason::ClusterNode.code(), detail, hint));
+            }
+            change_role(&dir, Some(url))?;
+        }
         self.copy.discards_history = discard_history;
         let synced = self.copy.exchange(host.as_ref(), now);
         self.copy.discards_history = false;

@@ -209,6 +209,9 @@ fn following() -> Vec<Endpoint> {
         get("getInstance", "/v1/instance", hosting::instance, Read)
             .says("The random id of this server process")
             .gives("althing.instance/1", "instance:string"),
+        get("getCluster", "/v1/cluster", hosting::cluster, Read)
+            .says("The status of this server's cluster node; 404 if it has none")
+            .gives("althing.cluster/1", "height:integer round:integer peers:integer quorum:object nodes:object start:object"),
         get("getCandidacy", "/v1/candidacy", hosting::candidacy, Read)
             .says("The failover that this member is collecting signatures for")
             .returns(plain::<HostElection>),

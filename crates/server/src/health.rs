@@ -112,7 +112,14 @@ impl Alerts {
     fn is_due(&mut self, state: &'static str, now: Instant) -> bool {
         let since = self.unhealthy_since.unwrap_or(now);
         self.unhealthy_since = (state != OK).then_some(since);
-        let may_pass = [Fault::Unreachable.name(), UNREADABLE, "silent", "stale"].contains(&state);
+        let may_pass = [
+            Fault::Unreachable.name(),
+            UNREADABLE,
+            "silent",
+            "no-quorum",
+            "stale",
+        ]
+        .contains(&state);
         state != self.announced.unwrap_or(OK) && (!may_pass || now - since >= GRACE)
     }
 }

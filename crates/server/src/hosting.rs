@@ -100,6 +100,15 @@ pub(crate) async fn instance(asker: Asker) -> Json<Value> {
     Json(json!({"schema": "althing.instance/1", "instance": asker.service.node.instance()}))
 }
 
+/// Answers with the status of this server's cluster node.
+pub(crate) async fn cluster(asker: Asker) -> Result<Json<Value>, HttpError> {
+    let status = (asker.service).on_node(|node| node.cluster_status().transpose());
+    let none = || HttpError::not_found("cluster.none", "this server has no cluster node");
+    let mut status = json!(status.await?.ok_or_else(none)?);
+    status["schema"] = "althing.cluster/1".into();
+    Ok(Json(status))
+}
+
 fn lines(lines: Vec<u8>) -> Response {
     ([(header::CONTENT_TYPE, "application/jsonl")], lines).into_response()
 }

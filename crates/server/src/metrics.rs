@@ -9,7 +9,7 @@ use std::time::Duration;
 use althing::authorization::{Authorizer, Health};
 use althing::receipts::confirmation::Outcome;
 use althing::values::time::Seconds;
-use althing_hosting::internal::{ConfirmedStop, OpenLease};
+use althing_hosting::internal::{ClusterStatus, ConfirmedStop, OpenLease};
 use althing_views::status::StatusView;
 
 /// Upper ends of the buckets, in microseconds: a quarter of a millisecond to four seconds.
@@ -229,6 +229,40 @@ pub(crate) fn health(
         authorizer.dropped().len(),
     );
     out
+}
+
+/// This directory's cluster node; `None` if it doesn't answer.
+pub(crate) fn cluster(status: Option<ClusterStatus>) -> String {
+    let has_quorum = status
+        .as_ref()
+        .is_some_and(|status| status.quorum.has_quorum());
+    let help =
+        "1 while this node hears from more than two thirds of the validators' weight, otherwise 0.";
+    let quorum = gauge("cluster_quorum", help, u8::from(has_quorum));
+    let Some(status) = status else {
+        return quorum;
+    };
+    let missing = status.quorum.missing.len();
+    [
+        quorum,
+        gauge("cluster_height", "The last decided height.", status.height),
+        gauge(
+            "cluster_round",
+            "The round of the next height.",
+            status.round,
+        ),
+        gauge(
+            "cluster_peers",
+            "Connected peers, members or not.",
+            status.peers,
+        ),
+        gauge(
+            "cluster_missing_validators",
+            "Validators whose node is not heard from.",
+            missing,
+        ),
+    ]
+    .concat()
 }
 
 /// What the members have confirmed of each recent stop, and this installation's enforcement points.

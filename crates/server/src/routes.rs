@@ -61,8 +61,10 @@ pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
         let waiting = move || {
             let status = reader.status(&now.settled(), None, None);
             let stops = service.node.recent_stops(&authorizer);
+            let cluster = service.node.cluster_status();
             Ok(metrics::waiting(&status)
                 + &metrics::health(&authorizer, &service.node.report()?)
+                + &cluster.map_or_else(String::new, |status| metrics::cluster(status.ok()))
                 + &metrics::stops(&stops, &reader.leases()?))
         };
         text += &asker.read(waiting).await?;

@@ -132,7 +132,9 @@ pub(crate) async fn preview(asker: Asker, body: RequestBody) -> Answer {
     let state = now.settled();
     let rules = state.constitution.rules(&state.policy, &action);
     let needs: Vec<String> = rules.iter().map(ToString::to_string).collect();
-    let preview = state.preview(&action);
+    let mut preview = state.preview(&action);
+    let node = &asker.service.node;
+    (preview.warnings).extend(block_in_place(|| node.cluster_warning(&state, &action)));
     Ok(Json(json!({
         "schema": "althing.preview/1",
         "sentence": preview.sentence,

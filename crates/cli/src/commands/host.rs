@@ -8,6 +8,7 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{bold, escaped, fields, plural};
+use althing::authorization::Role;
 use althing::values::label::Label;
 use althing_hosting::internal::Election;
 use althing_hosting::{CopyError, NodeError};
@@ -218,8 +219,12 @@ fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliErr
     let election = node.candidacy_at(&sign.url)?;
     let change = election.statement.content();
     let host = state.members.name_of(change.host.node);
+    let effect = match node.role() {
+        Role::ClusterNode => "Your node leaves the cluster now",
+        _ => "You will no longer cosign for the current host",
+    };
     session.confirm(&format!(
-        "You elect {} as host at {}, after entry {}. You will no longer cosign for the current host.\n\n",
+        "You elect {} as host at {}, after entry {}. {effect}.\n\n",
         bold(&escaped(&host)),
         escaped(change.host.url.as_ref().map_or("", Label::as_str)),
         change.size

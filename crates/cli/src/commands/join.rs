@@ -56,6 +56,8 @@ struct JoinReport {
     ledger: LedgerId,
     name: String,
     host: String,
+    /// True if a cluster's quorum, and not the host, has vouched for the ledger.
+    is_cluster: bool,
     members: usize,
     entries: u64,
     directory: String,
@@ -73,7 +75,13 @@ impl CommandReport for JoinReport {
                 format!("{name} with {}", plural(self.members, "member")),
             ),
             ("ledger id", self.ledger.to_string()),
-            ("host", escaped(&self.host)),
+            match self.is_cluster {
+                true => (
+                    "host",
+                    "none: a cluster's quorum attests the ledger".to_owned(),
+                ),
+                false => ("host", escaped(&self.host)),
+            },
             ("entries", format!("{}, all verified", self.entries)),
             ("directory", escaped(&self.directory)),
         ]);
@@ -125,6 +133,7 @@ pub fn run(
         ledger: state.ledger,
         name: state.name.to_string(),
         host: state.members.name_of(state.host.node),
+        is_cluster: node.follows_cluster(state),
         members: state.members.iter().count(),
         entries: view.head.seq,
         directory: session.ledger_name(),

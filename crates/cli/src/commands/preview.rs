@@ -1,5 +1,7 @@
 //! Previews of actions as text: what is signed is what is shown.
 
+use crate::error::CliError;
+use crate::session::CliSession;
 use crate::style::{TextGrid, bold, escaped};
 use althing::rules::State;
 use althing::rules::action::Action;
@@ -16,6 +18,21 @@ pub fn text(heading: &str, action: &Action, state: &State) -> String {
         state,
         progress::warning(state, action, state.now),
     )
+}
+
+/// The warning for a change of a cluster's members. Where no preview is shown, it is printed by itself.
+pub fn for_cluster(
+    action: &Action,
+    state: &State,
+    session: &CliSession,
+) -> Result<String, CliError> {
+    let Some(warning) = session.node()?.cluster_warning(state, action) else {
+        return Ok(String::new());
+    };
+    if !session.has_shown() {
+        session.warn(&escaped(&warning));
+    }
+    Ok(format!("! {}\n\n", escaped(&warning)))
 }
 
 /// What a decided proposal said. Compared with today's state, one that has passed would seem to change nothing.

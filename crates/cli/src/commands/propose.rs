@@ -225,6 +225,7 @@ impl Desk<'_> {
             |signer, state, now| {
                 let action = action(state)?;
                 let mut shown = preview::text("You propose this:", &action, state);
+                shown += &preview::for_cluster(&action, state, self.session)?;
                 if !self.session.has_shown() {
                     for warning in state.spelling_warnings(&action) {
                         self.session.warn(&warning);

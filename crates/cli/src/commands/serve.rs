@@ -2,12 +2,14 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 use tracing_subscriber::filter::LevelFilter;
 
+use super::cluster::AttachedNode;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
@@ -27,7 +29,8 @@ use althing_server::{
 
 Open the address in a browser. The API is described at /openapi.json. By default, only this
 machine can connect. Remote access needs a token (see `althing token`) and TLS, or --insecure
-behind a proxy that terminates TLS. Other commands keep working while the server runs."
+behind a proxy that terminates TLS. Other commands keep working while the server runs.
+In a cluster node's directory, this also runs the node."
 ))]
 pub struct ServeArgs {
     /// The address and port to listen on; port 0 picks a free one.
@@ -139,6 +142,21 @@ pub fn run(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     session.expect_own_clock()?;
+    let is_listening = AtomicBool::new(false);
+    let run = || run_server(serve, session, output, &is_listening);
+    match AttachedNode::start(session.ledger_dir())? {
+        Some(node) => node.supervise(&is_listening, run)?,
+        None => run()?,
+    }
+    Ok(ExitReason::Ok)
+}
+
+fn run_server(
+    serve: &ServeArgs,
+    session: &CliSession,
+    output: &CliOutput,
+    is_listening: &AtomicBool,
+) -> Result<(), CliError> {
     let listener = ServerConfig {
         listen: serve.listen,
         tls: (serve.tls_cert.clone().zip(serve.tls_key.clone()))
@@ -148,7 +166,7 @@ pub fn run(
         ..ServerConfig::new(session.ledger_dir().to_owned())
     };
     if !super::browser_founding::complete(&listener, session)? {
-        return Ok(ExitReason::Ok);
+        return Ok(());
     }
     let config = config(serve, session)?;
     serve.records.save(session)?;
@@ -160,6 +178,7 @@ pub fn run(
     };
     let takes_tokens = config.access == AccessMode::Tokens || serve.proxy_secret_file.is_some();
     let listening = |address: SocketAddr| {
+        is_listening.store(true, SeqCst);
         let url = format!("{scheme}://{address}");
         output.report(&ServeReport { url, takes_tokens });
     };
@@ -172,8 +191,7 @@ pub fn run(
             .serve(serving)
             .map_err(|error| session.unless_gone(error.into()))
     };
-    serve_node(config, options, open, listening)?;
-    Ok(ExitReason::Ok)
+    serve_node(config, options, open, listening)
 }
 
 fn proxy_login(serve: &ServeArgs) -> Result<Option<ProxyLogin>, CliError> {

@@ -12,7 +12,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::CliSession;
 use crate::style::{bad, bold, dim, escaped, good};
-use althing::authorization::{Authorizer, Block, DroppedDecision, Health, PinnedHead};
+use althing::authorization::{Authorizer, Block, DroppedDecision, Health, PinnedHead, Role};
 use althing::keys::MlDsaVerifier;
 use althing::ledger::Moment;
 use althing::receipts::confirmation::Outcome;
@@ -21,7 +21,7 @@ use althing::rules::statements::id_of;
 use althing::rules::{Command, State};
 use althing::values::id::NodeId;
 use althing::values::time::Timestamp;
-use althing_hosting::internal::{ConfirmedStop, NodeReport, OpenLease, StopState};
+use althing_hosting::internal::{ClusterStatus, ConfirmedStop, NodeReport, OpenLease, StopState};
 use althing_hosting::{Node, SentStatement};
 use althing_views::moment::MomentViews as _;
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusSubject, StatusView};
@@ -58,6 +58,9 @@ struct StatusReport {
     stops: Vec<StopReport>,
     confirmations: Vec<ConfirmedStop>,
     leases: Vec<OpenLease>,
+    /// On a cluster node that is running.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cluster: Option<ClusterStatus>,
     #[serde(skip)]
     sections: Vec<StatusSection>,
 }
@@ -89,7 +92,8 @@ impl StatusReport {
             .iter()
             .map(|sent| statement(sent, state))
             .collect();
-        let (kept, missing) = if trouble.is_some() || session.is_offline() || node.awaits_replicas {
+        let is_waiting = node.awaits_replicas || authorizer.health().role() == Role::ClusterNode;
+        let (kept, missing) = if trouble.is_some() || session.is_offline() || is_waiting {
             (said, Vec::new())
         } else {
             (Vec::new(), said)
@@ -111,6 +115,7 @@ impl StatusReport {
             stops,
             confirmations: Vec::new(),
             leases: Vec::new(),
+            cluster: None,
         }
     }
 
@@ -214,12 +219,13 @@ impl CommandReport for StatusReport {
         for dropped in &self.node.dropped_statements {
             text += &format!("{} {}.\n\n", bad("DROPPED:"), escaped(dropped));
         }
+        let once = match self.health.role() {
+            Role::ClusterNode => "the cluster has its quorum",
+            _ => "the host is reachable",
+        };
         for kept in &self.kept {
             let kept = escaped(kept);
-            text += &format!(
-                "{} {kept}. It will be sent when the host is reachable.\n\n",
-                bold("Kept:")
-            );
+            text += &format!("{} {kept}. It will be sent when {once}.\n\n", bold("Kept:"));
         }
         let is_calm = self.node.pending_stops.is_empty()
             && !self
@@ -239,6 +245,9 @@ impl CommandReport for StatusReport {
         }
         if let Some(seen) = &self.seen {
             text += &format!("\n{}\n", dim(&seen.text()));
+        }
+        if let Some(ClusterStatus { height, quorum, .. }) = &self.cluster {
+            text += &(dim(&format!("cluster at height {height}: {quorum}")) + "\n");
         }
         text += &peers_text(&self.node);
         text
@@ -439,7 +448,10 @@ pub fn run(
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));
     let confirmations = node.recent_stops(&authorizer);
     let hint = confirmation_hint(node, authorizer.state(), &confirmations);
+    let cluster = (node.cluster_status().transpose())
+        .inspect_err(|error| session.warn(&escaped(&error.to_string())));
     output.show(&StatusReport {
+        cluster: cluster.unwrap_or_default(),
         confirmations,
         leases: leases.unwrap_or_default(),
         ..report

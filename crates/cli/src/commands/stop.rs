@@ -269,13 +269,19 @@ fn outcome(
     let ends = recorded
         .chain(pending)
         .filter(|(target, _)| !revoke && target.covers(&subject));
-    Ok(StopOutcome {
-        frozen_until: ends.filter_map(|(_, end)| end).max(),
-        not_reached: report
+    let node = session.node()?;
+    let not_reached = match is_unrecorded.then(|| node.cluster_status()).flatten() {
+        Some(Ok(cluster)) => cluster.quorum.missing,
+        Some(Err(_)) => vec!["the other members".to_owned()],
+        None => report
             .reach
             .filter(|reach| is_unrecorded || is_host && !reach.problems.is_empty())
             .map(|reach| reach.not_reached)
             .unwrap_or_default(),
+    };
+    Ok(StopOutcome {
+        frozen_until: ends.filter_map(|(_, end)| end).max(),
+        not_reached,
         subject,
         stopped,
         sentence,

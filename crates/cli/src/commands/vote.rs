@@ -78,7 +78,10 @@ pub fn run(
             decision => format!("You {decision} this:"),
         };
         let mut shown = match proposal.status {
-            ProposalStatus::Open => preview::text(&question, action, state),
+            ProposalStatus::Open => {
+                preview::text(&question, action, state)
+                    + &preview::for_cluster(action, state, session)?
+            }
             _ => preview::decided(&question, proposal, state),
         };
         shown += &super::proposal::facts(&proposal.content.parameters);

@@ -4,10 +4,10 @@ use std::time::{Duration, Instant};
 
 use arc_malachitebft_app_channel::{Channels, NetworkRequest};
 use tokio::sync::oneshot;
-use tracing::warn;
+use tracing::{info, warn};
 
 use super::ClusterApplication;
-use crate::control::{ApplicationRequest, ReplicaStatus};
+use crate::control::{ApplicationRequest, Quorum, ReplicaStatus};
 use crate::engine::{AlthingContext, ValuePart};
 use crate::outcome::CommandOutcome;
 use althing::Command;
@@ -15,6 +15,9 @@ use althing::ledger::clock::system_time;
 
 /// Time that the network may take to say who is connected.
 const STATUS_PATIENCE: Duration = Duration::from_secs(2);
+
+/// Time that the other nodes have to show that they are running.
+const ROLL_CALL: Duration = Duration::from_secs(6);
 
 impl ClusterApplication {
     /// Answers a client.
@@ -26,12 +29,46 @@ impl ClusterApplication {
         // A client that is gone asks no more.
         match request {
             ApplicationRequest::Submit(command, client) => {
-                match self.replica.foresee(&command, system_time()) {
-                    Some(outcome) => drop(client.send(outcome)),
-                    None => self.order(*command, Some(client), channels).await,
-                }
+                self.admit(Instant::now(), *command, client, channels).await;
             }
             ApplicationRequest::Status(client) => drop(client.send(self.status(channels).await)),
+        }
+    }
+
+    /// Orders or answers a client's command. Only heartbeats that arrived after it count, so a node that has just died
+    /// doesn't.
+    pub(super) async fn admit(
+        &mut self,
+        since: Instant,
+        command: Command,
+        client: oneshot::Sender<CommandOutcome>,
+        channels: &Channels<AlthingContext>,
+    ) {
+        let keys = self.mesh.heard_within(since.elapsed());
+        match self.replica.foresee_with(&keys, &command, system_time()) {
+            Some(CommandOutcome::Refused { code, .. })
+                if ["cluster.would-halt", "cluster.not-upgraded"].contains(&code.as_str())
+                    && since.elapsed() < ROLL_CALL =>
+            {
+                self.held.push((since, command, client));
+            }
+            Some(outcome) => drop(client.send(outcome)),
+            None => self.order(command, Some(client), channels).await,
+        }
+    }
+
+    /// Publishes which validators are running, and logs when the quorum comes or goes.
+    pub(super) fn report_quorum(&self) {
+        let nodes = self.replica.running.clone();
+        let count = nodes.count(self.replica.state());
+        let before = self.quorum.send_replace(Quorum {
+            count: count.clone(),
+            nodes,
+        });
+        match (before.count.has_quorum(), count.has_quorum()) {
+            (false, true) => info!("the cluster has its quorum: {count}"),
+            (true, false) => warn!("the cluster has lost its quorum: {count}"),
+            _ => {}
         }
     }
 

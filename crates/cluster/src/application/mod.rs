@@ -11,27 +11,27 @@ use std::time::{Duration, Instant};
 use arc_malachitebft_app_channel::app::engine::host::{HeightParams, Next};
 use arc_malachitebft_app_channel::app::engine::util::events::Event;
 use arc_malachitebft_app_channel::app::streaming::StreamContent;
-use arc_malachitebft_app_channel::app::types::core::{
-    CommitCertificate, Height as _, LinearTimeouts, Round,
-};
+use arc_malachitebft_app_channel::app::types::core::{CommitCertificate, LinearTimeouts, Round};
 use arc_malachitebft_app_channel::app::types::sync::RawDecidedValue;
 use arc_malachitebft_app_channel::{AppMsg, Channels, Reply};
 use tokio::sync::broadcast::error::RecvError;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tracing::{debug, info};
 
-use crate::control::ApplicationRequest;
+use crate::control::{ApplicationRequest, Quorum};
 use crate::engine::{
     AlthingContext, ConsensusMessage, Height, SharedSigner, SignedValue, ValidatorAddress, ValueId,
     ValuePart, message,
 };
 use crate::error::ClusterError;
 use crate::mempool::Mempool;
+use crate::mesh::MeshLink;
+use crate::outcome::CommandOutcome;
 use crate::replica::ClusterReplica;
-use althing::Member;
 use althing::ledger::clock::system_time;
 use althing::ledger::cluster::MessageWatch;
 use althing::rules::consensus::ConsensusEquivocation;
+use althing::{Command, Member};
 
 /// Interval at which the application looks at what is due.
 const TICK: Duration = Duration::from_millis(250);
@@ -42,6 +42,20 @@ const TICKS_PER_REVIEW: u64 = 8;
 /// Time that a node waits before it looks again, where peers claim to be ahead of it; doubled each time in vain.
 const FIRST_LOOK: Duration = Duration::from_secs(1);
 const LAST_LOOK: Duration = Duration::from_secs(600);
+
+/// A node counts as running for this long after a heartbeat: three are missed by then.
+const RUNNING: Duration = Duration::from_secs(7);
+
+/// Short, because a dead proposer costs the first and the third. Slower networks need a later round, whose are longer.
+fn timeouts() -> LinearTimeouts {
+    LinearTimeouts {
+        propose: Duration::from_millis(400),
+        propose_delta: Duration::from_millis(750),
+        prevote: Duration::from_millis(200),
+        precommit: Duration::from_millis(100),
+        ..LinearTimeouts::default()
+    }
+}
 
 /// The engine stopped by itself.
 pub(super) fn engine_stopped() -> ClusterError {
@@ -58,6 +72,10 @@ pub struct ClusterApplication {
     /// A node that only watches does so until this height comes next.
     watches_until: Option<u64>,
     mempool: Mempool,
+    mesh: MeshLink,
+    /// Clients' commands that wait for heartbeats, and since when.
+    held: Vec<(Instant, Command, oneshot::Sender<CommandOutcome>)>,
+    quorum: watch::Sender<Quorum>,
     watch: MessageWatch,
     /// Findings that are not accused yet, and what others have not heard yet.
     to_accuse: Vec<ConsensusEquivocation>,
@@ -88,6 +106,8 @@ impl ClusterApplication {
         signer: Option<SharedSigner>,
         watches_until: Option<u64>,
         highest: watch::Receiver<u64>,
+        mesh: MeshLink,
+        quorum: watch::Sender<Quorum>,
     ) -> Self {
         Self {
             replica,
@@ -95,6 +115,9 @@ impl ClusterApplication {
             signer,
             watches_until,
             mempool: Mempool::default(),
+            mesh,
+            held: Vec::new(),
+            quorum,
             watch: MessageWatch::default(),
             to_accuse: Vec::new(),
             to_pass_on: Vec::new(),
@@ -134,6 +157,9 @@ impl ClusterApplication {
                     Err(RecvError::Closed) => return Err(engine_stopped()),
                 },
                 Some(request) = requests.recv() => self.serve(request, &channels).await,
+                Some(message) = self.mesh.outgoing.recv() => {
+                    self.publish(ValuePart::Command(message), &channels).await;
+                }
                 _ = ticks.tick() => self.tick(&channels).await,
             }
             self.speak_up(&channels).await;
@@ -151,6 +177,7 @@ impl ClusterApplication {
         message: AppMsg<AlthingContext>,
         channels: &Channels<AlthingContext>,
     ) -> Result<(), ClusterError> {
+        self.replica.running.keys = self.mesh.heard_within(RUNNING);
         // A reply fails only where the engine is about to end, which is noticed soon enough.
         match message {
             AppMsg::ConsensusReady { reply } => {
@@ -206,7 +233,7 @@ impl ClusterApplication {
                 }
             }
             AppMsg::GetHistoryMinHeight { reply } => {
-                let _ = reply.send(Height::INITIAL);
+                let _ = reply.send(Height(self.replica.decisions.first()));
             }
             AppMsg::GetDecidedValues { range, reply } => {
                 let _ = reply.send(self.decided(range)?);
@@ -235,7 +262,7 @@ impl ClusterApplication {
     }
 
     fn params(&self) -> HeightParams<AlthingContext> {
-        HeightParams::new(self.replica.deciders(), LinearTimeouts::default(), None)
+        HeightParams::new(self.replica.deciders(), timeouts(), None)
     }
 
     /// Lets the engine go on where there is something to decide, or to learn.
@@ -276,6 +303,7 @@ impl ClusterApplication {
         let round = certificate.round.as_u32().unwrap_or(0);
         let value = certificate.value_id.0;
         let outcomes = self.replica.decide(certificate.into())?;
+        self.mesh.deliver(None);
         info!(%height, commands = outcomes.len(), head = %self.replica.head(), "decided");
         for (name, outcome) in &outcomes {
             self.mempool.settle(name, outcome);
@@ -335,10 +363,19 @@ impl ClusterApplication {
         for line in self.mempool.due_again(Instant::now()) {
             self.publish(ValuePart::Command(line), channels).await;
         }
+        self.replica.running.keys = self.mesh.heard_within(RUNNING);
+        for (since, command, client) in std::mem::take(&mut self.held) {
+            self.admit(since, command, client, channels).await;
+        }
+        self.report_quorum();
         self.ticks += 1;
         let is_due = self.ticks.is_multiple_of(TICKS_PER_REVIEW);
         if is_due && self.mempool.ready().count() < self.mempool.count() {
             self.review();
+        }
+        if is_due {
+            // A rotated key may have been copied here since.
+            self.follow_key();
         }
     }
 }

@@ -14,6 +14,7 @@ use crate::engine::{AlthingContext, Height, SignedValue, ValidatorAddress, Value
 use crate::error::ClusterError;
 use crate::value::ClusterValue;
 use althing::ledger::clock::system_time;
+use althing_hosting::internal::Mesh;
 
 /// The number of coming heights of which values are kept until they can be judged, and how many of each proposer.
 const MAX_AHEAD: u64 = 8;
@@ -50,6 +51,11 @@ impl ClusterApplication {
         part: ValuePart,
     ) -> Result<Option<ProposedValue<AlthingContext>>, ClusterError> {
         match part {
+            // Nodes of earlier releases drop these as commands that they can't parse.
+            ValuePart::Command(line) if Mesh::is_message(&line) => {
+                self.mesh.deliver(Some(line));
+                Ok(None)
+            }
             ValuePart::Command(line) => {
                 let replica = &self.replica;
                 let is_ready = |command: &_| replica.foresee(command, system_time()).is_none();

@@ -5,7 +5,6 @@
 //! engine computes with them.
 
 use std::io::{self, Read, Write};
-use std::sync::Arc;
 
 use arc_malachitebft_app_channel::app::consensus::LivenessMsg;
 use arc_malachitebft_app_channel::app::streaming::StreamMessage;
@@ -20,12 +19,10 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use tokio::sync::watch;
 
-use super::quorum::Announcements;
 use super::types::{
     AlthingContext, ConsensusMessage, ConsensusProposal, ConsensusVote, EngineSignature, Height,
     ValidatorAddress, ValueId, ValuePart,
 };
-use althing::ledger::clock::system_time;
 use althing::values::MAX_INTEGER;
 use althing::values::digest::Digest;
 use althing::values::id::NodeId;
@@ -39,14 +36,12 @@ const MAX_ROUND: u32 = 1 << 30;
 pub struct WireCodec {
     /// The highest height that any peer claims to have decided.
     highest: watch::Sender<u64>,
-    pub(super) announcements: Arc<Announcements>,
 }
 
 impl Default for WireCodec {
     fn default() -> Self {
         Self {
             highest: watch::Sender::new(0),
-            announcements: Arc::default(),
         }
     }
 }
@@ -177,8 +172,6 @@ impl Codec<Status<AlthingContext>> for WireCodec {
     fn decode(&self, bytes: Bytes) -> io::Result<Status<AlthingContext>> {
         let status: Status<AlthingContext> = borsh::from_slice(&bytes)?;
         let tip = status.tip_height.0;
-        self.announcements
-            .received(status.peer_id.to_string(), tip, system_time());
         self.highest.send_if_modified(|highest| {
             let is_higher = tip > *highest;
             *highest = tip.max(*highest);
@@ -188,7 +181,6 @@ impl Codec<Status<AlthingContext>> for WireCodec {
     }
 
     fn encode(&self, status: &Status<AlthingContext>) -> io::Result<Bytes> {
-        self.announcements.sent(status.tip_height.0);
         borsh::to_vec(status).map(Bytes::from)
     }
 }

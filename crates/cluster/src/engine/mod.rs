@@ -7,13 +7,13 @@ mod codec;
 mod hearing;
 pub mod message;
 mod node_config;
-mod quorum;
 mod signing;
 mod start;
 mod types;
 mod validators;
 
 pub use codec::without_extensions;
+pub(crate) use node_config::multiaddr;
 pub use signing::{ConsensusSigner, FindKey, SharedSigner, Signed, is_signed};
 pub use start::{WAL, start};
 pub use types::{

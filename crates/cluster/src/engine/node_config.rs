@@ -29,7 +29,7 @@ const MAX_PEERS: usize = 200;
 const SYNC_BATCH: usize = 4;
 
 /// `host:port` as the engine writes it.
-fn multiaddr(address: &str) -> Result<Multiaddr, ClusterError> {
+pub(crate) fn multiaddr(address: &str) -> Result<Multiaddr, ClusterError> {
     let error = || {
         let expected = "expected an address such as 10.0.0.1:26000 or node.example:26000";
         ClusterError::new("cluster.address", format!("{expected}, found {address:?}"))

@@ -62,7 +62,6 @@ pub async fn start(
     };
     let wire = WireCodec::default();
     let highest = wire.highest();
-    wire.announcements.report(dir, address.0)?;
     let (network, to_network) = spawn_network_actor(
         identity,
         config.consensus(),

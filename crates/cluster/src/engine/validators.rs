@@ -4,6 +4,7 @@ use arc_malachitebft_app_channel::app::types::core::{self as core, Round, Voting
 
 use super::types::{AlthingContext, Height, ValidatorAddress};
 use althing::State;
+use althing::authorization::quorum;
 use althing::ledger::cluster::proposer_index;
 use althing::values::key::PublicKey;
 
@@ -40,9 +41,18 @@ pub struct ValidatorSet {
 }
 
 impl ValidatorSet {
-    /// The validators of the height after `state`.
+    /// The validators of the height after `state` in the first protocol: all members.
     pub fn of(state: &State) -> Self {
-        let members = state.members.iter().filter_map(|(node, member)| {
+        Self::under(state, false)
+    }
+
+    /// The validators of the height after `state`. The second protocol `uses_role`.
+    pub(crate) fn under(state: &State, uses_role: bool) -> Self {
+        let members = match uses_role {
+            true => quorum::validators(state),
+            false => state.members.iter().collect(),
+        };
+        let members = members.into_iter().filter_map(|(node, member)| {
             Some(Validator {
                 address: ValidatorAddress(node),
                 key: member.voting_key()?.clone(),
@@ -52,7 +62,7 @@ impl ValidatorSet {
         let mut validators: Vec<Validator> = members.collect();
         validators.sort_by_key(|validator| validator.address);
         Self {
-            total: state.members.total_weight(),
+            total: validators.iter().map(|validator| validator.weight).sum(),
             validators,
         }
     }

@@ -146,3 +146,66 @@ fn a_clock_a_little_ahead_keeps_no_statement_out() {
     );
     assert_eq!(Some(replica.state().now), soon.dated());
 }
+
+fn hear(replica: &mut ClusterReplica, group: &TestGroup, members: usize) {
+    let keys = group.state.members.iter().take(members);
+    let keys = keys.map(|(_, member)| member.voting_key().unwrap().fingerprint());
+    replica.running.keys = keys.collect();
+}
+
+#[test]
+fn changes_that_halt_the_cluster_together_are_neither_proposed_nor_voted_for() {
+    let mut group = group();
+    let deciding = [(); 2].map(|()| {
+        let action = group.add(1);
+        let proposal = group.propose(0, action);
+        for member in [0, 1] {
+            group.vote(member, proposal, Approve).unwrap();
+        }
+        Command::Vote(group.ballot(2, proposal, Approve))
+    });
+    let dir = node(&group);
+    let mut replica = ClusterReplica::open(dir.path()).unwrap();
+    hear(&mut replica, &group, 4);
+    let both = replica.value_of(deciding.to_vec(), group.now).unwrap();
+    let objection = replica.judge(&both, group.now, 0).unwrap_err();
+    assert_eq!(objection.code, "cluster.would-halt");
+    // What others have decided is carried out in any case.
+    replica.judge_decided(&both).unwrap();
+    assert_eq!(decide(&mut replica, &deciding, group.now).len(), 1);
+    assert_eq!(replica.deciders().total(), 5);
+}
+
+#[test]
+fn the_second_protocol_begins_once_every_validator_runs_it_and_then_stays() {
+    let group = group();
+    let dir = node(&group);
+    let mut replica = ClusterReplica::open(dir.path()).unwrap();
+    let foresee = |replica: &ClusterReplica| replica.foresee(&Command::RecordState, group.now);
+    hear(&mut replica, &group, 3);
+    let refused = foresee(&replica);
+    assert!(
+        matches!(refused, Some(CommandOutcome::Refused { code, .. }) if code == "cluster.not-upgraded")
+    );
+    hear(&mut replica, &group, 4);
+    let recorded = decide(&mut replica, &[Command::RecordState], group.now);
+    assert_eq!(operations(&recorded[0]), ["state_recorded"]);
+    assert_eq!(
+        foresee(&replica),
+        Some(CommandOutcome::Unchanged { height: 1 })
+    );
+    drop(replica);
+
+    let mut replica = ClusterReplica::open(dir.path()).unwrap();
+    let second = replica.value_of(Vec::new(), group.now).unwrap();
+    assert_eq!(
+        ClusterValue::parse(second.text.get()).unwrap().id(),
+        second.id()
+    );
+    replica.judge(&second, group.now, 0).unwrap();
+    let first = ClusterValue::new(second.batch).unwrap();
+    assert_eq!(
+        replica.judge_decided(&first).unwrap_err().code,
+        "cluster.value"
+    );
+}

@@ -83,7 +83,7 @@ fn what_was_changed_afterwards_is_found_offline() {
             signatures[..2].to_vec().into(),
             "certificate.weight",
         ),
-        ("/value/seq", 9.into(), "cluster.file-malformed"),
+        ("/value/batch/seq", 9.into(), "cluster.file-malformed"),
         ("/seq", 9.into(), "cluster.diverged"),
     ] {
         let mut decision = last.clone();

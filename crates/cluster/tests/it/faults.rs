@@ -1,7 +1,6 @@
 //! Nodes die, come late, come back.
 
 use std::fs;
-use std::time::Duration;
 
 use althing::testing::actions;
 use althing_cluster::client::ClusterClient;
@@ -61,13 +60,10 @@ fn without_two_thirds_nothing_is_decided_and_then_it_goes_on() {
     cluster.kill(3);
     cluster.kill(4);
     let (command, _) = cluster.sign_proposal(1, actions::authorize("two"));
-    let mut client = ClusterClient::connect(&cluster.node(1), Some(Duration::from_secs(8)));
-    let unanswered = client
-        .as_mut()
-        .unwrap()
-        .submit(command.clone())
-        .unwrap_err();
-    assert_eq!(unanswered.code, "cluster.no-answer");
+    let mut client = ClusterClient::connect(&cluster.node(1), None).unwrap();
+    let unanswered = client.submit(command.clone()).unwrap_err();
+    assert_eq!(unanswered.code, "cluster.no-quorum");
+    assert!(unanswered.message.contains("node3, node4"), "{unanswered}");
     for node in [1, 2] {
         assert_eq!(cluster.status(node).head, before.head);
     }

@@ -244,7 +244,12 @@ impl TestCluster {
     /// Orders a command through a node.
     pub fn submit(&self, node: usize, command: Command) -> Result<CommandOutcome, ClusterError> {
         self.status(node);
-        ClusterClient::connect(&self.node(node), Some(PATIENCE))?.submit(command)
+        let mut client = ClusterClient::connect(&self.node(node), Some(PATIENCE))?;
+        // Nodes that have just started may take a while to connect.
+        wait_for("a quorum", || match client.submit(command.clone()) {
+            Err(error) if error.code == "cluster.no-quorum" => None,
+            outcome => Some(outcome),
+        })
     }
 
     /// As [`submit`](Self::submit); the operations that follow.

@@ -8,10 +8,11 @@ use crate::place::{self, Lock};
 use crate::time::{TOLERANCE, from_seconds, seconds};
 use crate::{candidacy, keyring};
 use althing::authorization::host_signature;
+use althing::authorization::quorum::{is_attested, quorum_time};
 use althing::chain::line::Line;
 use althing::keys::JournalError;
 use althing::side_files::{CHECKPOINT, SETTLED};
-use althing::{Checkpoint, State, Timestamp};
+use althing::{Checkpoint, MlDsaVerifier, State, Timestamp};
 
 /// The greatest age of a host signature that is still cosigned, in seconds.
 const MAX_AGE: u64 = 600;
@@ -124,8 +125,10 @@ impl LedgerCopy {
     /// Refuses proposals and ballots that are dated before a checkpoint which the host signed without them.
     fn check_dates(&self, before: &Checkpoint, state: &State) -> Result<(), CopyError> {
         let size = before.head().tree.size;
-        let signed =
-            (size < state.entries && !self.discards_history).then(|| host_signature(before, state));
+        // A cluster may decide a value long after it was proposed.
+        let is_bound =
+            size < state.entries && !self.discards_history && !is_attested(before, state);
+        let signed = is_bound.then(|| host_signature(before, state));
         let Some(signed) = signed.flatten() else {
             return Ok(());
         };
@@ -142,8 +145,11 @@ impl LedgerCopy {
     }
 }
 
-/// When the host signed a checkpoint that has been verified already.
+/// When the host or a cluster's quorum signed a checkpoint that has been verified already.
 pub(super) fn host_time(verified: &Checkpoint, state: &State) -> Option<u64> {
+    if is_attested(verified, state) {
+        return quorum_time(verified, state, &MlDsaVerifier);
+    }
     let key = state.members.get(state.host.node)?.head_key()?;
     Some(verified.cosignature_of(state.host.node, key)?.posix_seconds)
 }

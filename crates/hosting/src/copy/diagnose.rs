@@ -11,7 +11,9 @@ use super::fetch::split_lines;
 use crate::connection::HostConnection;
 use crate::error::CopyError;
 use crate::history::{replay_after, tip};
-use althing::authorization::{Fault, host_signature};
+use crate::place::lacks_attestations;
+use althing::authorization::Fault;
+use althing::authorization::quorum::vouched_at;
 use althing::chain::verify::ChainVerifier;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::{LedgerError, LedgerView};
@@ -34,7 +36,10 @@ impl LedgerCopy {
         let Ok(view) = self.existing() else {
             return error.into();
         };
-        let signed = host.checkpoint().ok().and_then(|shown| {
+        let counts = |shown: &Checkpoint| {
+            (view.as_ref()).is_none_or(|view| !lacks_attestations(&self.dir, shown, &view.state))
+        };
+        let signed = host.checkpoint().ok().filter(counts).and_then(|shown| {
             let continued = view
                 .as_ref()
                 .and_then(|view| read_signed(host, &shown, Some(view)));
@@ -123,11 +128,11 @@ fn read_signed(
         }
         if refused.is_some() {
             // The state can't change any more, so an impostor's endless history ends here.
-            host_signature(shown, replay.state()?)?;
+            vouched_at(shown, replay.state()?, &MlDsaVerifier)?;
         }
     }
     let state = Arc::clone(replay.state()?);
-    host_signature(shown, &state)?;
+    vouched_at(shown, &state, &MlDsaVerifier)?;
     (merkle.tree_root() == head.tree).then_some(SignedHistory {
         head,
         state,

@@ -7,9 +7,9 @@ use super::{LedgerCopy, Writer};
 use crate::connection::HostConnection;
 use crate::error::CopyError;
 use crate::history::contains;
-use crate::place::known_checkpoint;
+use crate::place::{known_checkpoint, lacks_attestations};
 use crate::restore;
-use althing::authorization::host_signature;
+use althing::authorization::quorum::vouched_at;
 use althing::chain::line::{Head, Line};
 use althing::keys::MlDsaVerifier;
 use althing::ledger::{LedgerError, LedgerView, LedgerWriter};
@@ -183,6 +183,10 @@ impl LedgerCopy {
                 failure = CopyError::former(&view.state);
                 continue;
             }
+            if lacks_attestations(&self.dir, &shown, &view.state) {
+                let problem = "a checkpoint that the cluster's quorum has not attested";
+                return Err(CopyError::unverified(problem));
+            }
             let is_ours =
                 head.origin.term == view.state.term && contains(&view, &self.files(), head.tree)?;
             if !is_ours || (fetched == Fetched::HostIsShorter && self.discards_history) {
@@ -199,7 +203,7 @@ impl LedgerCopy {
                     return Err(restore::host_is_behind(head.tree.size, view.head.seq));
                 }
             }
-            if host_signature(&shown, &view.state).is_some() {
+            if vouched_at(&shown, &view.state, &MlDsaVerifier).is_some() {
                 return Ok((view, shown));
             }
         }

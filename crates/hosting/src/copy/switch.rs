@@ -14,13 +14,14 @@ use crate::dropped;
 use crate::error::CopyError;
 use crate::history::contains;
 use crate::place::{self, Lock};
+use althing::authorization::quorum::vouched_at;
 use althing::authorization::{Fault, host_signature};
 use althing::chain::line::Line;
 use althing::ledger::LedgerView;
 use althing::ledger::proofs::leaves;
 use althing::side_files::{CHECKPOINT, LAST_SHARED, OLD_HISTORY, SETTLED};
 use althing::storage::{FileStore, files};
-use althing::{Checkpoint, Command, Entry, LedgerError, Timestamp};
+use althing::{Checkpoint, Command, Entry, LedgerError, MlDsaVerifier, Timestamp};
 
 const STAGING: &str = "next";
 const VERIFIED: &str = "ledger-next";
@@ -86,7 +87,7 @@ impl LedgerCopy {
         let (new, files) = (staged.copy.existing()?, staged.copy.files());
         let is_signed = |new: &LedgerView| {
             shown.head().origin == new.tree_head().origin
-                && host_signature(shown, &new.state).is_some()
+                && vouched_at(shown, &new.state, &MlDsaVerifier).is_some()
                 && contains(new, &files, shown.head().tree).unwrap_or(false)
         };
         let Some(new) = new.filter(is_signed) else {

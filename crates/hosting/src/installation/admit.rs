@@ -11,7 +11,7 @@ pub enum Reason {
     Offline,
     /// Another member writes the ledger, and this directory does not follow it.
     Copy,
-    /// The cluster decides what is written.
+    /// A cluster node neither hosts nor follows a host.
     ClusterNode,
     /// The host lacks entries that it signed.
     Behind,
@@ -69,9 +69,7 @@ impl Reason {
                 "on the host's machine, name its key directory with --keys; elsewhere run `althing join URL`, or sign \
                  with --out FILE and let the host submit the file"
             }
-            Self::ClusterNode => {
-                "sign with --out FILE, and pass the file to `althing cluster submit`"
-            }
+            Self::ClusterNode => "to end the cluster, elect a host with `althing host stand`",
             Self::Behind => restore::HINT,
             Self::Clock => {
                 "correct the host's clock; if it is right, run `althing status` on a replica, or `althing host \
@@ -117,6 +115,8 @@ pub(crate) struct Facts {
 pub(crate) enum Admission {
     Record,
     Forward,
+    /// Have the cluster decide it.
+    Order,
     /// Store it in the outbox, to be recorded when the wait ends.
     Keep,
     Refuse(Reason),
@@ -124,7 +124,7 @@ pub(crate) enum Admission {
 
 /// `is_anchor` is for statements that servers sign by themselves, which no person has looked at.
 pub(crate) const fn admit(facts: Facts, is_anchor: bool) -> Admission {
-    use Admission::{Forward, Keep, Record, Refuse};
+    use Admission::{Forward, Keep, Order, Record, Refuse};
     match facts {
         Facts {
             is_offline: true, ..
@@ -132,7 +132,7 @@ pub(crate) const fn admit(facts: Facts, is_anchor: bool) -> Admission {
         Facts {
             role: Role::ClusterNode,
             ..
-        } => Refuse(Reason::ClusterNode),
+        } => Order,
         Facts {
             role: Role::Replica,
             ..
@@ -167,7 +167,7 @@ pub(crate) const fn admit(facts: Facts, is_anchor: bool) -> Admission {
 
 #[cfg(test)]
 mod tests {
-    use super::Admission::{Forward, Keep, Record, Refuse};
+    use super::Admission::{Forward, Keep, Order, Record, Refuse};
     use super::*;
 
     #[test]
@@ -208,7 +208,7 @@ mod tests {
                     role: Role::ClusterNode,
                     ..host
                 },
-                [Refuse(Reason::ClusterNode); 2],
+                [Order; 2],
             ),
             (
                 Facts {

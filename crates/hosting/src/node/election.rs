@@ -10,6 +10,7 @@ use crate::installation::admit::Reason;
 use crate::machine_key::MachineKey;
 use crate::place::change_role;
 use crate::{lock, transport};
+use althing::authorization::Role;
 use althing::ledger::signing::JournaledKey;
 use althing::rules::statements::HostElection;
 use althing::values::label::Label;
@@ -132,6 +133,9 @@ impl Node {
     /// Makes this directory the host's again, on the operator's word that no other machine hosts and that no replica
     /// will return missing entries.
     pub fn resume_hosting(&self) -> Result<(), NodeError> {
+        if self.role() == Role::ClusterNode {
+            return Err(self.declined(Reason::ClusterNode, &self.ledger.view()?.state));
+        }
         self.with(&mut self.replica(), |replica| {
             replica.resume_hosting(self.ledger.now())
         })?;

@@ -15,6 +15,7 @@ use crate::place::{self, followed_host, is_same_url};
 use crate::stops::recorded_statements;
 use crate::time::seconds;
 use crate::{fate, lock, outbox};
+use althing::authorization::quorum::{is_attested, vouched_at};
 use althing::authorization::{Fault, Role, host_signature};
 use althing::ledger::LedgerView;
 use althing::rules::statements::HostElection;
@@ -35,25 +36,12 @@ impl Node {
         let host_time = self.is_host().then(|| self.now());
         let view = self.ledger.view()?;
         let (header, state) = (request.header.content(), &view.state);
-        let key = state
-            .members
-            .present(header.from)
-            .and_then(|member| member.head_key());
-        let is_signed = key.is_some_and(|key| request.header.is_signed_by(key, &MlDsaVerifier));
-        if !is_signed || header.parcel != Digest::of(request.parcel.get().as_bytes()) {
-            return Err(no_member());
+        let parcel = self.open_request(request, state)?;
+        // A cluster's replicas address whichever node they follow as the host.
+        let is_for_cluster = header.to == state.host.node && self.role() == Role::ClusterNode;
+        if !is_for_cluster && !self.speaks_for(header.to, state) {
+            return Err(for_another());
         }
-        if header.ledger != state.ledger || !self.speaks_for(header.to, state) {
-            return Err(Reason::Recipient.because("the request is for another member or ledger"));
-        }
-        if seconds(header.at).abs_diff(seconds(self.now())) > REQUEST_WINDOW {
-            return Err(Reason::RequestClock.because(format!(
-                "the request is dated {}: it is old, or one clock is wrong",
-                header.at
-            )));
-        }
-        let parcel: Parcel = serde_json::from_str(request.parcel.get())
-            .map_err(|error| Reason::Malformed.because(error))?;
         self.heard_from(header.from, header.at, &view);
         self.unpack(&parcel);
         lock(&self.peers.terms).insert(header.from, parcel.summary.term);
@@ -125,7 +113,38 @@ impl Node {
     }
 }
 
+fn for_another() -> NodeError {
+    Reason::Recipient.because("the request is for another member or ledger")
+}
+
 impl Node {
+    /// The parcel of a request that a current member has signed for this ledger lately.
+    pub(super) fn open_request(
+        &self,
+        request: &PeerRequest,
+        state: &State,
+    ) -> Result<Parcel, NodeError> {
+        let header = request.header.content();
+        let key = state
+            .members
+            .present(header.from)
+            .and_then(|member| member.head_key());
+        let is_signed = key.is_some_and(|key| request.header.is_signed_by(key, &MlDsaVerifier));
+        if !is_signed || header.parcel != Digest::of(request.parcel.get().as_bytes()) {
+            return Err(no_member());
+        }
+        if header.ledger != state.ledger {
+            return Err(for_another());
+        }
+        if seconds(header.at).abs_diff(seconds(self.now())) > REQUEST_WINDOW {
+            return Err(Reason::RequestClock.because(format!(
+                "the request is dated {}: it is old, or one clock is wrong",
+                header.at
+            )));
+        }
+        serde_json::from_str(request.parcel.get()).map_err(|error| Reason::Malformed.because(error))
+    }
+
     fn ticket(&self, member: NodeId) -> Option<Digest> {
         Some(Digest::of(
             format!("{member} {}", self.server.as_ref()?.secret).as_bytes(),
@@ -173,7 +192,7 @@ impl Node {
             .filter(|election| budget.fits(election))
             .cloned()
             .collect();
-        if state.members.present(to).is_none() {
+        if state.members.present(to).is_none() && !self.follows_cluster(state) {
             // A former host that has left the group needs to learn of its successor, and nothing else.
             return parcel;
         }
@@ -269,9 +288,21 @@ impl Node {
             .collect()
     }
 
-    /// The stored checkpoint with the host's signature only, which is all that a peer needs.
+    /// Returns whether a cluster has attested the stored checkpoint in the current term.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn follows_cluster(&self, state: &State) -> bool {
+        place::known_checkpoint(self.dir()).is_some_and(|known| {
+            known.head().origin.term == state.term && is_attested(&known, state)
+        })
+    }
+
+    /// The stored checkpoint with the host's signature only, which is all that a peer needs, or a cluster's whole one.
     fn host_checkpoint(&self, state: &State) -> Option<Checkpoint> {
         let known = place::known_checkpoint(self.dir())?;
+        if is_attested(&known, state) {
+            return Some(known);
+        }
         let signature = host_signature(&known, state)?;
         let mut signed = Checkpoint::unsigned(*known.head()).ok()?;
         signed
@@ -345,7 +376,7 @@ impl Node {
         });
         if let Some(url) = &change.host.url
             && follows_loser
-            && matches!(self.role(), Role::Host | Role::Replica)
+            && self.role() != Role::Copy
             && !self.speaks_for(change.host.node, &view.state)
         {
             self.follow_winner(url.as_str())?;
@@ -370,10 +401,10 @@ impl Node {
             let stored = replica.copy.current()?;
             // A removal that arrives this way counts like any other.
             let _ = replica.copy.check_membership(&stored);
-            let at = host_signature(&signed, &stored.state)
-                .map_or(u64::MAX, |signature| signature.posix_seconds);
+            let at = vouched_at(&signed, &stored.state, &MlDsaVerifier).unwrap_or(u64::MAX);
             if contains(&stored, &replica.copy.files(), signed.head().tree)?
                 && check_not_future(at, self.now()).is_ok()
+                && !place::lacks_attestations(self.dir(), &signed, &stored.state)
             {
                 replica.copy.keep_checkpoint(
                     vec![signed.clone()],

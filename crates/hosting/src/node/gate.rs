@@ -117,7 +117,7 @@ impl Node {
         let host = state.members.name_of(state.host.node);
         reason.because(match reason {
             Reason::Offline => "nothing is recorded offline".to_owned(),
-            Reason::ClusterNode => "this is a cluster node's ledger, and only the cluster appends to it".to_owned(),
+            Reason::ClusterNode => "this is a cluster node's ledger, and it has no host".to_owned(),
             Reason::Behind => "the host lacks entries that it signed earlier".to_owned(),
             Reason::Clock => {
                 let last = lock(&self.gate).trusted_at.map_or(state.now, |at| at.max(state.now));

@@ -368,7 +368,11 @@ impl Node {
         })
     }
 
-    fn sign_request(&self, parcel: &Parcel, to: NodeId) -> Result<PeerRequest, NodeError> {
+    pub(super) fn sign_request(
+        &self,
+        parcel: &Parcel,
+        to: NodeId,
+    ) -> Result<PeerRequest, NodeError> {
         let (view, parcel) = (
             self.ledger.view()?,
             to_raw_value(parcel).map_err(std::io::Error::from)?,

@@ -116,7 +116,7 @@ impl Node {
 
     /// Compares this replica with the checkpoints that members publish at their domains.
     pub fn compare_published(&self) -> Result<(), NodeError> {
-        if self.is_host() || self.options.is_offline {
+        if self.is_host() || self.role() == Role::ClusterNode || self.options.is_offline {
             return Ok(());
         }
         Ok(compare_published(
@@ -154,7 +154,11 @@ impl Node {
 impl Node {
     fn reach(&self, state: &State) -> Option<Reach> {
         let host = state.host.node;
-        let is_shared = self.role() == Role::Replica || REPLICAS.exists(self.dir());
+        let is_shared = match self.role() {
+            Role::Replica => true,
+            Role::ClusterNode => false,
+            _ => REPLICAS.exists(self.dir()),
+        };
         // Finding the member means reading its keys, which a lone host can do without.
         let own = (is_shared && !self.options.is_offline).then(|| self.own_member(state))??;
         let (mut reached, mut problems) = (BTreeSet::from([own]), Vec::new());

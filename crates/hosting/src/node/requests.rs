@@ -9,7 +9,7 @@ use crate::login::{self, HostLogin};
 use crate::place::known_checkpoint;
 use crate::time::{agree, from_seconds};
 use crate::{keyring, lock};
-use althing::authorization::{Fault, Installation, host_signature};
+use althing::authorization::{Fault, Installation, Role, host_signature};
 use althing::keys::{JournalError, MlDsaVerifier};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
@@ -80,8 +80,11 @@ impl Node {
 
     /// The latest checkpoint, with the signatures in `cosigned` added. A replica passes on what it has from the host.
     pub fn checkpoint(&self, cosigned: Option<Checkpoint>) -> Result<Checkpoint, NodeError> {
+        if self.role() == Role::ClusterNode {
+            self.await_attestations()?;
+        }
         if !self.is_host() {
-            let detail = "this replica has no checkpoint from the host yet";
+            let detail = "this server has no checkpoint from the host or the cluster yet";
             return known_checkpoint(self.dir())
                 .ok_or_else(|| Reason::NoCheckpoint.because(detail));
         }

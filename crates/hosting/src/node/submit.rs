@@ -1,4 +1,4 @@
-//! Having statements recorded, here or by the host.
+//! Having statements recorded, here, by the host or by the cluster.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -128,6 +128,7 @@ impl Node {
             match admission {
                 Admission::Record => self.record(commands),
                 Admission::Forward => self.forward(commands),
+                Admission::Order => self.order(commands),
                 Admission::Keep => self.keep(commands),
                 Admission::Refuse(reason) => Err(self.refuse(commands, reason)?),
             }
@@ -189,14 +190,17 @@ impl Node {
                 Ok(self.ledger.submit_all(Vec::new(), Some(at)).map(drop)?)
             }
             Admission::Refuse(reason) => Err(self.declined(reason, &self.ledger.view()?.state)),
-            // The host does that by itself.
-            Admission::Forward | Admission::Keep => Ok(()),
+            // The host or the cluster does that by itself.
+            Admission::Forward | Admission::Order | Admission::Keep => Ok(()),
         }
     }
 
     /// Takes the operator's word that the clock is right and that no replica needs to be waited for.
     pub fn confirm_time(&self) -> Result<(), NodeError> {
         let (view, at) = (self.ledger.view()?, self.ledger.now());
+        if self.role() == Role::ClusterNode {
+            return Err(self.declined(Reason::ClusterNode, &view.state));
+        }
         if !self.is_host() {
             return Err(self.declined(Reason::Copy, &view.state));
         }
@@ -334,7 +338,7 @@ impl Node {
     }
 
     /// What goes before `commands`: the evidence that was kept for the next day, and the pending stops that they vote on or follow.
-    fn prerequisites(&self, commands: &[Command], state: &State) -> Vec<Command> {
+    pub(super) fn prerequisites(&self, commands: &[Command], state: &State) -> Vec<Command> {
         let (now, kept) = (
             self.ledger.now(),
             outbox::sent(self.dir()).unwrap_or_default(),
@@ -507,7 +511,6 @@ impl Node {
         };
         if let Some(view) = self.ledger.view().ok().or_else(|| self.ledger.last_view())
             && commands.iter().any(may_be_stop)
-            && self.role() != Role::ClusterNode
         {
             let (now, before) = (
                 self.ledger.now(),

@@ -14,7 +14,7 @@ use crate::lock;
 use crate::place::{change_role, followed_host, is_same_url};
 use crate::replica::Replica;
 use crate::stops::Pool;
-use althing::authorization::Fault;
+use althing::authorization::{Fault, Role};
 use althing::keys::JournalError;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
@@ -60,6 +60,8 @@ impl Node {
         }
         let sync_host = || match (self.is_host(), options.is_brief) {
             (true, _) => Ok(SyncReport::default()),
+            // The node's own process keeps the ledger up to date.
+            _ if self.role() == Role::ClusterNode => Ok(SyncReport::default()),
             (false, false) => self.sync_host(&mut lock(&self.follower)),
             (false, true) => {
                 // A member that has signed for a candidate asks two servers.
@@ -127,6 +129,7 @@ impl Node {
         let outcome = match (self.is_host(), &self.server) {
             (true, Some(_)) => self.host_step(&mut replica).map(|()| None),
             (true, None) => Ok(None),
+            _ if self.role() == Role::ClusterNode => self.cluster_step(&mut replica).map(|()| None),
             (false, _) => self.replica_step(&mut replica),
         };
         self.refresh_stops();

@@ -108,6 +108,7 @@ impl Replica {
         election: &HostElection,
         now: Timestamp,
     ) -> Result<(), CopyError> {
+        place::leave_cluster(&self.settings.dir)?;
         let old = self.copy.current()?;
         let HostChange { size, term, .. } = *election.statement.content();
         if term <= old.state.term {

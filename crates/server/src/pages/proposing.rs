@@ -55,7 +55,10 @@ fn change_facts(source: &PageSource<'_>, grant: GrantId, is_review: bool) -> Con
 }
 
 pub(super) fn desk(source: &PageSource<'_>, form: &ProposalForm) -> PageContent {
-    let body = propose::page(&ProposalDesk::of(&source.state, form, source.signer));
+    let (state, node) = (&source.state, &source.asker.service.node);
+    let warning =
+        (form.draft_in(state).ok()).and_then(|draft| node.cluster_warning(state, &draft.action));
+    let body = propose::page(&ProposalDesk::of(state, form, source.signer).with_warning(warning));
     let title = if form.value("replaces").is_empty() {
         invitation(form.kind)
     } else {

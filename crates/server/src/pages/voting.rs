@@ -112,6 +112,8 @@ fn notices(source: &PageSource<'_>, proposal: &ProposalState, with_status: bool)
     let (state, action, names) = (&source.state, &proposal.content.action, &source.names);
     let warning =
         progress::warning(state, action, proposal.opened_at).filter(|_| proposal.ended.is_none());
+    let node = &source.asker.service.node;
+    let for_cluster = (proposal.ended.is_none()).then(|| node.cluster_warning(state, action));
     let unrecorded = source.unrecorded(proposal.id);
     html! {
         @if let Some(status) = unrecorded.as_ref().filter(|_| with_status) { p.notice.bad.lead { strong { (escaped(status)) } } }
@@ -129,7 +131,7 @@ fn notices(source: &PageSource<'_>, proposal: &ProposalState, with_status: bool)
             @if let Some(refusal) = progress::refusal(state, proposal) { p.notice.bad { (escaped(&refusal)) } }
             @for objection in card::earlier_objections(state, names, proposal) { p.notice.bad { (objection) } }
         }
-        @if let Some(warning) = warning { p.notice.open { (escaped(&names.plain(&warning))) } }
+        @for warning in warning.into_iter().chain(for_cluster.flatten()) { p.notice.open { (escaped(&names.plain(&warning))) } }
     }
 }
 

@@ -72,6 +72,16 @@ impl<'a> ProposalDesk<'a> {
             draft: (!form.value("title").is_empty()).then(draft),
         }
     }
+
+    /// Adds a warning that depends on more than the ledger to the preview.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_warning(mut self, warning: Option<String>) -> Self {
+        if let Some(Ok(draft)) = &mut self.draft {
+            draft.preview.warnings.extend(warning);
+        }
+        self
+    }
 }
 
 impl CheckedDraft {

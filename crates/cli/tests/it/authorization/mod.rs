@@ -9,6 +9,7 @@ mod writes;
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
+use std::os::unix::net::UnixListener;
 use std::path::PathBuf;
 use std::process::{Child, Stdio};
 use std::sync::LazyLock;
@@ -16,16 +17,21 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use althing::Timestamp;
+use althing::authorization::quorum::attestor;
 use althing::authorization::{Fault, Installation};
 use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
 use althing::replay::UncheckedSignatures;
+use althing::rules::tree_head::Cosignature;
+use althing::{Checkpoint, KeyStore};
 use serde_json::Value;
 
 use crate::harness::{Place, Ran, copy_dir, ran};
 
 const LEDGER: &str = "althing-ledger";
 const HOUR: u64 = 3_600;
+
+const NO_QUORUM: &str = r#"{"Err":{"code":"cluster.no-quorum","message":"no quorum"}}"#;
 
 /// A host that closes every connection.
 static DEAD_HOST: LazyLock<String> = LazyLock::new(|| fake_host(String::new()));
@@ -108,6 +114,52 @@ impl Machine {
         copy_dir(&self.dir(), &replica.dir());
         althing_hosting::set_followed_host(&replica.dir(), Some(url)).unwrap();
         replica
+    }
+
+    /// Makes this a cluster node's directory, with a mock of the node that gives `answer` to every request.
+    fn with_node(self, answer: &'static str) -> Self {
+        self.0.file(&format!("{LEDGER}/cluster.toml"), "");
+        let listener = UnixListener::bind(self.dir().join("node.sock")).unwrap();
+        thread::spawn(move || {
+            for mut stream in listener.incoming().flatten() {
+                let _ = BufReader::new(&stream).read_line(&mut String::new());
+                let _ = writeln!(stream, "{answer}");
+            }
+        });
+        self
+    }
+
+    /// The head as the nodes of `members` attest it now, with the host's cosignature.
+    fn attested(&self, members: &[&str]) -> Checkpoint {
+        let (view, keys) = (
+            self.view(),
+            KeyStore::new(self.0.path(".local/share/althing/keys")),
+        );
+        let (head, posix_seconds) = (view.tree_head(), system_time().as_micros() / 1_000_000);
+        let id = |name| view.state.members.named(name).unwrap().0;
+        let nodes = members
+            .iter()
+            .map(|name| (attestor(id(name)), keys.clone(), *name));
+        let mut checkpoint = Checkpoint::unsigned(head).unwrap();
+        for (signer, keys, name) in nodes.chain([(id("ada"), keys.machine_keys(), "ada")]) {
+            let key = keys.load(name, || Ok(None)).unwrap();
+            let signature = key
+                .sign_message(&head.message(signer, posix_seconds))
+                .unwrap();
+            let line = Cosignature {
+                signer,
+                posix_seconds,
+                signature,
+            };
+            checkpoint.sign(&line, key.public_key()).unwrap();
+        }
+        checkpoint
+    }
+
+    fn with_checkpoint(self, checkpoint: &Checkpoint) -> Self {
+        self.0
+            .file(&format!("{LEDGER}/checkpoint.txt"), checkpoint.to_string());
+        self
     }
 
     /// Reports a fault as replication does, at a head with one more entry.

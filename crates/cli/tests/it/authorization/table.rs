@@ -11,7 +11,7 @@ use althing::values::time::Seconds;
 use althing::{Context, GrantKind, Ledger};
 use serde_json::Value;
 
-use super::{DEAD_HOST, LEDGER, Machine, fake_host, wait_until};
+use super::{DEAD_HOST, LEDGER, Machine, NO_QUORUM, fake_host, wait_until};
 use crate::harness::{Place, ran};
 use Outcome::{Allowed, Denied, Unavailable};
 
@@ -34,6 +34,7 @@ impl Outcome {
 /// The models of [`Machine::host`], and their outcomes in the same order.
 const MODELS: [&str; 4] = ["plain", "fresh", "pending", "revoked"];
 const CURRENT: &[Outcome] = &[Allowed, Allowed, Allowed, Denied];
+const IN_CLUSTER: &[Outcome] = &[Allowed, Allowed, Denied, Denied];
 const AGING: &[Outcome] = &[Allowed, Unavailable, Denied, Denied];
 const HALTED: &[Outcome] = &[Unavailable, Unavailable, Denied, Denied];
 
@@ -213,6 +214,24 @@ impl Row {
     }
 }
 
+/// The member whom the ledger names as its host has a server of its own, and signs as a host would.
+#[test]
+fn a_replica_of_a_cluster_no_longer_takes_the_former_hosts_word() {
+    let host = Machine::host();
+    let attested = host.attested(&["ada", "bea"]);
+    let server = host.serve("");
+    wait_until("the deadline is recorded", || {
+        host.view().tree_head() != *attested.head()
+    });
+    let replica = host.replica(&server.url).with_checkpoint(&attested);
+    let trouble = replica.ok("status --json").json()["trouble"].to_string();
+    assert!(trouble.contains("has not attested"), "{trouble}");
+    assert_eq!(
+        althing_hosting::known_checkpoint(&replica.dir()),
+        Some(attested)
+    );
+}
+
 fn responding(status: &str, kind: &str, body: &str) -> String {
     let length = body.len();
     fake_host(format!(
@@ -262,13 +281,14 @@ fn every_interface_gives_the_same_answer_in_every_situation() {
     let faulty = |fault| cut_off().with_fault(fault);
     let original = host.dir().display().to_string();
     let copied = |line: String| Machine(Place::empty()).after(&line);
-    let cluster_node = || {
-        let node = cut_off();
-        node.0.file("althing-ledger/cluster.toml", "");
-        node
-    };
-    let with_quorum = cluster_node();
-    Installation::at(with_quorum.dir())
+    let cluster_node = || cut_off().with_node(NO_QUORUM);
+    let (by_quorum, by_minority) = (
+        host.attested(&["ada", "bea"]),
+        host.attested(&["ada", "cid"]),
+    );
+    // What a node of 71ecadd leaves.
+    let marked = cluster_node();
+    Installation::at(marked.dir())
         .confirm_quorum(system_time())
         .unwrap();
     let restored = |machine: Machine| {
@@ -304,7 +324,24 @@ fn every_interface_gives_the_same_answer_in_every_situation() {
             copied(format!("repair --out {LEDGER} --ledger {original}")),
             AGING,
         ),
-        row("quorum", with_quorum, &[Allowed, Allowed, Denied, Denied]).limited(),
+        row(
+            "quorum",
+            cluster_node().with_checkpoint(&by_quorum),
+            IN_CLUSTER,
+        )
+        .limited(),
+        row("quorum, as released", marked, IN_CLUSTER).limited(),
+        row(
+            "a cluster's replica",
+            cut_off().with_checkpoint(&by_quorum),
+            IN_CLUSTER,
+        )
+        .limited(),
+        row(
+            "a cluster's replica, without a quorum",
+            cut_off().with_checkpoint(&by_minority),
+            AGING,
+        ),
         row("no quorum", cluster_node(), AGING),
         row("no quorum, past --max-staleness", cluster_node(), HALTED).limited(),
         row("can't store", faulty(Fault::CannotStore), HALTED),

@@ -9,7 +9,7 @@ use althing::{Command, KeyStore, Timestamp};
 use althing_hosting::Node;
 use serde_json::{Value, json};
 
-use super::{DEAD_HOST, HOUR, LEDGER, Machine};
+use super::{DEAD_HOST, HOUR, LEDGER, Machine, NO_QUORUM};
 use crate::harness::Place;
 
 const RECORDED: &str = "recorded";
@@ -109,12 +109,21 @@ fn every_interface_records_keeps_or_refuses_alike() {
         all,
         "host.behind",
     );
-    check(
-        "cluster node",
-        with_file(host.replica(&DEAD_HOST), "cluster.toml", String::new()),
-        all,
-        "ledger.cluster-node",
-    );
+    let refused = r#"{"Ok":{"outcome":"refused","code":"cluster.would-halt","message":"no"}}"#;
+    for (answer, expected) in [
+        (NO_QUORUM, ["host.kept"; 3]),
+        (
+            refused,
+            ["cluster.would-halt", "host.refused", "cluster.would-halt"],
+        ),
+    ] {
+        for (submit, expected) in all.iter().zip(expected) {
+            let node = host.replica(&DEAD_HOST).with_node(answer);
+            assert_eq!(submit(&node, &statement), expected);
+            let outbox = althing_hosting::sent(&node.dir()).unwrap();
+            assert_eq!(outbox.len(), usize::from(answer == NO_QUORUM), "{expected}");
+        }
+    }
 
     let week_ago =
         Timestamp::from_micros(system_time().as_micros() - 7 * 24 * HOUR * 1_000_000).unwrap();

@@ -1,0 +1,185 @@
+"""The whole product on a cluster. ALTHING names the program, which has `althing-cluster` beside it."""
+
+import json
+import socket
+
+from members import GroupTest, Member, propose, wait_for
+
+ALLOWED, UNAVAILABLE, DENIED = 0, 1, 3
+FRESH = "--max-staleness 8s"
+
+
+class Product(GroupTest):
+    def test_ordinary_commands_pages_and_routes_work_on_a_node(self):
+        a, b, c, d = members = self.cluster()
+        self.assertTrue(b.run("cluster status")["has_quorum"])
+        self.assertEqual(json.loads(b.attempt("cluster --json status").stdout)["weight_running"], 4)
+        grant = propose([b, c, d], "authorize-model sepsis --fresh-within 1h")
+        a.awaits("sepsis", ALLOWED)
+        self.assertEqual(b.run("vote 00000000 approve", DENIED)["error"]["code"], "proposal.unknown")
+
+        for path in "/", "/readyz", "/nodes", "/verify", "/v1/gate?kind=model&subject=triage", "/v1/checkpoint":
+            self.assertEqual(c.get(path)[0], 200, path)
+        for gauge in "quorum 1", "peers 3", "missing_validators 0", "round ", "height ":
+            wait_for(gauge, lambda gauge=gauge: f"\nalthing_cluster_{gauge}" in c.get("/metrics")[1])
+        statement = d.attempt("propose authorize-model posted --title Test --out -").stdout
+        status, answer = c.get("/v1/statements", statement)
+        self.assertEqual((status, json.loads(answer)["recorded"][0]["operation"]), (200, "proposal_created"))
+        self.assertIn("/join", b.attempt(f"invite Ethics --url {b.url}").stdout)
+
+        self.assertEqual(b.attempt("record prediction --subject triage", '{"score":1}\n').returncode, 0)
+        b.run("records anchor")
+        b.run("checkpoint create --as b --out checkpoint.txt")
+        for member in c, d:
+            line = f"checkpoint sign checkpoint.txt --as {member.name}"
+            wait_for("the cosignature", lambda member=member, line=line: member.attempt(line).returncode == 0)
+        b.run(f"receipt create {grant} --checkpoint checkpoint.txt --out receipt.json")
+        group = b.cluster()["ledger"]
+        Member(self, "offline").run(f"receipt verify sepsis --kind model --receipt receipt.json --group {group}")
+        self.assertEqual(a.get("/v1/state-records", "{}")[0], 200)
+
+        b.run("key new b2")
+        b.run("rotate-key b2 --as b")
+        model = d.spawn("run", "triage", "--", "sleep", "600")
+        wait_for("the lease", lambda: d.run("leases")["leases"])
+        self.assertFalse(a.run("stop triage --reason Test", DENIED)["stopped"])
+        wait_for("the stop", lambda: c.run("status")["votes"][1:])
+        self.assertEqual(c.run("stop triage --reason Test")["sentence"], "Stopped and recorded.")
+        self.assertEqual(model.wait(), DENIED)
+        wait_for("confirmations", lambda: "stopped at 4 of 4" in a.attempt("status").stdout)
+        for member in members:
+            member.hears()
+            self.assertEqual(member.run("status")["dropped_statements"], [])
+            member.stop()
+            member.run("cluster verify")
+
+    def test_without_a_quorum_stops_work_and_nobody_claims_to_be_fresh(self):
+        a, b, c, d = members = self.found()
+        # It followed the host, and is not told of the cluster.
+        fleet = self.fleet("fleet", of=a)
+        self.move_into_cluster(members)
+        auditor = self.fleet("auditor", of=b)
+        self.assertEqual((fleet.joined["is_cluster"], auditor.joined["is_cluster"]), (False, True))
+        fleet.serve()
+        for machine in a, fleet, auditor:
+            machine.awaits("triage", ALLOWED, FRESH)
+
+        c.kill()
+        d.kill()
+        observer = Member(self, "observer")
+        observer.run(f"cluster join {observer.ledger} --like {a.ledger} --listen {observer.address}")
+        observer.spawn("cluster", "run")
+        wait_for("the observer", lambda: a.cluster()["peers"] == 2)
+        a.hears("c", "d")
+        for machine in a, fleet, auditor:
+            machine.awaits("triage", UNAVAILABLE, FRESH)
+        wait_for("the health", lambda: 'althing_replica_state{state="no-quorum"} 1' in a.get("/metrics")[1])
+        self.assertIn("\nalthing_cluster_quorum 0", a.get("/metrics")[1])
+        kept = b.run("propose authorize-model later --title Test", UNAVAILABLE)["error"]
+        self.assertEqual(kept["code"], "host.kept")
+        self.assertIn("no quorum", kept["message"])
+
+        a.run("stop triage --reason Test", DENIED)
+        wait_for("the pending stop", lambda: b.run("status")["pending_stops"])
+        self.assertEqual(b.run("stop triage --reason Test")["sentence"], "Stopped; not recorded yet.")
+        for machine in a, b, fleet, auditor:
+            machine.awaits("triage", DENIED)
+
+        # Nothing that was acknowledged depends on a node's memory.
+        for member in a, b:
+            member.kill()
+            member.serve()
+        c.serve()
+        wait_for("the records", lambda: (status := c.run("status"))["freezes"] and status["votes"])
+        wait_for("an empty outbox", lambda: not b.run("status")["kept"])
+
+    def test_no_vote_halts_the_cluster(self):
+        a, b, c, d = self.cluster()
+        self.claim("p", at=a)
+        q = self.claim("q", at=a)
+        first = a.attempt("propose add-node p.claim --title Test --approve")
+        self.assertIn("Fewer nodes can fail", first.stderr)
+        second = a.attempt("propose add-node q.claim --title Test --approve")
+        self.assertIn("With the other open votes, this would halt", second.stderr)
+        admit_p, admit_q = (vote["proposal_id"] for vote in a.run("proposal list")["proposals"][-2:])
+        for member in b, c:
+            member.vote(admit_p)
+        self.assertIn("would halt the cluster", b.get(f"/proposals/{admit_q}")[1])
+        # Three of five would pass it when its time is over.
+        admit_q = propose([b, a], "add-node q.claim")
+        self.assertEqual(c.vote(admit_q, DENIED)["error"]["code"], "cluster.would-halt")
+        self.assertEqual(c.run("status")["kept"], [])
+
+        # It joins late, so its node begins behind its replica.
+        token = a.run("token create q --scope read")["secret"]
+        q.run(f"join {a.url} --token {token}")
+        q.become_node([a, b, c, d])
+        q.serve()
+        wait_for("the newcomer's node", lambda: q.cluster()["entries"] == a.cluster()["entries"])
+        c.vote(admit_q)
+        d.vote(admit_q)
+        q.hears("p")
+
+    def test_a_removal_waits_for_a_node_that_is_down_and_the_removed_node_is_unavailable(self):
+        a, b, c, d = self.cluster()
+        removal = propose([a, b], "remove-node b")
+        d.kill()
+        self.assertEqual(c.vote(removal, DENIED)["error"]["code"], "cluster.would-halt")
+        propose([a, b, c], "authorize-model meanwhile")
+        d.serve()
+        c.hears()
+        c.vote(removal)
+        b.awaits("triage", UNAVAILABLE)
+        self.assertEqual(b.get("/readyz")[0], 503)
+        propose([a, c, d], "authorize-model after")
+
+    def test_members_without_nodes_vote_once_a_role_names_the_validators(self):
+        members = self.found("abcdpq")
+        a, b, c, d, p, q = members
+        for member in a, b, c, d:
+            propose(members[:5], f"change-node {member.name} --role cluster-validator")
+        self.move_into_cluster([a, b, c, d])
+        self.assertEqual(a.cluster()["weight_of_all"], 4)
+        d.kill()
+        propose([p, q, a, b, c], "authorize-model sepsis")
+        q.awaits("sepsis", ALLOWED, FRESH)
+        a.run("cluster verify")
+
+    def test_a_majority_leaves_a_cluster_that_has_lost_its_quorum_and_founds_another(self):
+        a, b, c, d, e = members = self.found("abcde")
+        self.move_into_cluster(members)
+        fleet = self.fleet("fleet", of=c)
+        propose(members[:4], "authorize-model sepsis")
+        a.kill()
+        e.kill()
+        wait_for("equal ledgers", lambda: len({member.cluster()["head"] for member in (b, c, d)}) == 1)
+        self.assertEqual(b.run("host resume", DENIED + 1)["error"]["code"], "ledger.cluster-node")
+        b.run(f"host stand --url {b.url}")
+        self.assertFalse(c.run(f"host sign {b.url}")["has_begun"])
+        self.assertTrue(d.run(f"host sign {b.url}")["has_begun"])
+        propose([b, c, d], "revoke-model triage")
+        fleet.awaits("triage", DENIED)
+        fleet.awaits("sepsis", ALLOWED, FRESH)
+        # A node that comes back follows the elected host.
+        e.run(f"join {b.url}")
+        self.assertEqual(e.check("triage"), DENIED)
+
+        for member in c, d:
+            member.stop()
+        b.stop()
+        for member in b, c, d, e:
+            member.become_node([b, c, d, e])
+            member.serve()
+        b.hears("a")
+        propose([b, c, d, e], "revoke-model sepsis")
+        fleet.awaits("sepsis", DENIED)
+        self.assertEqual(b.run("evidence list")["evidence"], [])
+        b.run("cluster verify")
+
+    def test_a_node_that_cannot_listen_exits_and_takes_its_server_with_it(self):
+        [a] = self.found("a")
+        a.stop()
+        a.become_node([])
+        with socket.create_server(("127.0.0.1", int(a.address.split(":")[1]))):
+            self.assertEqual(a.run("cluster run", UNAVAILABLE)["error"]["code"], "cluster.listen")
+            self.assertEqual(a.run(f"serve --listen 127.0.0.1:{a.port}", 1)["error"]["code"], "cluster.not-running")

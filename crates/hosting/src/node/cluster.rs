@@ -1,0 +1,197 @@
+//! A node's role in a cluster. The engine runs in another process, which alone appends to the ledger.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use super::submit::Outcome;
+use super::{Node, NodeError};
+use crate::cluster::{self, ClusterStatus, Ordered};
+use crate::connection::{ClusterStart, HostError};
+use crate::error::CopyError;
+use crate::fate::{self, Fate};
+use crate::installation::admit::Reason;
+use crate::place::{Lock, known_checkpoint};
+use crate::replica::Replica;
+use crate::{dropped, history, lock, outbox};
+use althing::authorization::Role;
+use althing::ledger::cluster::changes_members;
+use althing::side_files::HOST;
+use althing::{Action, Command, Entry, Seconds, State};
+
+/// Each term has its own heights, so that a key never signs for one height in two clusters of the same ledger.
+const HEIGHTS_PER_TERM: u64 = 1_000_000_000;
+
+/// The age at which a statement in the outbox is no longer left to the command that signed it.
+const RESEND_AFTER: Seconds = Seconds::new(8).unwrap();
+
+/// How long after an entry its attestations may still arrive.
+const ATTESTING: Duration = Duration::from_millis(1_200);
+
+#[doc(hidden)]
+impl Node {
+    /// The status of this directory's running cluster node; `None` in any other role.
+    #[must_use]
+    pub fn cluster_status(&self) -> Option<Result<ClusterStatus, NodeError>> {
+        let is_asked = self.role() == Role::ClusterNode && !self.options.is_offline;
+        is_asked.then(|| Ok(cluster::status(self.dir())?))
+    }
+
+    /// What those who vote on `action` should know of its effect on the cluster.
+    #[must_use]
+    pub fn cluster_warning(&self, state: &State, action: &Action) -> Option<String> {
+        let status = changes_members(action).then(|| self.cluster_status())??;
+        status.ok()?.nodes.warning(state, action)
+    }
+
+    /// Where a node in this directory has to begin: a host starts a cluster, and a replica asks the server that it follows.
+    pub fn cluster_start(&self) -> Result<ClusterStart, NodeError> {
+        if self.role() == Role::Replica {
+            self.sync()?;
+            let (url, server) = lock(&self.follower).followed()?;
+            let not_a_node = |error: HostError| {
+                let detail = format!("{url} is not the server of a running cluster node ({error})");
+                let hint = "the host runs `althing cluster setup` and `althing serve` first";
+                CopyError::coded("cluster.none", detail, hint)
+            };
+            return Ok(server.cluster_start().map_err(not_a_node)?);
+        }
+        let state = &self.ledger.view()?.state;
+        self.check_writable()?;
+        if self.role() != Role::Host {
+            return Err(self.declined(Reason::Copy, state));
+        }
+        // The other members join with this signature, before there is a quorum.
+        self.checkpoint(None)?;
+        Ok(ClusterStart {
+            entries: state.entries,
+            first_height: Some(
+                state
+                    .term
+                    .saturating_mul(HEIGHTS_PER_TERM)
+                    .saturating_add(1),
+            ),
+        })
+    }
+
+    /// Forgets the host, once the directory has become a cluster node's.
+    pub fn forget_host(&self) -> Result<(), NodeError> {
+        self.replica().stop_following()?;
+        Ok(HOST.remove(self.dir())?)
+    }
+
+    /// Gives the cluster the kept statements and the pending stops. The node's own process does this.
+    pub fn resend_to_cluster(&self) -> Result<(), NodeError> {
+        let now = self.now();
+        let queue = self.with(&mut self.replica(), |replica| {
+            replica.copy.reconcile(now, now)
+        })?;
+        for command in queue {
+            let sent_at = || {
+                let kept = outbox::sent(self.dir()).unwrap_or_default().into_iter();
+                kept.filter(|sent| sent.command == command)
+                    .map(|sent| sent.sent_at)
+                    .min()
+            };
+            if sent_at().is_some_and(|at| (at..at.saturating_add(RESEND_AFTER)).contains(&now)) {
+                continue;
+            }
+            // The next round reports what the rules refuse, but only the node knows what the cluster refuses.
+            if let Ordered::Refused { code, message } = cluster::submit(self.dir(), &command)?
+                && code.starts_with("cluster.")
+                && let Some(since) = sent_at()
+            {
+                let side_files = Lock::side_files(self.dir())?;
+                dropped::add_lost(self.dir(), &command, &message, since)?;
+                drop(side_files);
+                outbox::remove(self.dir(), &command)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Node {
+    pub(super) fn cluster_step(&self, replica: &mut Replica) -> Result<(), NodeError> {
+        self.stop_hosting();
+        Ok(replica.copy.check_membership(&*self.ledger.view()?)?)
+    }
+
+    /// Has the cluster decide `commands`. They stay in the outbox until it has.
+    pub(super) fn order(&self, commands: &[Command]) -> Result<Vec<Outcome>, NodeError> {
+        let (before, now) = (self.ledger.view()?, self.now());
+        let mut signed = commands.to_vec();
+        signed.retain(|command| *command != Command::RecordState);
+        if !signed.is_empty() {
+            outbox::add(self.dir(), &signed, before.state.term, now)?;
+        }
+        let submit = |command: &Command| {
+            cluster::submit(self.dir(), command).map_err(|error| match signed.is_empty() {
+                true => CopyError::Host(error),
+                false => CopyError::Kept(error),
+            })
+        };
+        for command in self.prerequisites(commands, &before.state) {
+            submit(&command)?;
+        }
+        let mut outcomes = Vec::new();
+        for command in commands {
+            let (ordered, view) = (submit(command)?, self.ledger.view()?);
+            let entry = |seq| history::entry(&self.files(), seq);
+            let earlier = self.entries_of(command, before.head.seq + 1..=view.head.seq);
+            outcomes.push(match ordered {
+                Ordered::Recorded { entries } => Ok(entries
+                    .iter()
+                    .filter_map(|found| entry(found.seq))
+                    .collect()),
+                Ordered::Refused { code, message } if earlier.is_empty() => {
+                    let refusal = HostError::Refused {
+                        url: "the cluster".to_owned(),
+                        code,
+                        detail: message,
+                        hint: None,
+                    };
+                    if matches!(
+                        fate::of(command, now, &[], &view.state, now),
+                        Fate::Deferred
+                    ) {
+                        outcomes.push(Err(CopyError::Kept(refusal).into()));
+                        continue;
+                    }
+                    Err(refusal.into())
+                }
+                // Another node had it from its pending stops, and was faster.
+                Ordered::Unchanged {} | Ordered::Refused { .. } => Ok(earlier),
+            });
+            if signed.contains(command) {
+                outbox::remove(self.dir(), command)?;
+            }
+        }
+        Ok(outcomes)
+    }
+
+    /// The entry of `command` among `numbers`, and those that followed from it.
+    fn entries_of(&self, command: &Command, numbers: impl Iterator<Item = u64>) -> Vec<Entry> {
+        let cause = |entry: &Entry| Command::that_causes(&entry.event);
+        let mut entries = numbers.filter_map(|seq| history::entry(&self.files(), seq));
+        let Some(first) = entries.find(|entry| cause(entry).as_ref() == Some(command)) else {
+            return Vec::new();
+        };
+        let at = first.timestamp;
+        let following = entries.take_while(|entry| cause(entry).is_none() && entry.timestamp == at);
+        std::iter::once(first).chain(following).collect()
+    }
+
+    /// Waits for the attestations of a head that was decided a moment ago, so that a replica gets them with its entries.
+    pub(super) fn await_attestations(&self) -> Result<(), NodeError> {
+        let (view, start) = (self.ledger.view()?, Instant::now());
+        let is_covered = || {
+            known_checkpoint(self.dir())
+                .is_some_and(|known| known.head().tree.size >= view.head.seq)
+        };
+        let is_recent = self.now() < view.state.now.saturating_add(RESEND_AFTER);
+        while is_recent && !is_covered() && start.elapsed() < ATTESTING {
+            thread::sleep(Duration::from_millis(10));
+        }
+        Ok(())
+    }
+}

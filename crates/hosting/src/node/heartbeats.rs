@@ -1,0 +1,180 @@
+//! Which cluster nodes are running, and the checkpoint that their attestations add up to.
+//!
+//! An idle cluster decides nothing, so the ledger's age can't show whether a node is cut off. Each node therefore
+//! broadcasts a heartbeat: its head as a checkpoint, attested with its voting key and cosigned with its machine key.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use super::Node;
+use crate::heads::{LeafCache, merge, sign_head};
+use crate::machine_key::MachineKey;
+use crate::time::{TOLERANCE, seconds};
+use althing::authorization::quorum::{attestor, quorum_time};
+use althing::ledger::LedgerView;
+use althing::ledger::signing::JournaledKey;
+use althing::replay::UncheckedSignatures;
+use althing::rules::tree_head::{Cosignature, TreeHead};
+use althing::side_files::CHECKPOINT;
+use althing::{Action, Checkpoint, Digest, MlDsaVerifier, NodeId, PublicKey, SigningKey, State};
+
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// A node that lacks more entries is still catching up, and can't take part yet.
+const MAX_LAG: u64 = 100;
+
+/// Room for a few signatures of the largest kind.
+const MAX_BYTES: usize = 64 << 10;
+
+/// Looks up one of this member's voting keys.
+pub type FindVotingKey = Box<dyn Fn(&PublicKey) -> Option<SigningKey> + Send>;
+
+pub(super) struct Heartbeats {
+    member: NodeId,
+    find_key: FindVotingKey,
+    voting_keys: Vec<SigningKey>,
+    machine_key: Option<JournaledKey>,
+    leaves: LeafCache,
+    sent: Option<(Instant, TreeHead)>,
+    /// By the fingerprint of a voting key: the latest time that it has signed, and when that arrived.
+    pub(super) heard: BTreeMap<Digest, (u64, Instant)>,
+    latest: BTreeMap<NodeId, Checkpoint>,
+    /// The stored checkpoint with the signatures that have arrived since, all verified.
+    merged: Option<Checkpoint>,
+    /// The stored checkpoint's head, time and number of signatures.
+    stored: Option<(TreeHead, u64, usize)>,
+}
+
+/// The members' voting keys, and those that an open vote would register. A node shows that it is ready for a change
+/// by attesting with the new key.
+fn node_keys(state: &State) -> impl Iterator<Item = (NodeId, &PublicKey)> {
+    let members = state.members.iter();
+    let current = members.filter_map(|(id, member)| Some((id, member.voting_key()?)));
+    let proposed = (state.proposals.open()).filter_map(|vote| match &vote.content.action {
+        Action::AddNode(new) => Some((new.keys.node, &new.keys.voting_key)),
+        Action::ReplaceKey { keys } => Some((keys.node, &keys.voting_key)),
+        _ => None,
+    });
+    current.chain(proposed)
+}
+
+impl Heartbeats {
+    pub(super) fn new(member: NodeId, find_key: FindVotingKey) -> Self {
+        Self {
+            member,
+            find_key,
+            voting_keys: Vec::new(),
+            machine_key: None,
+            leaves: LeafCache::default(),
+            sent: None,
+            heard: BTreeMap::new(),
+            latest: BTreeMap::new(),
+            merged: None,
+            stored: None,
+        }
+    }
+
+    /// This node's heartbeat, if the head has changed or the interval has passed.
+    pub(super) fn due(&mut self, node: &Node, view: &LedgerView) -> Option<String> {
+        let (head, member) = (view.tree_head(), self.member);
+        if (self.sent).is_some_and(|(at, sent)| sent == head && at.elapsed() < INTERVAL) {
+            return None;
+        }
+        self.sent = Some((Instant::now(), head));
+        let mut checkpoint =
+            (self.cosign(node, view)).or_else(|| Checkpoint::unsigned(head).ok())?;
+        let (signer, posix_seconds) = (attestor(member), seconds(node.now()));
+        for (_, public) in node_keys(&view.state).filter(|(id, _)| *id == member) {
+            let is_wanted = |key: &&SigningKey| key.public_key() == public;
+            if !self.voting_keys.iter().any(|key| is_wanted(&key)) {
+                self.voting_keys.extend((self.find_key)(public));
+            }
+            if let Some(key) = self.voting_keys.iter().find(is_wanted) {
+                let attestation = Cosignature {
+                    signer,
+                    posix_seconds,
+                    signature: key
+                        .sign_message(&head.message(signer, posix_seconds))
+                        .ok()?,
+                };
+                // Two votes may name the same key.
+                let _ = checkpoint.sign(&attestation, public);
+            }
+        }
+        let text = checkpoint.to_string();
+        self.receive(&text, node, view);
+        Some(text)
+    }
+
+    /// `None` if the key is not here or its journal refuses, as during an election. The node still takes part.
+    fn cosign(&mut self, node: &Node, view: &LedgerView) -> Option<Checkpoint> {
+        let public = view.state.members.present(self.member)?.head_key()?;
+        let open = (self.machine_key.take()).filter(|key| key.key.public_key() == public);
+        let mut key = open.or_else(|| {
+            let stored = MachineKey::of(node.settings.keys.as_ref()?, public);
+            stored.ok()??.open().ok()
+        })?;
+        let (head, leaves) = (view.tree_head(), &mut self.leaves);
+        let signed =
+            sign_head(&mut key, &head, &view.state, node.dir(), leaves, node.now()).ok()?;
+        self.machine_key = Some(key);
+        Some(signed)
+    }
+
+    /// Takes a heartbeat, which anyone may have sent. Returns whether its node was not heard from lately.
+    pub(super) fn receive(&mut self, text: &str, node: &Node, view: &LedgerView) -> bool {
+        let parsed = (text.len() <= MAX_BYTES).then(|| Checkpoint::parse(text.as_bytes()));
+        let Some(Ok(checkpoint)) = parsed else {
+            return false;
+        };
+        let (head, now) = (*checkpoint.head(), seconds(node.now()));
+        if head.origin != view.tree_head().origin || head.tree.size + MAX_LAG < view.head.seq {
+            return false;
+        }
+        let mut is_back = false;
+        for (member, key) in node_keys(&view.state) {
+            let Some(signed) = checkpoint.cosignature_of(attestor(member), key) else {
+                continue;
+            };
+            let (stated, last) = (signed.posix_seconds, self.heard.get(&key.fingerprint()));
+            // After the clock was set back, the last time is no bound.
+            let last = last.copied().filter(|(last, _)| *last <= now + TOLERANCE);
+            if stated.abs_diff(now) > TOLERANCE
+                || last.is_some_and(|(last, _)| stated < last)
+                || !head.is_signed_by(&signed, key, &MlDsaVerifier)
+            {
+                continue;
+            }
+            // A replay must not keep a dead node alive.
+            if last.is_none_or(|(last, _)| stated > last) {
+                is_back |= last.is_none_or(|(_, at)| at.elapsed() > INTERVAL * 2);
+                (self.heard).insert(key.fingerprint(), (stated, Instant::now()));
+            }
+            let size = |known: &Checkpoint| known.head().tree.size;
+            if last.is_none_or(|(last, _)| stated > last)
+                || self.latest.get(&member).map(size) < Some(head.tree.size)
+            {
+                self.latest.insert(member, checkpoint.clone());
+            }
+        }
+        self.store(node, view);
+        is_back
+    }
+
+    /// Stores the checkpoint of this node's head once a quorum has attested it. Checks and replicas take its time for
+    /// the ledger's age.
+    fn store(&mut self, node: &Node, view: &LedgerView) -> Option<()> {
+        let (head, state) = (view.tree_head(), &view.state);
+        let mut all: Vec<_> = self.latest.values().cloned().collect();
+        all.retain(|checkpoint| *checkpoint.head() == head);
+        let merged = merge(&head, self.merged.as_ref(), &all, state, node.now()).ok()?;
+        let merged = self.merged.insert(merged);
+        let at = quorum_time(merged, state, &UncheckedSignatures)?;
+        let summary = Some((head, at, merged.note().signatures().len()));
+        // If this fails, answers age, and that is reported.
+        if self.stored != summary && CHECKPOINT.write(node.dir(), &merged.to_string()).is_ok() {
+            self.stored = summary;
+        }
+        Some(())
+    }
+}

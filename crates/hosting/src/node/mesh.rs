@@ -1,0 +1,157 @@
+//! What cluster nodes tell each other besides consensus: heartbeats, and the parcels that other peers exchange over HTTP.
+//!
+//! It is broadcast over the nodes' own connections, so pending stops and confirmations need neither a quorum nor a
+//! server that the others can reach.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use serde::{Deserialize, Serialize};
+
+use super::Node;
+use super::heartbeats::{FindVotingKey, Heartbeats};
+use crate::peers::{Parcel, PeerRequest, Summary};
+use crate::time::{self, Stamp};
+use althing::ledger::LedgerView;
+use althing::side_files::{CONFIRMATIONS, PEERS, PENDING_STOPS};
+use althing::{Digest, Head, NodeId};
+
+/// How often a node repeats what it has, in case a message was lost.
+const REPEAT: Duration = Duration::from_secs(10);
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Message {
+    Heartbeat(String),
+    Parcel(PeerRequest),
+}
+
+/// The tags of a node's stops, addresses and confirmations. Consensus takes care of the entries.
+type Shared = (Digest, Digest, Option<Digest>);
+
+const fn shared(summary: &Summary) -> Shared {
+    (summary.stops, summary.addresses, summary.confirmations)
+}
+
+/// One node's side of the broadcast. It does no networking: its methods return the messages to send.
+pub struct Mesh {
+    node: Arc<Node>,
+    member: NodeId,
+    heartbeats: Heartbeats,
+    /// The head and the files at the last look.
+    seen: Option<(Head, [Option<Stamp>; 3])>,
+    /// What was last broadcast unasked, and when.
+    told: Option<(Shared, Instant)>,
+    /// Both sides at the last reply to each member. They may stay different, if one has what the other refuses.
+    answered: BTreeMap<NodeId, (Shared, Shared, bool)>,
+}
+
+impl Mesh {
+    /// For the node of `member`, which attests with the keys that `find_key` returns.
+    #[must_use]
+    pub fn new(node: Arc<Node>, member: NodeId, find_key: FindVotingKey) -> Self {
+        Self {
+            node,
+            member,
+            heartbeats: Heartbeats::new(member, find_key),
+            seen: None,
+            told: None,
+            answered: BTreeMap::new(),
+        }
+    }
+
+    /// Returns whether `text` is for [`receive`](Self::receive), as opposed to being a command.
+    #[must_use]
+    pub fn is_message(text: &str) -> bool {
+        text.starts_with("{\"heartbeat\"") || text.starts_with("{\"parcel\"")
+    }
+
+    /// When each voting key was last heard from, by its fingerprint.
+    #[must_use]
+    pub fn heard(&self) -> BTreeMap<Digest, Instant> {
+        let heard = self.heartbeats.heard.iter();
+        heard.map(|(key, (_, at))| (*key, *at)).collect()
+    }
+
+    /// Looks at the directory, and returns the messages that are due.
+    pub fn poll(&mut self) -> Vec<String> {
+        let Ok(view) = self.node.ledger.view() else {
+            return Vec::new();
+        };
+        let news = self.news(&view);
+        let heartbeat = self
+            .heartbeats
+            .due(&self.node, &view)
+            .map(Message::Heartbeat);
+        let messages = news.iter().chain(&heartbeat);
+        messages
+            .filter_map(|message| serde_json::to_string(message).ok())
+            .collect()
+    }
+
+    /// Takes a message, which anyone may have sent, and returns the reply.
+    pub fn receive(&mut self, text: &str) -> Option<String> {
+        let view = self.node.ledger.view().ok()?;
+        match serde_json::from_str(text).ok()? {
+            Message::Heartbeat(text) => {
+                if self.heartbeats.receive(&text, &self.node, &view) {
+                    self.told = None;
+                }
+                None
+            }
+            Message::Parcel(request) => serde_json::to_string(&self.reply(&request, &view)?).ok(),
+        }
+    }
+
+    fn news(&mut self, view: &LedgerView) -> Option<Message> {
+        let files = [PENDING_STOPS, PEERS, CONFIRMATIONS];
+        let seen = (
+            view.head,
+            files.map(|file| time::stamp(&file.path(self.node.dir()))),
+        );
+        let before = self.seen.replace(seen);
+        if before.is_none_or(|(head, _)| head != view.head) {
+            self.node.refresh_stops();
+            // It reports a fault, which every answer shows.
+            let _ = self.node.replica().copy.check_membership(view);
+        }
+        if self.told.is_none_or(|(_, at)| at.elapsed() >= REPEAT) {
+            self.told = None;
+            self.answered.clear();
+        } else if before == Some(seen) {
+            return None;
+        }
+        let mine = shared(&self.node.refresh_news()?);
+        if self.told.is_some_and(|(told, _)| told == mine) {
+            return None;
+        }
+        self.told = Some((mine, Instant::now()));
+        self.parcel(view, None)
+    }
+
+    fn reply(&mut self, request: &PeerRequest, view: &LedgerView) -> Option<Message> {
+        let mut theirs = self.node.open_request(request, &view.state).ok()?;
+        self.node.unpack(&theirs);
+        let mine = self.node.refresh_news()?;
+        let sides = (
+            shared(&mine),
+            shared(&theirs.summary),
+            theirs.confirmed.is_some(),
+        );
+        let from = request.header.content().from;
+        if sides.0 == sides.1 || self.answered.insert(from, sides) == Some(sides) {
+            return None;
+        }
+        (theirs.summary.entries, theirs.summary.head) = (view.head.seq, view.head.hash);
+        self.parcel(view, Some(&theirs))
+    }
+
+    /// A broadcast is addressed to its own sender.
+    fn parcel(&self, view: &LedgerView, theirs: Option<&Parcel>) -> Option<Message> {
+        let mut parcel = self.node.pack(view, theirs, self.member);
+        parcel.ballots.clear();
+        let request = self.node.sign_request(&parcel, self.member);
+        request.ok().map(Message::Parcel)
+    }
+}

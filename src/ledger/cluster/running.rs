@@ -1,0 +1,400 @@
+//! Keeps a change of members from leaving a cluster without a quorum of running nodes.
+//!
+//! Like the check of a value's time, this is each node's own opinion. It decides how a node votes, and never whether it
+//! accepts what others have decided.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::Objection;
+use crate::authorization::quorum::{
+    MIN_VALIDATORS, VALIDATOR_ROLE, has_validator_role, is_quorum, select_validators,
+};
+use crate::rules::action::Action;
+use crate::rules::{Command, State};
+use crate::values::digest::Digest;
+use crate::values::id::NodeId;
+use crate::values::key::PublicKey;
+use crate::values::time::Timestamp;
+
+/// The nodes that one node hears from.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunningNodes {
+    /// The fingerprints of the voting keys that they have just signed with.
+    pub keys: BTreeSet<Digest>,
+    /// False while the cluster runs the first protocol, in which every member validates.
+    pub uses_role: bool,
+}
+
+/// How much of the validators' weight is running.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QuorumCount {
+    /// The weight of the validators with a running node.
+    pub running: u64,
+    /// The weight of all validators.
+    pub total: u64,
+    /// The names of the others.
+    pub missing: Vec<String>,
+}
+
+impl QuorumCount {
+    /// Returns whether the running nodes can decide.
+    #[must_use]
+    pub fn has_quorum(&self) -> bool {
+        is_quorum(self.running, self.total)
+    }
+}
+
+impl fmt::Display for QuorumCount {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (running, total) = (self.running, self.total);
+        write!(
+            f,
+            "running nodes hold {running} of the validators' weight of {total}"
+        )?;
+        if !self.has_quorum() {
+            f.write_str(", and more than two thirds is needed")?;
+        }
+        match self.missing.as_slice() {
+            [] => Ok(()),
+            names => write!(f, " (no node is heard from {})", names.join(", ")),
+        }
+    }
+}
+
+/// A member, as far as consensus is concerned.
+#[derive(Clone)]
+struct Seat {
+    node: NodeId,
+    name: String,
+    weight: u64,
+    has_role: bool,
+    /// A member who rotates a key has the new one, so all since the last replacement count.
+    keys: Vec<Digest>,
+}
+
+fn seats(state: &State) -> Vec<Seat> {
+    let seats = state.members.iter().map(|(node, member)| Seat {
+        node,
+        name: member.name.to_string(),
+        weight: member.weight.get(),
+        has_role: has_validator_role(&member.roles),
+        keys: (member.voting_keys().iter().map(PublicKey::fingerprint)).collect(),
+    });
+    seats.collect()
+}
+
+fn after(mut seats: Vec<Seat>, action: &Action) -> Vec<Seat> {
+    match action {
+        Action::AddNode(new) if seats.iter().all(|seat| seat.node != new.keys.node) => {
+            seats.push(Seat {
+                node: new.keys.node,
+                name: new.name.to_string(),
+                weight: new.weight.get(),
+                has_role: has_validator_role(&new.roles),
+                keys: vec![new.keys.voting_key.fingerprint()],
+            });
+        }
+        Action::RemoveNode { node } => seats.retain(|seat| seat.node != *node),
+        Action::ChangeNode(change) => {
+            if let Some(seat) = seats.iter_mut().find(|seat| seat.node == change.node) {
+                seat.weight = change.weight.map_or(seat.weight, |weight| weight.get());
+                seat.has_role = (change.roles.as_ref()).map_or(seat.has_role, has_validator_role);
+            }
+        }
+        Action::ReplaceKey { keys } => {
+            if let Some(seat) = seats.iter_mut().find(|seat| seat.node == keys.node) {
+                seat.keys = vec![keys.voting_key.fingerprint()];
+            }
+        }
+        _ => {}
+    }
+    seats
+}
+
+fn are_same(one: &[Seat], other: &[Seat]) -> bool {
+    let identity = |seat: &Seat| (seat.node, seat.weight, seat.keys.first().copied());
+    one.iter().map(identity).eq(other.iter().map(identity))
+}
+
+/// Returns whether an action can change the validators.
+#[must_use]
+pub const fn changes_members(action: &Action) -> bool {
+    matches!(
+        action,
+        Action::AddNode(_)
+            | Action::ChangeNode(_)
+            | Action::RemoveNode { .. }
+            | Action::ReplaceKey { .. }
+    )
+}
+
+/// Returns whether a command may be about a change of members.
+#[must_use]
+pub fn concerns_members(command: &Command, state: &State) -> bool {
+    let hash = match command {
+        Command::Propose(signed) => return changes_members(&signed.content().action),
+        Command::Vote(signed) => signed.content().proposal,
+        Command::Withdraw(signed) => signed.content().proposal,
+        _ => return false,
+    };
+    let vote = state.proposals.named(&hash);
+    vote.is_some_and(|vote| changes_members(&vote.content.action))
+}
+
+impl RunningNodes {
+    /// Counts the validators of `state`.
+    #[must_use]
+    pub fn count(&self, state: &State) -> QuorumCount {
+        self.count_among(&self.validators(seats(state)))
+    }
+
+    /// Checks `commands`, which lead from `before` to `after` at `time`. Every set of validators that follows from
+    /// them, at once or when an open vote ends, needs a running quorum.
+    ///
+    /// # Errors
+    /// [`Objection::WouldHalt`].
+    pub fn check(
+        &self,
+        commands: &[Command],
+        time: Timestamp,
+        before: &State,
+        after: &State,
+    ) -> Result<(), Objection> {
+        if !commands
+            .iter()
+            .any(|command| concerns_members(command, after))
+        {
+            return Ok(());
+        }
+        let known = self.outlook(&before.settled(time));
+        for (step, validators) in self.outlook(after).iter().enumerate() {
+            // What was only due later is a change if it happens now.
+            let mut known = known.iter().take(if step == 0 { 1 } else { usize::MAX });
+            let count = self.count_among(validators);
+            if !count.has_quorum() && !known.any(|known| are_same(known, validators)) {
+                return Err(Objection::WouldHalt(count));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that the second protocol leaves no validator behind, and that its nodes can decide to start it.
+    ///
+    /// # Errors
+    /// [`Objection::NotUpgraded`].
+    pub fn check_upgrade(&self, state: &State) -> Result<(), Objection> {
+        let all = seats(state);
+        let (everyone, named) = (
+            self.count_among(&all),
+            self.count_among(&select_validators(all, |seat| seat.has_role)),
+        );
+        match (named.missing.is_empty(), everyone.has_quorum()) {
+            (true, true) => Ok(()),
+            (true, false) => Err(Objection::NotUpgraded(everyone)),
+            (false, _) => Err(Objection::NotUpgraded(named)),
+        }
+    }
+
+    /// What those who vote on `action` should know of its effect on the cluster.
+    #[must_use]
+    pub fn warning(&self, state: &State, action: &Action) -> Option<String> {
+        let (today, then) = (seats(state), after(seats(state), action));
+        let holders = |seats: &[Seat]| seats.iter().filter(|seat| seat.has_role).count();
+        if (holders(&today) + 1..MIN_VALIDATORS).contains(&holders(&then))
+            && today.len() == then.len()
+        {
+            return Some(format!(
+                "The role {VALIDATOR_ROLE} applies once {MIN_VALIDATORS} members have it. Until then every member validates."
+            ));
+        }
+        let open = state.proposals.open().map(|vote| &vote.content.action);
+        let with_open = self.validators(open.fold(then.clone(), after));
+        let (today, then) = (self.validators(today), self.validators(then));
+        if are_same(&today, &then) {
+            return None;
+        }
+        let [today, then, with_open] = [today, then, with_open].map(|set| self.count_among(&set));
+        let refused = "The deciding vote is refused until enough of them run.";
+        if !then.has_quorum() {
+            Some(format!(
+                "This would halt the cluster: afterwards, {then}. {refused}"
+            ))
+        } else if !with_open.has_quorum() {
+            Some(format!(
+                "With the other open votes, this would halt the cluster: afterwards, {with_open}. {refused}"
+            ))
+        } else {
+            (!then.missing.iter().all(|name| today.missing.contains(name))).then(|| {
+                format!(
+                    "Fewer nodes can fail afterwards, unless the missing ones are started: {then}. Members need no node once \
+                     {MIN_VALIDATORS} others have the role {VALIDATOR_ROLE}."
+                )
+            })
+        }
+    }
+
+    fn validators(&self, seats: Vec<Seat>) -> Vec<Seat> {
+        select_validators(seats, |seat| self.uses_role && seat.has_role)
+    }
+
+    fn count_among(&self, validators: &[Seat]) -> QuorumCount {
+        let mut count = QuorumCount::default();
+        for seat in validators {
+            count.total += seat.weight;
+            if seat.keys.iter().any(|key| self.keys.contains(key)) {
+                count.running += seat.weight;
+            } else {
+                count.missing.push(seat.name.clone());
+            }
+        }
+        count
+    }
+
+    /// The validators now, and after each open vote on the members has ended with the ballots that it has.
+    fn outlook(&self, state: &State) -> Vec<Vec<Seat>> {
+        let open = state.proposals.open();
+        let votes = open.filter(|vote| changes_members(&vote.content.action));
+        let deadlines: BTreeSet<_> = votes.map(|vote| vote.deadline).collect();
+        let (mut state, mut sets) = (state.clone(), vec![self.validators(seats(state))]);
+        for deadline in deadlines {
+            state = state.settled(deadline).into_owned();
+            sets.push(self.validators(seats(&state)));
+        }
+        sets
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Decision::Approve;
+    use crate::rules::action::MemberChange;
+    use crate::testing::TestGroup;
+    use crate::values::weight::Weight;
+
+    fn running(group: &TestGroup, members: &[usize]) -> RunningNodes {
+        let key = |index: &usize| group.state.members.get(group.id(*index))?.voting_key();
+        RunningNodes {
+            keys: members
+                .iter()
+                .filter_map(key)
+                .map(PublicKey::fingerprint)
+                .collect(),
+            uses_role: true,
+        }
+    }
+
+    fn change(group: &TestGroup, member: usize, weight: Option<u64>, role: Option<&str>) -> Action {
+        Action::ChangeNode(MemberChange {
+            domain: None,
+            name: None,
+            node: group.id(member),
+            roles: role.map(|role| [role.parse().unwrap()].into()),
+            weight: weight.and_then(Weight::new),
+        })
+    }
+
+    /// Whether the nodes of `members` accept one value in which `voters` approve all of `actions`.
+    fn accepts(
+        mut group: TestGroup,
+        members: &[usize],
+        voters: usize,
+        actions: Vec<Action>,
+    ) -> bool {
+        let votes: Vec<_> = actions
+            .into_iter()
+            .map(|action| group.propose(0, action))
+            .collect();
+        let ballots = votes
+            .iter()
+            .flat_map(|vote| (0..voters).map(move |voter| (voter, *vote)));
+        let ballots: Vec<_> = ballots
+            .map(|(voter, vote)| Command::Vote(group.ballot(voter, vote, Approve)))
+            .collect();
+        let after = group.writer().decide(&ballots, group.now).unwrap();
+        running(&group, members)
+            .check(&ballots, group.now, &group.state, after.state())
+            .is_ok()
+    }
+
+    #[test]
+    fn a_change_needs_a_running_quorum_afterwards() {
+        type Actions = fn(&mut TestGroup) -> Vec<Action>;
+        // The number of members, whose nodes run, how many approve, and what.
+        let cases: [(usize, &[usize], usize, Actions, bool); 10] = [
+            (4, &[0, 1, 2, 3], 4, |group| vec![group.add(1)], true),
+            (4, &[0, 1, 2], 4, |group| vec![group.add(1)], false),
+            (
+                4,
+                &[0, 1, 2, 3],
+                4,
+                |group| vec![group.add(1), group.add(1)],
+                false,
+            ),
+            (4, &[0, 1, 2], 3, |group| vec![group.remove(3)], true),
+            (4, &[0, 1, 2], 3, |group| vec![group.remove(1)], false),
+            (4, &[0, 1, 2], 1, |group| vec![group.remove(1)], true),
+            (
+                4,
+                &[0, 1, 2],
+                3,
+                |group| vec![change(group, 3, Some(2), None)],
+                false,
+            ),
+            (
+                4,
+                &[],
+                3,
+                |group| vec![change(group, 3, None, Some("doctor"))],
+                true,
+            ),
+            // These pass only when their time is over.
+            (5, &[0, 1, 2, 3], 3, |group| vec![group.add(1)], false),
+            (5, &[0, 1, 2, 3, 4], 3, |group| vec![group.add(1)], true),
+        ];
+        for (number, (size, members, voters, actions, expected)) in cases.into_iter().enumerate() {
+            let mut group = TestGroup::of(&vec![1; size]);
+            let actions = actions(&mut group);
+            assert_eq!(
+                accepts(group, members, voters, actions),
+                expected,
+                "case {number}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_role_applies_from_its_fourth_member_on_and_only_in_the_second_protocol() {
+        let mut group = TestGroup::of(&[1; 5]);
+        for (member, total) in [(0, 5), (1, 5), (2, 5), (3, 4)] {
+            let (nodes, action) = (
+                running(&group, &[0, 1, 2, 3]),
+                change(&group, member, None, Some(VALIDATOR_ROLE)),
+            );
+            assert!(nodes.check_upgrade(&group.state).is_err());
+            assert_eq!(nodes.warning(&group.state, &action).is_some(), total == 5);
+            group.pass(&[0, 1, 2, 3], action);
+            assert_eq!(nodes.count(&group.state).total, total);
+            let first = RunningNodes {
+                uses_role: false,
+                ..nodes
+            };
+            assert_eq!(first.count(&group.state).total, 5);
+        }
+        assert!(
+            running(&group, &[0, 1, 2, 3])
+                .check_upgrade(&group.state)
+                .is_ok()
+        );
+        assert!(
+            running(&group, &[0, 1, 2, 4])
+                .check_upgrade(&group.state)
+                .is_err()
+        );
+        let newcomers = vec![group.add(1), group.add(1), group.add(1)];
+        assert!(accepts(group, &[0, 1, 2], 5, newcomers));
+    }
+}
