@@ -48,10 +48,7 @@ pub(super) fn erase(
     person: &str,
     (now, until): (Timestamp, Timestamp),
 ) -> Result<bool, RecordsError> {
-    let mut keys = PersonKeys::open(ledger, true)?;
-    // Otherwise the new tombstone would hide that some are missing. Damaged records must not prevent an erasure.
-    let _ = recover(ledger, &mut keys);
-    let stones = keys.destroy(person, until)?;
+    let (keys, stones) = destroy(ledger, person, until)?;
     let event = RecordEvent::new(EventKind::Erased, now).with_detail(encode(&stones, &keys));
     event.write(book, now)?;
     let settings = Settings {
@@ -60,6 +57,20 @@ pub(super) fn erase(
     };
     settings.save(ledger)?;
     Ok(stones.iter().any(|stone| stone.slot != PersonKey::NO_SLOT))
+}
+
+/// Destroys a person's keys, and returns the key file and the new tombstones. The caller holds the write lock.
+pub(super) fn destroy(
+    ledger: &Path,
+    person: &str,
+    until: Timestamp,
+) -> Result<(PersonKeys, Vec<Tombstone>), RecordsError> {
+    let mut keys = PersonKeys::open(ledger, true)?;
+    // The new tombstone must not hide that others are missing. Damaged records must not prevent an erasure.
+    let _ = recover(ledger, &mut keys);
+    let last = Settings::load(ledger).map_or(0, |settings| settings.last_erasure);
+    let stones = keys.destroy(person, until, last)?;
+    Ok((keys, stones))
 }
 
 /// Opens the keys for recording. It fails if tombstones are gone for good, since erased rows would become readable.

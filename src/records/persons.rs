@@ -63,10 +63,7 @@ pub fn pseudonym(ledger: &Path, person: &str) -> Result<Option<Digest>, RecordsE
 pub fn forget(ledger: &Path, person: &str, wait: LockTimeout) -> Result<(), RecordsError> {
     let until = erased_until(ledger, person, system_time());
     let _turn = RecordBook::open(ledger, wait)?;
-    let mut keys = PersonKeys::open(ledger, true)?;
-    // Damaged records must not prevent an erasure.
-    let _ = super::erasures::recover(ledger, &mut keys);
-    keys.destroy(person, until)?;
+    super::erasures::destroy(ledger, person, until)?;
     Ok(())
 }
 
@@ -338,13 +335,15 @@ impl PersonKeys {
         Ok(found)
     }
 
-    /// Leaves tombstones for all spellings of a name and durably overwrites their keys. Returns the tombstones.
+    /// Leaves tombstones for all spellings of a name and durably overwrites their keys. Returns the tombstones, whose
+    /// number follows `last`.
     pub(super) fn destroy(
         &mut self,
         person: &str,
         at: Timestamp,
+        last: u64,
     ) -> Result<Vec<Tombstone>, RecordsError> {
-        let (number, mut stones) = (self.applied.saturating_add(1), Vec::new());
+        let (number, mut stones) = (self.applied.max(last).saturating_add(1), Vec::new());
         let canonical = spelling::canonical(person);
         for name in spelling::variants(person) {
             let KeySlot { tag, key, .. } = self.find(self.tag(&name))?;

@@ -25,7 +25,8 @@ const SHOWN: usize = 20;
 
 pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, RecordsError> {
     // A key is written before its records, so the keys are opened after the records' end is fixed.
-    let KeyUses { slots, events } = KeyUses::read(ledger)?;
+    let settings = Settings::load(ledger)?;
+    let KeyUses { slots, events } = KeyUses::read(ledger, &settings)?;
     let mut keys = match PersonKeys::open(ledger, false) {
         Err(RecordsError::NoPersons(_)) if !slots.is_empty() => {
             let finding = "the person keys are missing, so no erasable content can be read; unless this is an auditor's \
@@ -60,7 +61,12 @@ pub(super) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
             Err(error) => format!("the person keys predate an erasure, and it cannot be applied again: {error}"),
         });
     }
-    findings.extend(missing_tombstones(&keys, &erasures, &events)?);
+    findings.extend(missing_tombstones(
+        &keys,
+        &erasures,
+        &events,
+        settings.last_erasure,
+    )?);
     findings.extend(undone_erasures(ledger, &mut keys, &erasures)?);
     let mut lost = BTreeSet::new();
     for (slot, person) in slots {
@@ -87,9 +93,10 @@ fn missing_tombstones(
     keys: &PersonKeys,
     erasures: &[Erasure],
     events: &[RecordEvent],
+    last_erasure: u64,
 ) -> Result<Vec<String>, RecordsError> {
     let mut findings = Vec::new();
-    // The numbers show erasures that the records don't, as after they were restored too.
+    // The numbers show erasures that the records don't, as after they were pruned or restored too.
     let recorded = erasures.iter().flat_map(|erasure| &erasure.tombstones);
     let numbers = BTreeSet::from_iter(
         keys.tombstones()
@@ -97,9 +104,10 @@ fn missing_tombstones(
             .chain(recorded)
             .map(|stone| stone.number),
     );
-    if (numbers.range(1..=keys.applied().max(1)).count() as u64) < keys.applied() {
+    let last = keys.applied().max(last_erasure);
+    if (numbers.range(1..=last.max(1)).count() as u64) < last {
         findings.push(
-            "`records/forgotten` is missing or older than the person keys, so forgotten persons can come back; \
+            "`records/forgotten` lacks erasures that the records don't have either, so forgotten persons can come back; \
              restore its latest backup, or forget them all again, although this warning then stays"
                 .to_owned(),
         );
@@ -185,8 +193,8 @@ struct KeyUses {
 }
 
 impl KeyUses {
-    fn read(ledger: &Path) -> Result<Self, RecordsError> {
-        let (mut uses, settings) = (Self::default(), Settings::load(ledger)?);
+    fn read(ledger: &Path, settings: &Settings) -> Result<Self, RecordsError> {
+        let mut uses = Self::default();
         if !settings.has_erasable && settings.last_erasure == 0 {
             return Ok(uses);
         }

@@ -210,17 +210,23 @@ fn lost_tombstones_are_recovered_from_the_records_by_whatever_runs_next() {
 
 #[test]
 fn recording_stops_if_an_erasure_is_in_neither_the_tombstones_nor_the_records() {
-    let place = Place::founded();
-    record_two(&place);
-    let segment = "althing-ledger/records/ledger/00000000000000000001.jsonl";
-    let backup = fs::read(place.path(segment)).unwrap();
-    place.ok("records forget ana");
-    fs::remove_file(place.path(FORGOTTEN)).unwrap();
-    place.file(segment, backup);
-    let refused = place.run_with(RECORD, br#"{"user":"ana"}"#).exits(1);
-    assert!(refused.stderr.contains("lacks erasures"), "{refused:?}");
-    place.ok("records forget bo");
-    assert!(place.ok("records verify").stderr.contains("can come back"));
+    for restores_keys in [false, true] {
+        let place = Place::founded();
+        let keys = record_two(&place);
+        let segment = "althing-ledger/records/ledger/00000000000000000001.jsonl";
+        let backup = fs::read(place.path(segment)).unwrap();
+        place.ok("records forget ana");
+        fs::remove_file(place.path(FORGOTTEN)).unwrap();
+        place.file(segment, backup);
+        if restores_keys {
+            place.file(KEYS, keys);
+        }
+        let refused = place.run_with(RECORD, br#"{"user":"ana"}"#).exits(1);
+        assert!(refused.stderr.contains("lacks erasures"), "{refused:?}");
+        assert!(place.ok("records verify").stderr.contains("can come back"));
+        place.ok("records forget bo");
+        assert!(place.ok("records verify").stderr.contains("can come back"));
+    }
 }
 
 #[test]
