@@ -140,8 +140,9 @@ impl Stop {
         self.entry.is_some_and(|entry| entry <= lease.entry)
     }
 
-    /// Returns whether this stop is a reason to deny the lease now.
-    pub(crate) fn ends(&self, lease: &Lease, authorizer: &Authorizer) -> bool {
+    /// Returns whether this stop is a reason for the lease to have ended at `ended_at`. It must have denied without a
+    /// break until now, or it would take the credit for a later one.
+    pub(crate) fn ends(&self, lease: &Lease, ended_at: Timestamp, authorizer: &Authorizer) -> bool {
         let state = authorizer.state();
         let now = authorizer.now().max(state.now);
         let mut freezes = state.grants.freezes(now);
@@ -151,9 +152,11 @@ impl Stop {
         is_in_force
             && !self.predates(lease)
             && self.covers(lease, state)
-            && [self.at, now]
-                .iter()
-                .all(|at| self.is_denied(lease, authorizer, *at))
+            && self.start(None).at <= ended_at
+            && (self.possible_ends(state).into_iter())
+                .filter(|at| *at < now)
+                .chain([self.at, now])
+                .all(|at| self.is_denied(lease, authorizer, at))
     }
 
     fn is_named_by(&self, lease: &Lease) -> bool {

@@ -86,7 +86,7 @@ impl Node {
             end.at = shifted(end.at, offset).min(self.ledger.now());
             end.decision = (self.authorizer().ok().filter(|_| end.denied)).and_then(|now| {
                 let stops = Stop::recent(&now).into_iter();
-                let causes = stops.filter(|stop| stop.ends(&lease, &now));
+                let causes = stops.filter(|stop| stop.ends(&lease, end.at, &now));
                 Some(causes.min_by_key(|stop| stop.at)?.proposal)
             });
             lease.grant = known.as_ref().map_or(lease.grant, |known| known.grant);

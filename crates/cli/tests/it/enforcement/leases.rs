@@ -124,20 +124,29 @@ fn a_lost_wrapper_counts_as_running_until_the_operator_clears_it() {
 }
 
 #[test]
-fn a_process_that_runs_through_a_freeze_is_not_counted_as_stopped() {
-    let group = Group::granting("authorize-model triage");
-    let model = group.start(&format!("run triage --tolerance 600 -- {SERVER}"));
-    assert_eq!(model.line(), "up");
-    model.signal(Signal::STOP);
-    group.decide("emergency-freeze triage");
-    group.decide("lift-freeze triage");
-    assert_eq!(group.outcome(), json!(["outlasted", 1, 0]));
-    group.decide("revoke-model triage");
-    model.signal(Signal::CONT);
-    assert_eq!(model.exit_code(), Some(3));
-    assert_eq!(group.outcome(), json!(["stopped", 1, 1]));
-    let freeze = &group.status()["confirmations"][1];
-    assert_eq!(freeze["members"][0]["outcome"], "outlasted");
+fn a_process_that_runs_through_a_stop_is_not_counted_as_stopped() {
+    for [stop, end, next] in [
+        ["emergency-freeze", "lift-freeze", "revoke-model"],
+        ["emergency-freeze", "lift-freeze", "emergency-freeze"],
+        ["revoke-model", "authorize-model", "emergency-freeze"],
+    ] {
+        let group = Group::granting("authorize-model triage");
+        let model = group.start(&format!("run triage --tolerance 600 -- {SERVER}"));
+        assert_eq!(model.line(), "up");
+        model.signal(Signal::STOP);
+        group.decide(&format!("{stop} triage"));
+        group.decide(&format!("{end} triage"));
+        assert_eq!(group.outcome(), json!(["outlasted", 1, 0]));
+        group.decide(&format!("{next} triage"));
+        model.signal(Signal::CONT);
+        assert_eq!(model.exit_code(), Some(3));
+        assert_eq!(group.outcome(), json!(["stopped", 1, 1]));
+        let first = &group.status()["confirmations"][1];
+        assert_eq!(
+            first["members"][0]["outcome"], "outlasted",
+            "{stop}, {next}"
+        );
+    }
 }
 
 #[test]
@@ -313,7 +322,12 @@ fn a_report_does_not_count_records_that_were_edited_or_deleted() {
     fs::write(&file, original).unwrap();
     place.wait_days(60);
     place.ok("records prune --before 2020-06-01");
-    assert!(report().exits(0).stdout.contains("before 2020-07-03"));
+    assert!(
+        report()
+            .exits(0)
+            .stdout
+            .contains("remains is from 2020-07-03")
+    );
     fs::remove_dir_all(place.path("althing-ledger/records")).unwrap();
     assert!(report().exits(0).stderr.contains("`records` of ada"));
 }
