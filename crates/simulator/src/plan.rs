@@ -20,6 +20,9 @@ use crate::founding::SimulatedVerifier;
 use crate::scenario::VotePlan;
 use crate::world::World;
 
+/// How long a planned freeze lasts.
+pub(crate) const FREEZE: Seconds = Seconds::days(3);
+
 /// The opinion of honest members on a proposal.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -233,7 +236,7 @@ impl World<'_> {
                 subject: model(name)?,
             }),
             PlannedAction::Freeze(name) => Action::EmergencyFreeze {
-                duration_seconds: Seconds::days(3),
+                duration_seconds: FREEZE,
                 target: FreezeTarget::Subject(model(name)?),
             },
             PlannedAction::Lift(name) => Action::LiftFreeze {

@@ -280,7 +280,11 @@ impl Report {
             .stops
             .iter()
             .map(|stop| format!("\"{}\" {}", self.votes[stop.vote].title, stop.summary()));
+        let caveat = (self.mode == Mode::Cluster && !self.stops.is_empty()).then(|| {
+            "Only recorded stops count here. A real cluster also denies pending ones, without a quorum".to_owned()
+        });
         stops
+            .chain(caveat)
             .chain(votes)
             .chain(exposures)
             .chain(self.rounds_summary())

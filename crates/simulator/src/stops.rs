@@ -5,7 +5,7 @@ use althing::{Context, Decision, GrantKind, ProposalStatus, State, Subject, Time
 
 use crate::machines::ask;
 use crate::network::MemberSet;
-use crate::plan::{Opinion, PlannedAction};
+use crate::plan::{FREEZE, Opinion, PlannedAction};
 use crate::promise::Promise;
 use crate::rule_set::RuleSet;
 use crate::setup::Mode;
@@ -213,7 +213,7 @@ impl World<'_> {
                             && *at < signed_at.saturating_add(Seconds::DAY)
                     })
             });
-            (!self.is_freeze(place) || self.now < signed_at.saturating_add(Seconds::days(3)))
+            (!self.is_freeze(place) || self.now < signed_at.saturating_add(FREEZE))
                 && 2 * self.weight(state, approvers.collect()) > state.members.total_weight()
         })
     }

@@ -6,11 +6,13 @@ use std::ops::Range;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::slug::Slug;
-use althing::{Action, Event, GrantId, GrantKind, ProposalStatus, State, Subject, Timestamp};
+use althing::{
+    Action, Event, GrantId, GrantKind, ProposalStatus, Seconds, State, Subject, Timestamp,
+};
 use serde::Serialize;
 
 use crate::member::Participant;
-use crate::plan::{Opinion, PlannedAction};
+use crate::plan::{FREEZE, Opinion, PlannedAction};
 use crate::report::PlayedLedger;
 use crate::trace::Fault;
 use crate::world::{World, day_of};
@@ -244,9 +246,13 @@ impl World<'_> {
             // What stops a member after a freeze is over is not that freeze.
             let over = planned.vote(state).and_then(|vote| freeze_end(vote, state));
             let until_frozen = is_freeze && over.is_none();
-            let over = over.map_or(self.observed_until(), |over| {
-                over.min(self.observed_until())
-            });
+            let unrecorded =
+                || until_frozen.then(|| self.pending_freeze_end(&model, proposed_at..*signed_last));
+            let over = over
+                .or_else(unrecorded)
+                .map_or(self.observed_until(), |over| {
+                    over.min(self.observed_until())
+                });
             let members = members.map(|member| {
                 let mut periods =
                     self.allowing(member, (&model, &grants), proposed_at, until_frozen);
@@ -255,9 +261,12 @@ impl World<'_> {
                     .iter_mut()
                     .for_each(|period| period.end = period.end.min(over));
                 let end = periods.last().map_or(proposed_at, |last| last.end);
+                let mut crashes = self.crashes(member);
+                let is_missed =
+                    end >= over || crashes.any(|crash| crash.contains(&end) && crash.end >= over);
                 StopReach {
                     member: member.name.clone(),
-                    seconds: (end < over).then(|| periods.iter().map(seconds).sum()),
+                    seconds: (!is_missed).then(|| periods.iter().map(seconds).sum()),
                     periods,
                 }
             });
@@ -269,6 +278,21 @@ impl World<'_> {
             })
         });
         stops.collect()
+    }
+
+    /// When a freeze that was never recorded has ended at the latest. It was `signed` once or more.
+    fn pending_freeze_end(&self, model: &Subject, signed: Range<Timestamp>) -> Timestamp {
+        let denials = self.members.iter().flat_map(|member| &member.denials);
+        let denials = denials.filter(|(at, denied)| *at >= signed.start && denied.contains(model));
+        let deadline = signed.end.saturating_add(Seconds::DAY);
+        let start = denials.fold(deadline, |first, (at, _)| first.min(*at));
+        start.saturating_add(FREEZE)
+    }
+
+    fn crashes(&self, member: &Participant) -> impl Iterator<Item = &Range<Timestamp>> {
+        let (faults, wanted) = (self.trace.faults.iter(), (member.number, Fault::Crash));
+        let crashes = faults.filter(move |(number, _, fault)| (*number, *fault) == wanted);
+        crashes.map(|(_, period, _)| period)
     }
 
     pub(crate) fn exposures(&self, ledger: &PlayedLedger) -> Vec<Exposure> {
@@ -304,7 +328,7 @@ impl World<'_> {
     }
 
     /// The periods after `since` in which a member honoured one of these grants. A freeze that was never recorded has
-    /// no known end, so `until_frozen` leaves out what comes after a member first denied.
+    /// no exact end, so `until_frozen` leaves out what comes after a member first denied.
     fn allowing(
         &self,
         member: &Participant,
@@ -312,10 +336,7 @@ impl World<'_> {
         since: Timestamp,
         until_frozen: bool,
     ) -> Vec<Range<Timestamp>> {
-        let faults = self.trace.faults.iter();
-        let crashes =
-            faults.filter(|(number, _, fault)| (*number, *fault) == (member.number, Fault::Crash));
-        let crashes: Vec<_> = crashes.map(|(_, period, _)| period).collect();
+        let crashes: Vec<_> = self.crashes(member).collect();
         // The answer is constant between these instants.
         let mut changes = BTreeSet::from([since, self.observed_until()]);
         changes.extend(member.denials.iter().map(|(at, _)| *at));

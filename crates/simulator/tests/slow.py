@@ -81,7 +81,7 @@ def gallery():
                 lines = [path.read_bytes() for path in sorted(ledger.glob("ledger/*.jsonl"))]
                 outputs.append((report, page.read_bytes(), lines))
                 if can_export:
-                    althing("--ledger", ledger, "verify")
+                    althing("--ledger", ledger, "--state", Path(work, "state"), "verify")
         assert outputs[0] == outputs[1], f"{scenario.name} does not repeat"
         breach = json.loads(report)["breach"]
         print(f"{scenario.stem}: {breach['found'] if breach else 'all invariants held'}")

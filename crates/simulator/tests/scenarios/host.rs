@@ -276,3 +276,32 @@ fn errors_name_the_line_and_field() {
         assert!(error.to_string().starts_with(expected), "{text}: {error}");
     }
 }
+
+#[test]
+fn a_freeze_that_ended_while_a_member_was_away_never_reached_it() {
+    for (mode, away, crash) in [("host", 1, false), ("rules", 3, true)] {
+        let text = format!(
+            "name = 'x'
+            mode = '{mode}'
+            members = [{{ name = 'clinic', count = 3 }}]
+            outages = [{{ members = ['clinic-{away}'], from_day = 2, until_day = 8, crash = {crash} }}]
+            votes = [
+                {{ day = 0, propose.authorize = 'm' }},
+                {{ day = 2, by = 'clinic-2', propose.freeze = 'm' }},
+                {{ day = 9, propose.revoke = 'm' }},
+            ]"
+        );
+        let report = Simulation::default()
+            .run_file(&text.parse().unwrap(), 0)
+            .unwrap();
+        let missed = report.stops[0]
+            .members
+            .iter()
+            .filter(|member| member.seconds.is_none());
+        assert_eq!(
+            Vec::from_iter(missed.map(|member| member.member.to_string())),
+            [format!("clinic-{away}")],
+            "{report}"
+        );
+    }
+}
