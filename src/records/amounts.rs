@@ -12,6 +12,9 @@ const MAX_ELEMENTS: usize = 256;
 /// The fields that hold what a call returned.
 const RESULTS: [&str; 3] = ["output", "result", "response"];
 
+/// Below these, even a model's result describes a call.
+const CALL_PARTS: [&str; 4] = ["arguments", "args", "tool_calls", "toolCalls"];
+
 /// Further words for the attributes and events that describe a tool or its answer.
 const NO_ARGUMENTS: [&str; 4] = ["choice", "definition", "schema", ".parameters"];
 
@@ -180,7 +183,8 @@ pub(super) fn overlooked(row: &Row<'_>, key: &str) -> Option<Overlooked> {
         let path = paths::for_all_elements(&paths::search(&text, 6, MAX_ELEMENTS, test)?);
         let is_result = RESULTS
             .iter()
-            .any(|name| paths::step(&path, name).is_some());
+            .any(|name| paths::step(&path, name).is_some())
+            && !path.split('.').any(|name| CALL_PARTS.contains(&name));
         Some(Overlooked {
             is_in_text: rank == 1,
             is_likely: rank < 2 && !is_result,

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::LogMember::{self, Model, Time, Tool};
 use super::log_line::{LoggedMember, fields_of, unquoted};
 use super::paths::{first, select, split};
-use super::presets::{ACTOR, CALL, Layout, TOOL_LISTS};
+use super::presets::{ACTOR, CALL, Layout, MARKED_TOOL_LISTS, TOOL_LISTS};
 use super::report::{Problem, excerpt};
 use super::row::Row;
 use super::subjects::known_subject;
@@ -136,7 +136,7 @@ impl CallReader<'_> {
 
     /// Returns whether a row names a tool of its own beside a chat API's list of other calls.
     fn has_unlisted_tool(&self, fields: &[LoggedMember<'_>], list: &str) -> bool {
-        TOOL_LISTS.contains(&list)
+        (TOOL_LISTS.contains(&list) || MARKED_TOOL_LISTS.iter().any(|(_, path)| *path == list))
             && !self.options.form.members.contains_key(&Tool)
             && own_tool(fields).is_some_and(|own| !select(fields, list).contains(&own))
     }
@@ -190,15 +190,17 @@ impl CallReader<'_> {
                         Preset::LiteLlm | Preset::OpenAiBatch | Preset::AnthropicBatch
                     )
                 });
-            let found = is_chat.then(|| {
-                TOOL_LISTS
-                    .into_iter()
-                    .find(|path| first(fields, path).is_some())
-            })?;
-            let is_empty = call.layout.is_some()
-                || select(fields, "tool_calls")
-                    .iter()
-                    .any(|list| list == "[]" || list == "null");
+            let marked = MARKED_TOOL_LISTS
+                .into_iter()
+                .filter(|(word, _)| line.contains(word));
+            let lists = TOOL_LISTS.into_iter().filter(|_| is_chat);
+            let found = (lists.chain(marked.map(|(_, path)| path)))
+                .find(|path| first(fields, path).is_some());
+            let is_empty = is_chat
+                && (call.layout.is_some()
+                    || select(fields, "tool_calls")
+                        .iter()
+                        .any(|list| list == "[]" || list == "null"));
             return found
                 .or(is_empty.then_some(TOOL_LISTS[0]))
                 .map(|path| (Tool, path.to_owned()));

@@ -83,7 +83,7 @@ pub(super) const ANSWERING_MODEL_PATHS: [&str; 4] = [
 pub(super) const AGENT_PATHS: [&str; 2] = ["agent_name", "agent_id"];
 
 /// Where chat APIs list tool calls.
-pub(super) const TOOL_LISTS: [&str; 8] = [
+pub(super) const TOOL_LISTS: [&str; 9] = [
     "tool_calls.*.function.name",
     "tool_calls.*.name",
     "message.tool_calls.*.function.name",
@@ -92,6 +92,19 @@ pub(super) const TOOL_LISTS: [&str; 8] = [
     "response.body.choices.*.message.tool_calls.*.function.name",
     "response.content.*.name",
     "result.message.content.*.name",
+    "output.tool_calls.*.function.name",
+];
+
+/// Places that hold tool calls only in rows with this word, because a result can have the same shape.
+pub(super) const MARKED_TOOL_LISTS: [(&str, &str); 8] = [
+    ("tool_use", "content.*.name"),
+    ("tool_use", "message.content.*.name"),
+    ("tool_use", "response.content.*.name"),
+    ("function_call", "output.*.name"),
+    ("function_call", "response.output.*.name"),
+    ("function_call", "function_call.name"),
+    ("toolCalls", "toolCalls.*.toolName"),
+    ("tools/call", "params.name"),
 ];
 
 impl Layout {

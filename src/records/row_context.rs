@@ -48,6 +48,8 @@ pub(super) struct SubjectKeys {
     meant: Option<Subject>,
     /// The keys in the scopes of its grants.
     granted: BTreeSet<ScopeKey>,
+    /// Each of its grants names tools, so a call without one is a violation.
+    needs_tool: bool,
     sources: BTreeMap<ScopeKey, Source>,
 }
 
@@ -207,6 +209,19 @@ impl<'a> ContextReader<'a> {
             }
             values.push((key.clone(), value));
         }
+        let is_tool = |key: &ScopeKey| key.as_str() == "tool";
+        if keys.needs_tool
+            && row.kind == RecordKind::Action
+            && !values
+                .iter()
+                .map(|(key, _)| key)
+                .chain(form.context.keys())
+                .any(is_tool)
+        {
+            report.note(Problem::MissingField, "tool", || {
+                "the grant names tools, but no tool was found; name its field, as with --tool 'calls[*].name'".into()
+            });
+        }
         (keys, values)
     }
 }
@@ -339,9 +354,11 @@ impl SubjectKeys {
             .iter()
             .filter_map(|kind| Some(grants.of(*kind, subject.as_ref()?)))
             .flatten();
-        let dimensions = ids
-            .filter_map(|id| grants.get(*id))
-            .flat_map(|grant| grant.terms.scope.dimensions());
+        let scopes = Vec::from_iter(ids.filter_map(|id| Some(&grants.get(*id)?.terms.scope)));
+        let needs_tool = !scopes.is_empty()
+            && (scopes.iter())
+                .all(|scope| scope.dimensions().any(|(key, _)| key.as_str() == "tool"));
+        let dimensions = scopes.iter().flat_map(|scope| scope.dimensions());
         // Each key with its lowest limit, if it has one.
         let mut granted: BTreeMap<&ScopeKey, Option<u64>> = BTreeMap::new();
         for (key, dimension) in dimensions {
@@ -394,6 +411,7 @@ impl SubjectKeys {
         }
         Self {
             granted: granted.into_keys().cloned().collect(),
+            needs_tool,
             subject,
             is_known,
             similar,

@@ -490,6 +490,28 @@ fn no_tool_agent_or_amount_hides_another_in_its_row() {
             "agent:booker refill granted, agent:booker wire out-of-scope",
         ),
         (
+            json!({"output": [{"type": "message"}, {"type": "function_call", "name": "refill", "arguments": "{\"amount\":9000}"}]}),
+            "agent:booker refill out-of-scope",
+        ),
+        (
+            json!({"content": [{"type": "tool_use", "name": "refill"}, {"type": "tool_use", "name": "wire"}]}),
+            "agent:booker refill granted, agent:booker wire out-of-scope",
+        ),
+        (json!({"toolCalls": [{"toolName": "refill"}]}), RUN[1]),
+        (
+            json!({"method": "tools/call", "params": {"name": "refill", "arguments": {"amount": 5}}}),
+            RUN[1],
+        ),
+        (
+            json!({"tool": "refill", "output": [{"name": "a pharmacy"}]}),
+            RUN[1],
+        ),
+        (
+            json!({"tool": "refill", "output": {"steps": [{"args": {"amount": 9000}}]}}),
+            "refused",
+        ),
+        (json!({"steps": [{"called": "refill"}]}), "refused"),
+        (
             json!({"tool_name": "wire", "tool_calls": []}),
             "agent:booker wire out-of-scope",
         ),
