@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::gossip::TIMEOUT;
 use super::{Node, NodeError};
-use crate::confirmations::{ENROLMENTS, Shelf};
+use crate::confirmations::{ENROLMENTS, Shelf, is_valid};
 use crate::error::CopyError;
 use crate::leases::{self, MAX_LEASES, Start, Stop, Stored};
 use crate::place::Lock;
@@ -133,17 +133,28 @@ impl Signer<'_> {
         let member = self.state.members.get(self.member);
         let key = member.and_then(|member| Some(member.head_key()?.fingerprint()));
         if progress.key.is_some() && progress.key != key {
-            let stops = leases::recorded_stops(self.state).map(|stop| stop.proposal);
-            let slot = format!("{}.{}", self.member.digest(), self.installation);
-            let names = stops.flat_map(|stop| self.shelf.names_of(stop));
-            let own = names.filter(|name| name.contains(&slot));
-            let own: Vec<_> = own.filter_map(|name| self.shelf.read(name)).collect();
-            for signed in own {
-                self.sign(signed.content().clone(), progress)?;
+            // A retired installation will never do that, and what it has reported must not vanish.
+            let mut retired = self.ever_signed(ENROLMENTS);
+            retired.retain(|_, enrolment| enrolment.since.is_none());
+            for installation in retired.into_keys().chain([self.installation]) {
+                self.sign_again(installation, progress)?;
             }
         }
         (progress.key, progress.member) = (key, Some(self.member));
         Ok(())
+    }
+
+    /// Signs an installation's statements that are still under an earlier key.
+    fn sign_again(&mut self, installation: Uuid, progress: &mut Progress) -> io::Result<()> {
+        let stops = leases::recorded_stops(self.state).map(|stop| stop.proposal);
+        let slot = format!("{}.{installation}", self.member.digest());
+        let names = stops
+            .chain([ENROLMENTS])
+            .flat_map(|stop| self.shelf.names_of(stop));
+        let own = names.filter(|name| name.contains(&slot));
+        let mut own: Vec<_> = own.filter_map(|name| self.shelf.read(name)).collect();
+        own.retain(|signed| !is_valid(signed, self.state));
+        (own.iter()).try_for_each(|signed| self.sign(signed.content().clone(), progress))
     }
 
     fn enrol(&mut self, progress: &mut Progress) -> io::Result<()> {
@@ -256,7 +267,7 @@ impl Node {
                     signer.sign(known, progress)?;
                 }
             }
-            Ok(())
+            Ok(signer.sign_again(installation, progress)?)
         })
     }
 }

@@ -311,3 +311,22 @@ fn a_backup_of_hard_links_is_another_installation_once_it_is_restored() {
     fs::rename(home.join("backup"), home.join("althing-ledger")).unwrap();
     assert_eq!(others(), 1);
 }
+
+#[test]
+fn what_a_retired_installation_reported_survives_a_rotation() {
+    let group = super::following::group();
+    let laptop =
+        |line: &str| group.ok("b", &format!("--ledger laptop --state laptop-state {line}"));
+    laptop(&format!("join {}", group.url("a")));
+    let mut model = group.start_model("b");
+    group.decide("revoke-model urn:m:x", &["a", "c"]);
+    assert_eq!(model.0.wait().unwrap().code(), Some(3));
+    let outcome =
+        || laptop("status --json").json()["confirmations"][0]["members"][1]["outcome"].clone();
+    eventually(|| group.run("b", "status").code == 0 && outcome() == "stopped");
+    let others = laptop("leases --json").json()["other_installations"].clone();
+    laptop(&format!("leases --clear {}", others[0].as_str().unwrap()));
+    laptop("key new b2");
+    laptop("rotate-key b2 --as b");
+    assert_eq!(outcome(), "stopped");
+}
