@@ -54,7 +54,7 @@ impl Drop for Running {
 }
 
 impl Running {
-    fn start(command: &mut Command) -> Outcome<Self> {
+    pub fn start(command: &mut Command) -> Outcome<Self> {
         Ok(Self(
             command
                 .stdout(Stdio::piped())
@@ -63,7 +63,7 @@ impl Running {
         ))
     }
 
-    fn expect(&mut self, word: &str) -> Outcome {
+    pub fn expect(&mut self, word: &str) -> Outcome {
         let mut line = String::new();
         BufReader::new(self.0.stdout.as_mut().ok_or("no output")?).read_line(&mut line)?;
         (line.trim() == word)

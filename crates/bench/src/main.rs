@@ -10,6 +10,7 @@
 
 mod builds;
 mod clients;
+mod cluster;
 mod enforcement;
 mod growth;
 mod idle;
@@ -46,7 +47,7 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --profile dist -p althing-bench [-- PART]
 
-PART is ledgers, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, idle, inventory,
+PART is ledgers, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, cluster, idle, inventory,
 pages, formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
 Needs openssl, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
@@ -93,6 +94,7 @@ fn run() -> Outcome {
         ("clients", clients::record),
         ("replicas", replicas::revoke),
         ("stops", replicas::revoke_without_host),
+        ("cluster", cluster::measure),
         ("idle", idle::traffic),
         ("pages", pages::show),
         ("inventory", inventory::show),

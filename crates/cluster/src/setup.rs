@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::config::{ClusterConfig, first_height};
 use super::error::ClusterError;
-use super::replica::{GENESIS_FILE, genesis};
+use super::replica::{GENESIS_FILE, begin_ledger, genesis};
 use super::run::KEY_DIR;
 use super::store::put;
 use althing::keys::{KeyStore, KeyStoreError, MlDsaVerifier, SigningKey};
@@ -161,6 +161,7 @@ fn write_node(
 ) -> Result<PreparedNode, ClusterError> {
     put(dir, GENESIS_FILE, genesis)?;
     config.write_with(dir, first_height)?;
+    begin_ledger(dir)?;
     Ok(PreparedNode {
         directory: dir.to_owned(),
         node: config.node,
