@@ -54,6 +54,11 @@ pub enum Objection {
     Newcomer { weight: u64, total: u64 },
     #[error("this would halt the cluster: afterwards, {0}. Start those nodes, and vote again")]
     WouldHalt(QuorumCount),
+    #[error(
+        "this would halt the cluster if the member's node lacks the new key: afterwards, {0}. Rotate the key on \
+         that node's machine, or start the other nodes"
+    )]
+    RotatedElsewhere(QuorumCount),
     #[error("this needs a running node of version 0.1.1 or later at every validator; none is heard from {}", .0.missing.join(", "))]
     NotUpgraded(QuorumCount),
     #[error("the value's time {found} is too far from this node's clock, {now}")]
@@ -82,7 +87,7 @@ impl Objection {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Newcomer { .. } => "cluster.newcomer",
-            Self::WouldHalt(_) => "cluster.would-halt",
+            Self::WouldHalt(_) | Self::RotatedElsewhere(_) => "cluster.would-halt",
             Self::NotUpgraded(_) => "cluster.not-upgraded",
             Self::Clock { .. } => "cluster.clock",
             Self::Place { .. } => "cluster.place",

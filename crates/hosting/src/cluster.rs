@@ -95,7 +95,11 @@ fn ask<T: DeserializeOwned>(dir: &Path, request: &str, timeout: Duration) -> Res
     match exchange() {
         Ok(answer) => answer.map_err(|Problem { code, message }| failed(&code, message, hint)),
         Err(error) => {
-            let detail = format!("this member's cluster node did not answer: {error}");
+            let cause = match error.kind() {
+                io::ErrorKind::WouldBlock => format!("timed out after {} s", timeout.as_secs()),
+                _ => error.to_string(),
+            };
+            let detail = format!("this member's cluster node did not answer: {cause}");
             Err(failed("cluster.no-answer", detail, hint))
         }
     }

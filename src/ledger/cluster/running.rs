@@ -13,6 +13,7 @@ use crate::authorization::quorum::{
     MIN_VALIDATORS, VALIDATOR_ROLE, has_validator_role, is_quorum, select_validators,
 };
 use crate::rules::action::Action;
+use crate::rules::members::Member;
 use crate::rules::{Command, State};
 use crate::values::digest::Digest;
 use crate::values::id::NodeId;
@@ -181,6 +182,28 @@ impl RunningNodes {
         Ok(())
     }
 
+    /// Checks a rotation to a voting key that the node of `member` may not have.
+    ///
+    /// # Errors
+    /// [`Objection::RotatedElsewhere`] if the quorum needs that node.
+    pub fn check_rotation(
+        &self,
+        state: &State,
+        member: NodeId,
+        new: &PublicKey,
+    ) -> Result<(), Objection> {
+        let mut validators = self.validators(seats(state));
+        let is_new = state.members.get(member).and_then(Member::voting_key) != Some(new);
+        let Some(seat) = (validators.iter_mut()).find(|seat| is_new && seat.node == member) else {
+            return Ok(());
+        };
+        seat.keys.clear();
+        match self.count_among(&validators) {
+            count if count.has_quorum() => Ok(()),
+            count => Err(Objection::RotatedElsewhere(count)),
+        }
+    }
+
     /// Checks that the second protocol leaves no validator behind, and that its nodes can decide to start it.
     ///
     /// # Errors
@@ -217,7 +240,7 @@ impl RunningNodes {
             return None;
         }
         let [today, then, with_open] = [today, then, with_open].map(|set| self.count_among(&set));
-        let refused = "The deciding vote is refused until enough of them run.";
+        let refused = "The ballot that would do so is refused until enough of them run.";
         if !then.has_quorum() {
             Some(format!(
                 "This would halt the cluster: afterwards, {then}. {refused}"
@@ -364,6 +387,23 @@ mod tests {
                 "case {number}"
             );
         }
+    }
+
+    #[test]
+    fn a_rotation_is_refused_if_the_quorum_needs_a_node_that_lacks_the_key() {
+        let group = TestGroup::of(&[1; 5]);
+        let key = |index| group.state.members.get(group.id(index))?.voting_key();
+        let accepts = |members: &[usize], member, new| {
+            running(&group, members)
+                .check_rotation(&group.state, group.id(member), key(new).unwrap())
+                .is_ok()
+        };
+        assert!(accepts(&[0, 1, 2, 3, 4], 0, 4));
+        assert!(!accepts(&[0, 1, 2, 3], 0, 4));
+        assert!(!accepts(&[], 0, 4));
+        assert!(accepts(&[0, 1, 2, 3], 4, 0));
+        // Only the machine key changes.
+        assert!(accepts(&[0, 1, 2, 3], 0, 0));
     }
 
     #[test]

@@ -140,7 +140,7 @@ impl<V: CommandReport> CommandReport for AnswerView<V> {
     fn text(&self) -> String {
         let age = self
             .host_age_seconds
-            .map(|age| dim(&format!("last confirmed by the host {} s ago", age.get())) + "\n");
+            .map(|age| dim(&format!("last confirmed as current {} s ago", age.get())) + "\n");
         self.view.text() + &age.unwrap_or_default()
     }
 }

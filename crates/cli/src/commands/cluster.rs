@@ -70,6 +70,8 @@ impl AttachedNode {
         }
         let mut command = Command::new(program());
         command.args(["run", "--attached", "--"]).arg(dir);
+        // A terminal's signals are for the server, which ignores SIGHUP and needs the node while it drains.
+        command.process_group(0);
         let spawned = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn();
         let mut child = spawned.map_err(|error| not_started(&error))?;
         let node = Self {

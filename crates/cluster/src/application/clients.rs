@@ -1,5 +1,6 @@
 //! A node's responses to its clients.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use arc_malachitebft_app_channel::{Channels, NetworkRequest};
@@ -8,10 +9,11 @@ use tracing::{info, warn};
 
 use super::ClusterApplication;
 use crate::control::{ApplicationRequest, Quorum, ReplicaStatus};
-use crate::engine::{AlthingContext, ValuePart};
+use crate::engine::{AlthingContext, SharedSigner, ValuePart};
 use crate::outcome::CommandOutcome;
-use althing::Command;
 use althing::ledger::clock::system_time;
+use althing::ledger::cluster::RunningNodes;
+use althing::{Command, Digest};
 
 /// Time that the network may take to say who is connected.
 const STATUS_PATIENCE: Duration = Duration::from_secs(2);
@@ -45,7 +47,8 @@ impl ClusterApplication {
         channels: &Channels<AlthingContext>,
     ) {
         let keys = self.mesh.heard_within(since.elapsed());
-        match self.replica.foresee_with(&keys, &command, system_time()) {
+        let foreseen = self.replica.foresee_with(&keys, &command, system_time());
+        match foreseen.or_else(|| self.refuse_rotation(keys, &command)) {
             Some(CommandOutcome::Refused { code, .. })
                 if ["cluster.would-halt", "cluster.not-upgraded"].contains(&code.as_str())
                     && since.elapsed() < ROLL_CALL =>
@@ -55,6 +58,28 @@ impl ClusterApplication {
             Some(outcome) => drop(client.send(outcome)),
             None => self.order(command, Some(client), channels).await,
         }
+    }
+
+    /// Only a member's own node knows whether it has a new key, so the node that is asked decides this alone.
+    fn refuse_rotation(&self, keys: BTreeSet<Digest>, command: &Command) -> Option<CommandOutcome> {
+        let Command::RotateKey(rotation) = command else {
+            return None;
+        };
+        let new = &rotation.content().keys;
+        let has_key = |signer: &SharedSigner| signer.with(|signer| signer.has_key(&new.voting_key));
+        if new.node == self.me.0 && self.signer.as_ref().is_some_and(has_key) {
+            return None;
+        }
+        let running = RunningNodes {
+            keys,
+            ..self.replica.running
+        };
+        let checked = running.check_rotation(self.replica.state(), new.node, &new.voting_key);
+        checked.err().map(|objection| CommandOutcome::Refused {
+            height: self.replica.next_height().0 - 1,
+            code: objection.code().to_owned(),
+            message: objection.to_string(),
+        })
     }
 
     /// Publishes which validators are running, and logs when the quorum comes or goes.

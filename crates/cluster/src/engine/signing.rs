@@ -126,6 +126,11 @@ impl ConsensusSigner {
         }
     }
 
+    /// Returns whether this node could [`follow`](Self::follow) a rotation to `key`.
+    pub fn has_key(&self, key: &PublicKey) -> bool {
+        (self.keys)(key).is_ok()
+    }
+
     /// The value that this node proposed at a height and round.
     pub fn proposed(&self, height: u64, round: Round) -> Option<ValueId> {
         let record = (self.journal).recorded(&slot(height, round, ConsensusStep::Propose))?;

@@ -138,11 +138,11 @@ class GroupTest(unittest.TestCase):
         propose(members, "authorize-model triage")
         return members
 
-    def move_into_cluster(self, members):
+    def move_into_cluster(self, members, announces=False):
         members[0].stop()
         for member in members:
             member.become_node(members)
-            member.serve()
+            member.serve(*(["--url", member.url] if announces else []))
         for member in members:
             member.hears()
 

@@ -1,7 +1,11 @@
 """The whole product on a cluster. ALTHING names the program, which has `althing-cluster` beside it."""
 
 import json
+import os
+import shutil
+import signal
 import socket
+import subprocess
 
 from members import GroupTest, Member, propose, wait_for
 
@@ -20,6 +24,7 @@ class Product(GroupTest):
 
         for path in "/", "/readyz", "/nodes", "/verify", "/v1/gate?kind=model&subject=triage", "/v1/checkpoint":
             self.assertEqual(c.get(path)[0], 200, path)
+        wait_for("a page without a host", lambda: "hosts the ledger" not in c.get("/nodes")[1])
         for gauge in "quorum 1", "peers 3", "missing_validators 0", "round ", "height ":
             wait_for(gauge, lambda gauge=gauge: f"\nalthing_cluster_{gauge}" in c.get("/metrics")[1])
         statement = d.attempt("propose authorize-model posted --title Test --out -").stdout
@@ -132,6 +137,28 @@ class Product(GroupTest):
         b.awaits("triage", UNAVAILABLE)
         self.assertEqual(b.get("/readyz")[0], 503)
         propose([a, c, d], "authorize-model after")
+
+    def test_a_key_that_the_quorum_needs_is_rotated_only_on_its_node(self):
+        a, b, c, d = self.cluster()
+        laptop = Member(self, "laptop")
+        shutil.copytree(c.home / "keys", laptop.home / "keys")
+        laptop.run(f"join {c.url}")
+        laptop.run("key new c2")
+        d.kill()
+        self.assertEqual(laptop.run("rotate-key c2 --as c", DENIED)["error"]["code"], "cluster.would-halt")
+        c.run("key new c3")
+        c.run("rotate-key c3 --as c")
+        a.run("propose authorize-model later --title Test")
+
+    def test_a_server_whose_node_hangs_hears_of_a_stop_from_its_peers(self):
+        a, b, c, d = members = self.found()
+        self.move_into_cluster(members, announces=True)
+        wait_for("the addresses", lambda: all(peer.url in (a.ledger / "peers.json").read_text() for peer in members))
+        node = int(subprocess.check_output(["pgrep", "-P", str(a.process.pid)]))
+        os.kill(node, signal.SIGSTOP)
+        self.addCleanup(os.kill, node, signal.SIGKILL)
+        propose([b, c, d], "revoke-model triage")
+        a.awaits("triage", DENIED)
 
     def test_members_without_nodes_vote_once_a_role_names_the_validators(self):
         members = self.found("abcdpq")

@@ -172,7 +172,13 @@ impl Node {
             return Vec::new();
         };
         let (state, followed) = (&view.state, self.followed_url());
-        if !matches!(self.role(), Role::Host | Role::Replica) || self.own_member(state).is_none() {
+        let has_peers = match self.role() {
+            Role::Host | Role::Replica => true,
+            // The node's broadcast is the usual way. The server's peers still bring stops if the node hangs or is cut off.
+            Role::ClusterNode => self.server.is_some(),
+            _ => false,
+        };
+        if !has_peers || self.own_member(state).is_none() {
             return Vec::new();
         }
         let book = self.book(&view);

@@ -43,6 +43,11 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         .member
         .and_then(|node| Some((node, state.members.present(node)?)));
     let mut members = NodeList::of(state);
+    if source.asker.service.node.follows_cluster(state) {
+        for member in &mut members.nodes {
+            member.is_host = false;
+        }
+    }
     for member in members
         .nodes
         .iter_mut()
