@@ -145,7 +145,7 @@ class Product(GroupTest):
         laptop.run(f"join {c.url}")
         laptop.run("key new c2")
         d.kill()
-        self.assertEqual(laptop.run("rotate-key c2 --as c", DENIED)["error"]["code"], "cluster.would-halt")
+        self.assertIn("cluster.would-halt", laptop.run("rotate-key c2 --as c", UNAVAILABLE)["error"]["message"])
         c.run("key new c3")
         c.run("rotate-key c3 --as c")
         a.run("propose authorize-model later --title Test")
