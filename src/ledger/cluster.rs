@@ -87,7 +87,7 @@ impl Objection {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Newcomer { .. } => "cluster.newcomer",
-            Self::WouldHalt(_) | Self::RotatedElsewhere(_) => "cluster.would-halt",
+            Self::RotatedElsewhere(_) | Self::WouldHalt(_) => "cluster.would-halt",
             Self::NotUpgraded(_) => "cluster.not-upgraded",
             Self::Clock { .. } => "cluster.clock",
             Self::Place { .. } => "cluster.place",

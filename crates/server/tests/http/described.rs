@@ -153,7 +153,11 @@ fn every_route_answers_as_it_is_described() {
         view.state.host.node, view.head.hash
     );
     server.ask("GET", &news, &as_token, "").is(401);
-    let is_plain = |path: &str| path != "/v1/events" && !path.starts_with("/v1/peers/");
+    // The cluster's tests call it on a node.
+    server.ask("GET", "/v1/cluster", &as_token, "").is(404);
+    let is_plain = |path: &str| {
+        !["/v1/events", "/v1/cluster"].contains(&path) && !path.starts_with("/v1/peers/")
+    };
     for (path, methods) in paths.iter().filter(|(path, _)| is_plain(path)) {
         for (method, operation) in methods.as_object().unwrap() {
             if path == "/v1/candidacy" {
