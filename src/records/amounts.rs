@@ -6,14 +6,15 @@ use super::log_line::unquoted;
 use super::paths::{self, children, first, fold};
 use super::row::Row;
 
-/// The elements of a list that are searched for an amount.
+/// The levels of a row, and the elements of a list, that are searched for an amount.
+const MAX_DEPTH: usize = 16;
 const MAX_ELEMENTS: usize = 256;
 
 /// The fields that hold what a call returned.
 const RESULTS: [&str; 3] = ["output", "result", "response"];
 
 /// Below these, even a model's result describes a call.
-const CALL_PARTS: [&str; 4] = ["arguments", "args", "tool_calls", "toolCalls"];
+const CALL_PARTS: [&str; 5] = ["arguments", "args", "tool_calls", "toolCalls", "toolUse"];
 
 /// Further words for the attributes and events that describe a tool or its answer.
 const NO_ARGUMENTS: [&str; 4] = ["choice", "definition", "schema", ".parameters"];
@@ -144,7 +145,7 @@ pub(super) fn larger(
         &mut call,
     );
     Some(Overlooked {
-        path: paths::for_all_elements(&paths::search(&call, 6, MAX_ELEMENTS, &is_larger)?),
+        path: paths::for_all_elements(&paths::search(&call, MAX_DEPTH, MAX_ELEMENTS, &is_larger)?),
         is_in_text: false,
         is_likely: true,
     })
@@ -180,7 +181,7 @@ pub(super) fn overlooked(row: &Row<'_>, key: &str) -> Option<Overlooked> {
     type FieldTest<'a> = &'a dyn Fn(&str, &str) -> bool;
     let tests: [FieldTest<'_>; 3] = [&is_named, &is_in_text, &is_similar];
     tests.into_iter().enumerate().find_map(|(rank, test)| {
-        let path = paths::for_all_elements(&paths::search(&text, 6, MAX_ELEMENTS, test)?);
+        let path = paths::for_all_elements(&paths::search(&text, MAX_DEPTH, MAX_ELEMENTS, test)?);
         let is_result = RESULTS
             .iter()
             .any(|name| paths::step(&path, name).is_some())

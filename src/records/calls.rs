@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use super::LogMember::{self, Model, Time, Tool};
 use super::log_line::{LoggedMember, fields_of, unquoted};
-use super::paths::{first, select, split};
+use super::paths::{children, first, select, split};
 use super::presets::{ACTOR, CALL, Layout, MARKED_TOOL_LISTS, TOOL_LISTS};
 use super::report::{Problem, excerpt};
 use super::row::Row;
@@ -74,6 +74,15 @@ impl CallReader<'_> {
             .has_unlisted_tool(fields, &path)
             .then_some((line, None));
         let mut is_skipped = true;
+        if role == Tool && has_unnamed_call(fields, &path) && self.passes_filters(fields) {
+            is_skipped = false;
+            let mut row = Row::read(options, line, fields_of(line), call, self.now, report);
+            row.marks = row.marks.with(RecordMark::Conflict, true);
+            report.note(Problem::Conflict, "tool", || {
+                format!("a tool call has no name at {}, so it can't be judged; log each call with its tool's name in that place", excerpt(&path))
+            });
+            see(row, report)?;
+        }
         for (copy, listed) in own.into_iter().chain(listed) {
             let fields = fields_of(copy);
             if self.passes_filters(fields.as_deref().unwrap_or_default()) {
@@ -190,9 +199,16 @@ impl CallReader<'_> {
                         Preset::LiteLlm | Preset::OpenAiBatch | Preset::AnthropicBatch
                     )
                 });
+            // A program that states its tool reports one call, whatever that returned.
+            let is_tool_given = self
+                .options
+                .form
+                .context
+                .keys()
+                .any(|key| key.as_str() == "tool");
             let marked = MARKED_TOOL_LISTS
                 .into_iter()
-                .filter(|(word, _)| line.contains(word));
+                .filter(|(word, _)| !is_tool_given && line.contains(word));
             let lists = TOOL_LISTS.into_iter().filter(|_| is_chat);
             let found = (lists.chain(marked.map(|(_, path)| path)))
                 .find(|path| first(fields, path).is_some());
@@ -201,8 +217,9 @@ impl CallReader<'_> {
                     || select(fields, "tool_calls")
                         .iter()
                         .any(|list| list == "[]" || list == "null"));
+            let is_text = || self.options.is_imported && !is_tool_given && is_text_turn(fields);
             return found
-                .or(is_empty.then_some(TOOL_LISTS[0]))
+                .or_else(|| (is_empty || is_text()).then_some(TOOL_LISTS[0]))
                 .map(|path| (Tool, path.to_owned()));
         }
         let lists_models = |field: &LoggedMember<'_>| {
@@ -223,6 +240,32 @@ impl CallReader<'_> {
             .is_some_and(|layout| layout.preset == Preset::Mlflow);
         (is_trace && select(fields, models).len() > 1).then(|| (Model, models.to_owned()))
     }
+}
+
+/// Returns whether splitting at a path would drop a call, such as one of a provider's built-in tools.
+fn has_unnamed_call(fields: &[LoggedMember<'_>], path: &str) -> bool {
+    let Some((list, name)) = path.rsplit_once(".*.") else {
+        return false;
+    };
+    let holds_only_calls = list.ends_with("tool_calls") || list.ends_with("toolCalls");
+    select(fields, &format!("{list}.*")).iter().any(|element| {
+        let element = children(element).unwrap_or_default();
+        let is_call = first(&element, "type").is_some_and(|kind| kind.ends_with("_call\""));
+        (holds_only_calls || is_call) && first(&element, name).is_none()
+    })
+}
+
+/// Returns whether a row is a model's answer that consists of text.
+fn is_text_turn(fields: &[LoggedMember<'_>]) -> bool {
+    let has_only = |path, kinds: [&str; 2]| {
+        let found = select(fields, path);
+        !found.is_empty() && found.iter().all(|kind| kinds.contains(&&*unquoted(kind)))
+    };
+    let is_assistant = |path| first(fields, path).is_some_and(|role| role == "\"assistant\"");
+    own_tool(fields).is_none()
+        && (is_assistant("role") && has_only("content.*.type", ["text", "thinking"])
+            || is_assistant("output.*.role") && has_only("output.*.type", ["message", "reasoning"])
+            || has_only("choices.*.finish_reason", ["stop", "length"]))
 }
 
 fn own_tool<'a>(fields: &[LoggedMember<'a>]) -> Option<Cow<'a, str>> {

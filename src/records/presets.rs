@@ -96,13 +96,18 @@ pub(super) const TOOL_LISTS: [&str; 9] = [
 ];
 
 /// Places that hold tool calls only in rows with this word, because a result can have the same shape.
-pub(super) const MARKED_TOOL_LISTS: [(&str, &str); 8] = [
+pub(super) const MARKED_TOOL_LISTS: [(&str, &str); 10] = [
     ("tool_use", "content.*.name"),
     ("tool_use", "message.content.*.name"),
     ("tool_use", "response.content.*.name"),
     ("function_call", "output.*.name"),
     ("function_call", "response.output.*.name"),
     ("function_call", "function_call.name"),
+    (
+        "functionCall",
+        "candidates.*.content.parts.*.functionCall.name",
+    ),
+    ("toolUse", "output.message.content.*.toolUse.name"),
     ("toolCalls", "toolCalls.*.toolName"),
     ("tools/call", "params.name"),
 ];

@@ -499,6 +499,22 @@ fn no_tool_agent_or_amount_hides_another_in_its_row() {
         ),
         (json!({"toolCalls": [{"toolName": "refill"}]}), RUN[1]),
         (
+            json!({"tool_calls": [{"function": {"name": "refill"}}, {"custom": {"name": "wire"}}]}),
+            "refused",
+        ),
+        (
+            json!({"output": [{"type": "function_call", "name": "refill"}, {"type": "shell_call"}]}),
+            "refused",
+        ),
+        (
+            json!({"candidates": [{"content": {"parts": [{"functionCall": {"name": "refill", "args": {"amount": 9000}}}]}}]}),
+            "agent:booker refill out-of-scope",
+        ),
+        (
+            json!({"tool": "refill", "response": {"output": {"message": {"content": [{"toolUse": {"input": {"amount": 9000}}}]}}}}),
+            "refused",
+        ),
+        (
             json!({"method": "tools/call", "params": {"name": "refill", "arguments": {"amount": 5}}}),
             RUN[1],
         ),
@@ -936,4 +952,18 @@ fn text_that_names_a_stopped_model_is_not_granted() {
             .exits(0);
         assert_eq!(take_verdicts(&place) == [RUN[0]], is_granted, "{line}");
     }
+}
+
+#[test]
+fn a_text_turn_in_a_log_of_actions_is_skipped() {
+    let place = place();
+    let rows = [
+        json!({"role": "assistant", "content": [{"type": "text"}]}),
+        json!({"output": [{"type": "reasoning"}, {"type": "message", "role": "assistant"}]}),
+        json!({"choices": [{"finish_reason": "stop", "message": {"content": "Done."}}]}),
+        json!({"tool": "refill", "role": "assistant", "content": [{"type": "text"}]}),
+    ];
+    place.file("turns.jsonl", rows.map(|row| row.to_string()).join("\n"));
+    place.ok("record action turns.jsonl --subject booker");
+    assert_eq!(take_verdicts(&place), [RUN[1]]);
 }
