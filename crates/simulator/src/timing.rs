@@ -245,9 +245,11 @@ impl World<'_> {
                 .filter(|member| state.members.present(member.node).is_some());
             // What stops a member after a freeze is over is not that freeze.
             let over = planned.vote(state).and_then(|vote| freeze_end(vote, state));
-            let until_frozen = is_freeze && over.is_none();
-            let unrecorded =
-                || until_frozen.then(|| self.pending_freeze_end(&model, proposed_at..*signed_last));
+            let is_unrecorded = is_freeze && over.is_none();
+            let earliest_end = is_unrecorded.then(|| signed_last.saturating_add(FREEZE));
+            let unrecorded = || {
+                is_unrecorded.then(|| self.pending_freeze_end(&model, proposed_at..*signed_last))
+            };
             let over = over
                 .or_else(unrecorded)
                 .map_or(self.observed_until(), |over| {
@@ -255,7 +257,7 @@ impl World<'_> {
                 });
             let members = members.map(|member| {
                 let mut periods =
-                    self.allowing(member, (&model, &grants), proposed_at, until_frozen);
+                    self.allowing(member, (&model, &grants), proposed_at, earliest_end);
                 periods.retain(|period| period.start < over);
                 periods
                     .iter_mut()
@@ -310,7 +312,7 @@ impl World<'_> {
                     .filter(|member| ledger.state.members.get(member.node).is_some());
                 exposures.extend(members.map(|member| {
                     let periods =
-                        self.allowing(member, (subject, grant_ids), entry.timestamp, false);
+                        self.allowing(member, (subject, grant_ids), entry.timestamp, None);
                     Exposure {
                         member: member.name.clone(),
                         subject: subject.clone(),
@@ -328,13 +330,13 @@ impl World<'_> {
     }
 
     /// The periods after `since` in which a member honoured one of these grants. A freeze that was never recorded has
-    /// no exact end, so `until_frozen` leaves out what comes after a member first denied.
+    /// no exact end, so a member that allows again after its `earliest_end` may be right to.
     fn allowing(
         &self,
         member: &Participant,
         (subject, grants): (&Subject, &BTreeSet<GrantId>),
         since: Timestamp,
-        until_frozen: bool,
+        earliest_end: Option<Timestamp>,
     ) -> Vec<Range<Timestamp>> {
         let crashes: Vec<_> = self.crashes(member).collect();
         // The answer is constant between these instants.
@@ -354,6 +356,7 @@ impl World<'_> {
         }
         let changes = changes.range(since..=self.observed_until()).copied();
         let mut periods: Vec<Range<Timestamp>> = Vec::new();
+        let mut has_denied = false;
         for (start, end) in changes.clone().zip(changes.skip(1)) {
             let known = member.states.iter().rfind(|(at, _)| *at <= start);
             let denials = member.denials.iter().rfind(|(at, _)| *at <= start);
@@ -362,15 +365,14 @@ impl World<'_> {
                 known
                     .is_some_and(|(_, state)| state.settled(start).grants.is_frozen(subject, start))
             };
-            if until_frozen && (is_denied || is_frozen()) {
-                break;
-            }
+            has_denied = has_denied || earliest_end.is_some() && (is_denied || is_frozen());
             if known.is_some_and(|(_, state)| allows(state, grants, start))
                 && !is_denied
                 && !crashes.iter().any(|crash| crash.contains(&start))
             {
                 match periods.last_mut() {
                     Some(last) if last.end == start => last.end = end,
+                    _ if has_denied && Some(start) >= earliest_end => break,
                     _ => periods.push(start..end),
                 }
             }

@@ -305,3 +305,25 @@ fn a_freeze_that_ended_while_a_member_was_away_never_reached_it() {
         );
     }
 }
+
+#[test]
+fn a_member_that_loses_a_pending_freeze_in_a_restore_is_not_counted_as_stopped() {
+    let text = "name = 'x'
+        members = [{ name = 'clinic', count = 4 }]
+        votes = [{ day = 0, propose.authorize = 'm' }, { day = 3, by = 'clinic-2', propose.freeze = 'm' }]
+        restores = [{ member = 'clinic-4', backup_day = 2, day = 4 }]
+        outages = [
+            { members = ['clinic-1'], from_day = 2, until_day = 8, crash = true },
+            { members = ['clinic-4'], from_day = 4, until_day = 8 },
+        ]";
+    let report = Simulation::default()
+        .run_file(&text.parse().unwrap(), 0)
+        .unwrap();
+    let [_, peer, _, restored] = &report.stops[0].members[..] else {
+        panic!("{report}");
+    };
+    assert!(
+        peer.seconds.is_some() && restored.seconds.is_none(),
+        "{report}"
+    );
+}
