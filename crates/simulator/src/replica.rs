@@ -167,8 +167,12 @@ impl Replica {
         let Entry {
             timestamp, event, ..
         } = entry.as_ref();
-        let expected = (self.engine.due)(&self.state, *timestamp).or_else(|| {
-            let command = Command::that_causes(event)?;
+        let command = Command::that_causes(event);
+        // An election continues the history that its signers saw, even if a deadline has passed since.
+        let due = (!matches!(command, Some(Command::ChangeHost(_))))
+            .then(|| (self.engine.due)(&self.state, *timestamp));
+        let expected = due.flatten().or_else(|| {
+            let command = command?;
             let decided =
                 (self.engine.decide)(&self.state, &command, *timestamp, &SimulatedVerifier);
             let at = *timestamp;

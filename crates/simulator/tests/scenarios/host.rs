@@ -327,3 +327,19 @@ fn a_member_that_loses_a_pending_freeze_in_a_restore_is_not_counted_as_stopped()
         "{report}"
     );
 }
+
+#[test]
+fn a_failover_after_a_missed_deadline_is_legal() {
+    let text = "name = 'x'
+        members = [{ name = 'clinic', count = 3 }]
+        votes = [{ day = 2, propose.revoke = 'm', honest = 'abstain' }]
+        failovers = [{ day = 4, to = 'clinic-3' }]
+        outages = [
+            { members = ['clinic-1'], from_day = 3, until_day = 9, crash = true },
+            { members = ['clinic-2'], from_day = 2, until_day = 5, crash = true },
+        ]";
+    let report = Simulation::default()
+        .run_file(&text.parse().unwrap(), 0)
+        .unwrap();
+    assert_eq!(report.breach, None, "{report}");
+}
