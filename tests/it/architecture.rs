@@ -24,6 +24,7 @@ const PARTS: &[(&str, &[&str])] = &[
             "names",
             "receipts",
             "rules",
+            "side_files",
             "storage",
             "values",
         ],
