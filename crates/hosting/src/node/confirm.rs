@@ -51,7 +51,8 @@ struct Progress {
     /// The fingerprint of the key that signed its confirmations.
     key: Option<Digest>,
     last_signed_at: Option<Timestamp>,
-    starts: BTreeMap<ProposalId, Start>,
+    /// Each with the time of the entry that it was measured for. A failover can record a stop again.
+    starts: BTreeMap<ProposalId, (Timestamp, Start)>,
     /// The leases whose start is recorded, and whether their end is too.
     recorded: BTreeMap<Uuid, bool>,
     /// On a fleet: the ended leases that its member's server has.
@@ -323,13 +324,14 @@ impl Node {
                 let applies = |stored: &&Stored| stop.applies_to(&stored.lease, start, authorizer);
                 leases.iter().filter(applies).collect()
             };
-            let start = known.get(&stop.proposal).copied().unwrap_or_else(|| {
+            let measured = known.get(&stop.proposal).filter(|(at, _)| *at == stop.at);
+            let start = measured.map(|(_, start)| *start).unwrap_or_else(|| {
                 let needs_clock = stop.entry.is_some() && !counted(stop.start(None)).is_empty();
                 let measure = || *offset.get_or_insert_with(|| self.clock_offset());
                 stop.start(needs_clock.then(measure).flatten())
             });
             if start.is_measured {
-                progress.starts.insert(stop.proposal, start);
+                progress.starts.insert(stop.proposal, (stop.at, start));
             }
             let counted = counted(start);
             kept.extend(counted.iter().map(|stored| stored.lease.id));
