@@ -169,7 +169,7 @@ impl Replica {
         } = entry.as_ref();
         let command = Command::that_causes(event);
         // An election continues the history that its signers saw, even if a deadline has passed since.
-        let due = (!matches!(command, Some(Command::ChangeHost(_))))
+        let due = (command.as_ref().is_none_or(Command::follows_time))
             .then(|| (self.engine.due)(&self.state, *timestamp));
         let expected = due.flatten().or_else(|| {
             let command = command?;

@@ -151,6 +151,8 @@ fn an_unhealthy_replica_shows_in_answers_metrics_pages_and_mail() {
     .unwrap();
     let (_, metrics) = server.get("/metrics");
     let words = alerts.split(|letter: char| !letter.is_ascii_lowercase() && letter != '_');
+    // Only a cluster node has the cluster's gauges.
+    let words = words.filter(|word| !word.starts_with("althing_cluster_"));
     for name in words.filter(|word| word.starts_with("althing_")) {
         assert!(metrics.contains(&format!("# TYPE {name} gauge")), "{name}");
     }
