@@ -185,7 +185,7 @@ pub fn words(line: &str) -> Vec<String> {
     words
 }
 
-/// Copies a directory with everything in it, as private as it is.
+/// Copies a directory with everything in it, as private as it is. A server may be writing there.
 pub fn copy_dir(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     fs::set_permissions(to, fs::metadata(from).unwrap().permissions()).unwrap();
@@ -194,8 +194,9 @@ pub fn copy_dir(from: &Path, to: &Path) {
         let target = to.join(entry.file_name());
         if entry.file_type().unwrap().is_dir() {
             copy_dir(&entry.path(), &target);
-        } else {
-            fs::copy(entry.path(), target).unwrap();
+        } else if let Err(error) = fs::copy(entry.path(), target) {
+            // A temporary file can be renamed after it was listed.
+            assert_eq!(error.kind(), std::io::ErrorKind::NotFound, "{entry:?}");
         }
     }
 }
