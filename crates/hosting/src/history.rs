@@ -14,7 +14,7 @@ use althing::ledger::proofs::{consistency, root_at};
 use althing::replay::Replay;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::{ConsistencyProof, TreeRoot};
-use althing::{Checkpoint, Command, Digest, Entry, Event, Head, State};
+use althing::{Checkpoint, Command, Digest, Entry, Head, State};
 
 /// Bytes of lines per request: well below the 1 MiB body limit of the server and of a default nginx.
 const CHUNK: usize = 384 << 10;
@@ -106,20 +106,7 @@ pub(crate) fn entry(files: &LedgerFiles, seq: u64) -> Option<Entry> {
 
 /// The entry after `known` that records a statement, and those that followed from it.
 pub(crate) fn entries_of(files: &LedgerFiles, command: &Command, known: u64) -> Vec<Entry> {
-    let records = |entry: &Entry| match (command, &entry.event) {
-        (Command::Propose(sent), Event::ProposalCreated(found)) => {
-            sent.statement == found.statement
-        }
-        (Command::Vote(sent), Event::VoteCast(found)) => sent.statement == found.statement,
-        (Command::Withdraw(sent), Event::ProposalWithdrawn(found)) => {
-            sent.statement == found.statement
-        }
-        (Command::RotateKey(sent), Event::KeyRotated(found)) => sent.statement == found.statement,
-        (Command::AnchorRecords(sent), Event::RecordsAnchored(found)) => {
-            sent.statement == found.statement
-        }
-        _ => false,
-    };
+    let records = |entry: &Entry| Command::that_causes(&entry.event).as_ref() == Some(command);
     let later = (known.saturating_add(1)..).map_while(|seq| entry(files, seq));
     let mut later = later.skip_while(|entry| !records(entry));
     let Some(first) = later.next() else {

@@ -16,7 +16,7 @@ use crate::{dropped, history, lock, outbox};
 use althing::authorization::Role;
 use althing::ledger::cluster::changes_members;
 use althing::side_files::HOST;
-use althing::{Action, Command, Entry, Seconds, State};
+use althing::{Action, Command, Seconds, State};
 
 /// Each term has its own heights, so that a key never signs for one height in two clusters of the same ledger.
 const HEIGHTS_PER_TERM: u64 = 1_000_000_000;
@@ -137,7 +137,7 @@ impl Node {
         for command in commands {
             let (ordered, view) = (submit(command)?, self.ledger.view()?);
             let entry = |seq| history::entry(&self.files(), seq);
-            let earlier = self.entries_of(command, before.head.seq + 1..=view.head.seq);
+            let earlier = history::entries_of(&self.files(), command, before.head.seq);
             outcomes.push(match ordered {
                 Ordered::Recorded { entries } => Ok(entries
                     .iter()
@@ -167,18 +167,6 @@ impl Node {
             }
         }
         Ok(outcomes)
-    }
-
-    /// The entry of `command` among `numbers`, and those that followed from it.
-    fn entries_of(&self, command: &Command, numbers: impl Iterator<Item = u64>) -> Vec<Entry> {
-        let cause = |entry: &Entry| Command::that_causes(&entry.event);
-        let mut entries = numbers.filter_map(|seq| history::entry(&self.files(), seq));
-        let Some(first) = entries.find(|entry| cause(entry).as_ref() == Some(command)) else {
-            return Vec::new();
-        };
-        let at = first.timestamp;
-        let following = entries.take_while(|entry| cause(entry).is_none() && entry.timestamp == at);
-        std::iter::once(first).chain(following).collect()
     }
 
     /// Waits for the attestations of a head that was decided a moment ago, so that a replica gets them with its entries.
