@@ -41,7 +41,8 @@ TYPES = {"ML-DSA-44": b"\x06", "ML-DSA-65": b"\xffalthing/ml-dsa-65/subtree/v1",
          "ML-DSA-87": b"\xffalthing/ml-dsa-87/subtree/v1"}
 CONFIRMATION = {"at": is_time, "installation": UUID, "ledger": HASH, "member": NODE, "since?": number(0), "stop?": {
     "last_stopped_at?": is_time, "lost": number(0), "others": [UUID], "outlasted": number(0), "proposal": UUID,
-    "running": number(0), "stopped": number(0), "within_ms?": number(0)}}
+    "recorded_at?": is_time, "running": number(0), "stopped": number(0), "withdrawn": lambda value: isinstance(value, bool),
+    "within_ms?": number(0)}}
 
 
 def read_checkpoint(note, members):
@@ -169,19 +170,20 @@ def check_receipt(text, ledger, time):
     answer(receipt, record.time, time)
 
 
-def outcome(statements, entry):
+def outcome(statements, entry, time):
     """What one member's statements say of a stop that was decided in an entry (CONF-3)."""
     statements = sorted(statements, key=lambda one: one["at"])
     counts = {one["installation"]: one["stop"] for one in statements if "stop" in one}
     enrolled = {one["installation"]: one.get("since", entry) < entry for one in statements if "stop" not in one}
+    current = {one for one, count in counts.items() if count.get("recorded_at") == time and not count["withdrawn"]}
     awaited = {other for count in counts.values() for other in count["others"]} | enrolled.keys()
     if any(count["lost"] or count["stopped"] + count["outlasted"] != count["running"] for count in counts.values()):
         return "still running"
-    if not counts or max(len(counts), len(enrolled)) >= 64 or any(enrolled.get(one, True) for one in awaited - counts.keys()):
+    if not current or max(len(counts), len(enrolled)) >= 64 or any(enrolled.get(one, True) for one in awaited - current):
         return "no confirmation"
     if any(count["outlasted"] for count in counts.values()):
         return "ran until it was allowed again"
-    times = [count.get("within_ms") for count in counts.values() if count["running"]]
+    times = [count.get("within_ms") if one in current else None for one, count in counts.items() if count["running"]]
     if not times:
         return "nothing was running"
     return "stopped" if None in times else f"stopped within {max(times)} ms"
@@ -204,7 +206,7 @@ def check_stop(receipt, entries, ledger):
     print(f"{subject} was {cause} at {decision.time}.")
     for node, member in members.items():
         own = [signed["statement"] for signed in receipt["confirmations"] if signed["statement"]["member"] == node]
-        print(f"  {member['name']}: {outcome(own, decision.seq)}")
+        print(f"  {member['name']}: {outcome(own, decision.seq, decision.time)}")
     print("This proves what the members signed, not that they told the truth.")
 
 

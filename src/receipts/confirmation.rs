@@ -55,10 +55,15 @@ pub struct PointCount {
     pub outlasted: u32,
     /// The freeze or revocation.
     pub proposal: ProposalId,
+    /// The time of the entry that decided it; `None` while it is pending.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recorded_at: Option<Timestamp>,
     /// Those that were running when it was decided, or started before it arrived.
     pub running: u32,
     /// Those that have stopped.
     pub stopped: u32,
+    /// True if the stop has ceased to deny at this installation without being recorded, so points may run again.
+    pub withdrawn: bool,
     /// An upper bound on the time from the recorded decision to the last stop, if that is known (CONF-4).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub within_ms: Option<u64>,
@@ -69,6 +74,12 @@ impl PointCount {
     #[must_use]
     pub fn is_finished(&self) -> bool {
         self.lost == 0 && self.stopped.checked_add(self.outlasted) == Some(self.running)
+    }
+
+    /// Returns whether it speaks of the stop as it stands. A model can start again between a pending stop and its entry,
+    /// or between an entry that a failover dropped and the one that replaces it.
+    fn is_current(&self, recorded_at: Option<Timestamp>) -> bool {
+        !self.withdrawn && (recorded_at.is_none() || self.recorded_at == recorded_at)
     }
 }
 
@@ -141,13 +152,14 @@ pub struct MemberOutcome {
 }
 
 impl MemberOutcome {
-    /// Adds up the member's verified statements (CONF-3). `entry` decided the stop, if it is recorded.
+    /// Adds up the member's verified statements (CONF-3). `decided` is the number and time of the stop's entry.
     #[must_use]
     pub fn of<'a>(
         name: String,
-        (proposal, entry): (ProposalId, Option<u64>),
+        (proposal, decided): (ProposalId, Option<(u64, Timestamp)>),
         statements: impl Iterator<Item = &'a Confirmation>,
     ) -> Self {
+        let (entry, recorded_at) = decided.unzip();
         let mut statements: Vec<_> = statements.collect();
         statements.sort_by_key(|statement| statement.at);
         let (mut enrolled, mut counts) = (BTreeMap::new(), BTreeMap::new());
@@ -160,11 +172,13 @@ impl MemberOutcome {
                 Some(_) => {}
             }
         }
+        let is_current = |count: &&PointCount| count.is_current(recorded_at);
         let is_awaited = |installation: &Uuid| {
-            !counts.contains_key(installation) && enrolled.get(installation) != Some(&false)
+            !counts.get(installation).is_some_and(is_current)
+                && enrolled.get(installation) != Some(&false)
         };
         let named = counts.values().flat_map(|count| &count.others);
-        let is_silent = counts.is_empty()
+        let is_silent = !counts.values().any(is_current)
             || counts.len().max(enrolled.len()) >= MAX_INSTALLATIONS
             || enrolled.keys().chain(named).any(is_awaited);
         let sum = |field: fn(&PointCount) -> u32| -> u64 {
@@ -190,7 +204,7 @@ impl MemberOutcome {
             stopped: sum(|count| count.stopped),
             lost: sum(|count| count.lost),
             last_stopped_at: busy().filter_map(|count| count.last_stopped_at).max(),
-            within_ms: longest(busy().map(|count| count.within_ms))
+            within_ms: longest(busy().map(|count| count.within_ms.filter(|_| is_current(count))))
                 .filter(|_| outcome == Outcome::Stopped),
         }
     }
@@ -300,8 +314,10 @@ mod tests {
             others: others.iter().copied().map(Uuid::from_u128).collect(),
             outlasted,
             proposal: STOP,
+            recorded_at: Some(Timestamp::EARLIEST),
             running,
             stopped,
+            withdrawn: false,
             within_ms: Some(301),
         });
         Confirmation {
@@ -311,7 +327,39 @@ mod tests {
     }
 
     fn member(name: &str, statements: &[Confirmation]) -> MemberOutcome {
-        MemberOutcome::of(name.to_owned(), (STOP, Some(10)), statements.iter())
+        let stop = (STOP, Some((10, Timestamp::EARLIEST)));
+        MemberOutcome::of(name.to_owned(), stop, statements.iter())
+    }
+
+    #[test]
+    fn a_confirmation_counts_only_for_the_entry_that_it_names_and_until_it_is_withdrawn() {
+        use Outcome::{Stopped, Unconfirmed};
+        let (entry, other) = (Timestamp::EARLIEST, Timestamp::MAX);
+        let done = |recorded_at, withdrawn| {
+            let mut statement = counts(1, 1, [1, 1, 0, 0], &[]);
+            let count = statement.stop.as_mut().unwrap();
+            (count.recorded_at, count.withdrawn) = (recorded_at, withdrawn);
+            statement
+        };
+        for (stands_at, signed, expected) in [
+            (None, done(None, false), Stopped),
+            (None, done(Some(entry), false), Stopped),
+            (None, done(None, true), Unconfirmed),
+            (Some(entry), done(None, false), Unconfirmed),
+            (Some(entry), done(Some(other), false), Unconfirmed),
+            (Some(entry), done(Some(entry), true), Unconfirmed),
+        ] {
+            let stop = (STOP, stands_at.map(|at| (10, at)));
+            let found = MemberOutcome::of(String::new(), stop, [&signed].into_iter());
+            assert_eq!(found.outcome, expected, "{stands_at:?} {signed:?}");
+        }
+
+        // Another installation can't answer for it until it is retired, and its time is then not that entry's.
+        let mut statements = vec![done(Some(other), false), counts(1, 2, [0; 4], &[1])];
+        assert_eq!(member("a", &statements).outcome, Unconfirmed);
+        statements.push(enrols(2, 1, None));
+        let found = member("a", &statements);
+        assert_eq!((found.outcome, found.within_ms), (Stopped, None));
     }
 
     #[test]

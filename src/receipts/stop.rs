@@ -173,7 +173,8 @@ impl StopReceipt {
         let outcomes = members.iter().map(|member| {
             let all = self.confirmations.iter().map(Signed::content);
             let own = all.filter(|statement| statement.member == member.node);
-            MemberOutcome::of(member.name.to_string(), (proposal, Some(decision.seq)), own)
+            let stop = (proposal, Some((decision.seq, decision.timestamp)));
+            MemberOutcome::of(member.name.to_string(), stop, own)
         });
         Ok(VerifiedStop {
             ledger,

@@ -257,6 +257,10 @@ pub(super) fn found(
     let store = session.create_ledger(forget)?;
     let writer = LedgerWriter::found(store, genesis, session.now(), Arc::new(MlDsaVerifier))?;
     session.pin_created(&LedgerView::of(&writer));
+    // Otherwise it would begin with its first `status`, which may be after the first stop.
+    if let Ok(node) = session.builder().open() {
+        node.begin_confirming();
+    }
     let state = writer.state();
     Ok(InitReport {
         ledger: state.ledger,

@@ -189,8 +189,10 @@ impl Stop {
             others: BTreeSet::new(),
             outlasted: 0,
             proposal: self.proposal,
+            recorded_at: self.entry.map(|_| self.at),
             running: 0,
             stopped: 0,
+            withdrawn: false,
             within_ms: None,
         };
         let ends = match leases {

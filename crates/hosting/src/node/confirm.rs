@@ -53,6 +53,9 @@ struct Progress {
     last_signed_at: Option<Timestamp>,
     /// Each with the time of the entry that it was measured for. A failover can record a stop again.
     starts: BTreeMap<ProposalId, (Timestamp, Start)>,
+    /// The recent stops that it has reported on.
+    #[serde(default)]
+    reported: BTreeSet<ProposalId>,
     /// The leases whose start is recorded, and whether their end is too.
     recorded: BTreeMap<Uuid, bool>,
     /// On a fleet: the ended leases that its member's server has.
@@ -113,7 +116,7 @@ impl Signer<'_> {
         let has_records = self.node.dir().join("records").exists();
         if let Some(count) = content
             .stop
-            .filter(|count| count.running > 0 || has_records)
+            .filter(|count| !count.withdrawn && (count.running > 0 || has_records))
         {
             let hash = Digest::of(signed.statement.as_str().as_bytes());
             let detail = format!(
@@ -180,11 +183,26 @@ impl Signer<'_> {
         let count = Some(PointCount { others, ..count });
         let known = self.statements(stop.proposal).remove(&self.installation);
         let known = known.unwrap_or_else(|| self.blank());
+        progress.reported.insert(stop.proposal);
         if known.stop == count {
             return Ok(());
         }
         let stop = count;
         self.sign(Confirmation { stop, ..known }, progress)
+    }
+
+    /// Takes back its report on a stop that no longer denies here, as after a changed vote or `unblock --dropped`.
+    fn withdraw(&mut self, stop: ProposalId, progress: &mut Progress) -> io::Result<()> {
+        let Some(mut known) = self.ever_signed(stop).remove(&self.installation) else {
+            return Ok(());
+        };
+        if let Some(count) = &mut known.stop {
+            count.withdrawn = true;
+        }
+        self.sign(known, progress)?;
+        // That stop is missing from what the peers watch, so a new enrolment tells them that there is news.
+        let enrolment = self.statements(ENROLMENTS).remove(&self.installation);
+        enrolment.map_or(Ok(()), |enrolment| self.sign(enrolment, progress))
     }
 }
 
@@ -353,6 +371,13 @@ impl Node {
         if must_enrol {
             signer.enrol(progress)?;
         }
+        let recent = stops.iter().map(|stop| stop.proposal).collect();
+        for gone in &progress.reported - &recent {
+            if Stop::all(authorizer).all(|stop| stop.proposal != gone) {
+                signer.withdraw(gone, progress)?;
+            }
+            progress.reported.remove(&gone);
+        }
         for (stop, count) in stops.iter().zip(counts) {
             signer.report(stop, count, progress)?;
         }
@@ -457,6 +482,7 @@ impl Node {
                 key: None,
                 last_signed_at: None,
                 starts: BTreeMap::new(),
+                reported: BTreeSet::new(),
                 recorded: BTreeMap::new(),
                 forwarded: BTreeSet::new(),
                 unrecorded: Vec::new(),

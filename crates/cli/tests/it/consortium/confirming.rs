@@ -255,6 +255,44 @@ fn members_confirm_without_the_host_and_refuse_forged_and_replayed_confirmations
 }
 
 #[test]
+fn a_confirmation_of_a_pending_stop_ends_with_the_denial_and_does_not_count_for_the_entry() {
+    let group = Year::with_replicas();
+    let mut model = group.start_model("d");
+    group.stop("a");
+    for name in ["b", "c"] {
+        group.run(name, "stop urn:m:x --reason Incident");
+    }
+    assert_eq!(model.0.wait().unwrap().code(), Some(3));
+    group.ok("c", "status");
+    let (idle, silent) = ("nothing-running", "unconfirmed");
+    group.await_outcomes("b", [silent, idle, idle, "stopped"], &["c", "d"]);
+
+    let stop = group.latest_stop("b");
+    let id = stop["proposal"].as_str().unwrap();
+    group.ok("d", &format!("unblock --dropped {id}"));
+    group.ok("d", "status");
+    group.await_outcomes("b", [silent, idle, idle, silent], &["d"]);
+
+    group.serve("a");
+    group.await_outcomes("b", [idle, idle, silent, silent], &[]);
+    group.ok("c", "status");
+    group.await_outcomes("b", [idle, idle, idle, silent], &["c"]);
+}
+
+#[test]
+fn a_founder_without_a_server_confirms_the_first_stop() {
+    let place = crate::harness::Place::empty();
+    place.ok("key new a");
+    place.ok("init --name Solo --founder a");
+    place.ok("propose authorize-model m --title Test --approve");
+    place.ok("stop m --reason Incident");
+    assert_eq!(
+        place.ok("status --json").json()["confirmations"][0]["sentence"],
+        "nothing was running at 1 of 1 member"
+    );
+}
+
+#[test]
 fn a_new_laptop_does_not_answer_for_a_server_that_went_down_before_a_rotation() {
     let group = Year::begin(&["a", "b", "c", "d"]);
     super::stopping::found_four(&group);
