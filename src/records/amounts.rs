@@ -11,7 +11,7 @@ const MAX_DEPTH: usize = 16;
 const MAX_ELEMENTS: usize = 256;
 
 /// The fields that hold what a call returned.
-const RESULTS: [&str; 3] = ["output", "result", "response"];
+pub(super) const RESULTS: [&str; 3] = ["output", "result", "response"];
 
 /// Below these, even a model's result describes a call.
 const CALL_PARTS: [&str; 5] = ["arguments", "args", "tool_calls", "toolCalls", "toolUse"];
@@ -60,7 +60,7 @@ fn is_digits(text: &str) -> bool {
 /// A field that may hold a limited value, in a place where it is not read.
 pub(super) struct Overlooked {
     pub(super) path: String,
-    /// It is in text that is not JSON, such as a Python dictionary, so no path leads to it.
+    /// It is in text such as a Python dictionary, or in a list of names and values, so no path leads to it.
     pub(super) is_in_text: bool,
     /// It has the key's name, perhaps with a unit, and is not part of the call's result.
     pub(super) is_likely: bool,
@@ -118,6 +118,14 @@ fn has_unit(name: &str, key: &str) -> bool {
         .is_some_and(|unit| unit.len() == 3 || !unit.starts_with(char::is_alphabetic))
 }
 
+/// Returns whether a value is an object such as `{"name": "amount", "value": "900"}`.
+fn is_pair(value: &str, key: &str) -> bool {
+    let fields = children(value).unwrap_or_default();
+    let mut names = ["name", "key"].iter().filter_map(|it| first(&fields, it));
+    names.any(|name| has_unit(&folded(&unquoted(&name)), key))
+        && first(&fields, "value").is_some_and(|value| has_digit(&value))
+}
+
 /// Looks for a second value of a key that may exceed `harmless`, because the first would hide it.
 /// The first may have another name if the caller `is_naming` its field.
 pub(super) fn larger(
@@ -132,6 +140,7 @@ pub(super) fn larger(
     let is_larger = |name: &str, value: &str| {
         let size = || read(value)?.parse::<f64>().ok();
         has_unit(name, &key) && has_digit(value) && size().is_none_or(|size| size > harmless)
+            || !is_naming && is_pair(value, &key)
     };
     let mut fields = children(&text)?;
     fields.retain(|field| {
@@ -168,12 +177,12 @@ pub(super) fn overlooked(row: &Row<'_>, key: &str) -> Option<Overlooked> {
     let is_in_text = |name: &str, value: &str| {
         let text = unquoted(value);
         let is_arguments = text.trim_start_matches('[').starts_with('{')
-            || ["arguments", "args", "params", "parameters"].contains(&name);
+            || ["arguments", "args", "params", "parameters"].contains(&name)
+            || name == "input" && row.arguments.is_some();
         is_fuzzy
-            && is_arguments
             && mentions(&text, word).next().is_some()
             && has_digit(&text)
-            && children(text.trim()).is_none()
+            && (is_arguments && children(text.trim()).is_none() || is_pair(value, &key))
     };
     let is_similar = |name: &str, value: &str| {
         is_fuzzy && (name.starts_with(&key) || name.ends_with(&key)) && read(value).is_some()

@@ -3,13 +3,14 @@
 use std::borrow::Cow;
 
 use super::LogMember::{self, Model, Time, Tool};
+use super::amounts::RESULTS;
 use super::log_line::{LoggedMember, fields_of, unquoted};
-use super::paths::{children, first, select, split};
+use super::paths::{first, for_all_elements, select, split};
 use super::presets::{ACTOR, CALL, Layout, MARKED_TOOL_LISTS, TOOL_LISTS};
 use super::report::{Problem, excerpt};
 use super::row::Row;
 use super::subjects::known_subject;
-use super::{LogOptions, LogReport, Preset, RecordKind, RecordMark};
+use super::{LogOptions, LogReport, Preset, RecordKind, RecordMark, missed_calls};
 use crate::rules::state::State;
 use crate::values::time::Timestamp;
 
@@ -53,7 +54,12 @@ impl CallReader<'_> {
                 report.skipped += 1;
                 return Ok(());
             }
-            let row = Row::read(options, line, parsed, call, self.now, report);
+            let missed = self.missed_call(line, fields, call, None);
+            let mut row = Row::read(options, line, parsed, call, self.now, report);
+            if let Some(problem) = missed {
+                row.marks = row.marks.with(RecordMark::Conflict, true);
+                report.note(Problem::Conflict, "call", || problem);
+            }
             return see(row, report);
         };
         let Some(copies) = split(line, &path, &mut { MAX_SPLIT_BYTES }) else {
@@ -74,13 +80,13 @@ impl CallReader<'_> {
             .has_unlisted_tool(fields, &path)
             .then_some((line, None));
         let mut is_skipped = true;
-        if role == Tool && has_unnamed_call(fields, &path) && self.passes_filters(fields) {
+        if let Some(problem) = self.missed_call(line, fields, call, Some((role, &path)))
+            && self.passes_filters(fields)
+        {
             is_skipped = false;
             let mut row = Row::read(options, line, fields_of(line), call, self.now, report);
             row.marks = row.marks.with(RecordMark::Conflict, true);
-            report.note(Problem::Conflict, "tool", || {
-                format!("a tool call has no name at {}, so it can't be judged; log each call with its tool's name in that place", excerpt(&path))
-            });
+            report.note(Problem::Conflict, "call", || problem);
             see(row, report)?;
         }
         for (copy, listed) in own.into_iter().chain(listed) {
@@ -141,6 +147,44 @@ impl CallReader<'_> {
             )
         });
         None
+    }
+
+    /// Describes a call that would go unjudged if the row were split at `list`, or read as one call.
+    fn missed_call(
+        &self,
+        line: &str,
+        fields: &[LoggedMember<'_>],
+        call: Call<'_>,
+        list: Option<(LogMember, &str)>,
+    ) -> Option<String> {
+        if let Some((Tool | Model, path)) = list
+            && missed_calls::has_unnamed(fields, path)
+        {
+            return Some(format!(
+                "a call has no name at {}, so it can't be judged; log each call with its name in that place",
+                excerpt(path)
+            ));
+        }
+        let options = self.options;
+        if call.kind != RecordKind::Action || call.is_span {
+            return None;
+        }
+        let mut skipped: Vec<&str> = options.inputs.iter().map(String::as_str).collect();
+        let mut judged = Vec::from_iter(own_tool(fields));
+        match list {
+            Some((Tool, path)) => judged.extend(select(fields, path)),
+            // The result of a row's one call can have any shape.
+            _ if options.is_imported && !judged.is_empty() => skipped.extend(RESULTS),
+            _ => return None,
+        }
+        let named = options.form.members.get(&Tool);
+        judged.extend(named.into_iter().flat_map(|path| select(fields, path)));
+        let path = for_all_elements(&missed_calls::elsewhere(line, &judged, &skipped)?);
+        Some(format!(
+            "the tool call at {0} would not be judged; pass --tool with a path that reaches all calls, \
+             give each call its own row, or pass --input {0} if it did not run",
+            excerpt(&path)
+        ))
     }
 
     /// Returns whether a row names a tool of its own beside a chat API's list of other calls.
@@ -240,19 +284,6 @@ impl CallReader<'_> {
             .is_some_and(|layout| layout.preset == Preset::Mlflow);
         (is_trace && select(fields, models).len() > 1).then(|| (Model, models.to_owned()))
     }
-}
-
-/// Returns whether splitting at a path would drop a call, such as one of a provider's built-in tools.
-fn has_unnamed_call(fields: &[LoggedMember<'_>], path: &str) -> bool {
-    let Some((list, name)) = path.rsplit_once(".*.") else {
-        return false;
-    };
-    let holds_only_calls = list.ends_with("tool_calls") || list.ends_with("toolCalls");
-    select(fields, &format!("{list}.*")).iter().any(|element| {
-        let element = children(element).unwrap_or_default();
-        let is_call = first(&element, "type").is_some_and(|kind| kind.ends_with("_call\""));
-        (holds_only_calls || is_call) && first(&element, name).is_none()
-    })
 }
 
 /// Returns whether a row is a model's answer that consists of text.

@@ -560,6 +560,18 @@ fn no_tool_agent_or_amount_hides_another_in_its_row() {
             "refused",
         ),
         (
+            json!({"tool": "refill", "parameters": [{"name": "amount", "value": "9000"}]}),
+            "refused",
+        ),
+        (
+            json!({"tool": "refill", "amount": 5, "args": [{"key": "amount", "value": 9000}]}),
+            "refused",
+        ),
+        (
+            json!({"tool_calls": [{"name": "refill", "input": "amount=9000"}]}),
+            "refused",
+        ),
+        (
             json!({"tool": "refill", "amount": 5, "order": {"amount": 4000}}),
             RUN[1],
         ),
@@ -966,4 +978,72 @@ fn a_text_turn_in_a_log_of_actions_is_skipped() {
     place.file("turns.jsonl", rows.map(|row| row.to_string()).join("\n"));
     place.ok("record action turns.jsonl --subject booker");
     assert_eq!(take_verdicts(&place), [RUN[1]]);
+}
+
+#[test]
+fn a_call_that_would_go_unjudged_refuses_its_row() {
+    let place = place();
+    let (refill, wire) = (json!({"name": "refill"}), json!({"name": "wire"}));
+    let used = |name| json!({"type": "server_tool_use", "name": name});
+    let parts = json!([{"functionCall": refill}, {"executableCode": {"code": "pay()"}}]);
+    for (options, row, expected) in [
+        (
+            "--tool calls[*].name",
+            json!({"calls": [refill, {"name": null}]}),
+            "refused",
+        ),
+        (
+            "--tool output[*].name",
+            json!({"output": [refill, {"type": "shell_call"}]}),
+            "refused",
+        ),
+        (
+            "--tool steps[*].name",
+            json!({"steps": [refill, {"thought": "done"}]}),
+            RUN[1],
+        ),
+        (
+            "",
+            json!({"tool_calls": [refill], "content": [used("wire")]}),
+            "refused",
+        ),
+        (
+            "",
+            json!({"tool_calls": [refill], "content": [used("refill")]}),
+            RUN[1],
+        ),
+        (
+            "",
+            json!({"tool_calls": [refill], "messages": [{"tool_calls": [wire]}]}),
+            RUN[1],
+        ),
+        (
+            "",
+            json!({"toolCalls": [{"toolName": "refill"}], "steps": [{"toolCalls": [wire]}]}),
+            "refused",
+        ),
+        (
+            "",
+            json!({"candidates": [{"content": {"parts": parts}}]}),
+            "refused",
+        ),
+        (
+            "",
+            json!({"tool": "refill", "steps": [{"toolCalls": [wire]}]}),
+            "refused",
+        ),
+        (
+            "--input steps.*.toolCalls.*",
+            json!({"tool": "refill", "steps": [{"toolCalls": [wire]}]}),
+            RUN[1],
+        ),
+        (
+            "",
+            json!({"tool": "refill", "result": {"blocks": [used("wire")]}}),
+            RUN[1],
+        ),
+    ] {
+        let line = format!("action --subject booker {options}");
+        assert_eq!(judge(&place, &line, &row), expected, "{options} {row}");
+    }
 }

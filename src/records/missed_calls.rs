@@ -1,0 +1,98 @@
+//! Finds a call that the reading of a row would leave unjudged.
+//!
+//! The places where calls are read are a list of known ones. This search goes by shape instead, so that a call in
+//! another place makes the row a conflict rather than passing beside an allowed one.
+
+use std::borrow::Cow;
+
+use super::log_line::{LoggedMember, unquoted};
+use super::paths::{children, first, for_all_elements, select, step};
+
+const MAX_DEPTH: usize = 8;
+
+/// Fields that hold earlier turns, what was asked, or calls that did not run.
+const NOT_CALLED: [&str; 11] = [
+    "messages",
+    "contents",
+    "history",
+    "input",
+    "inputs",
+    "request",
+    "proxy_server_request",
+    "arguments",
+    "args",
+    "parameters",
+    "invalid_tool_calls",
+];
+
+/// Fields whose value is one call.
+const CALLS: [&str; 4] = ["function_call", "toolUse", "executableCode", "toolCall"];
+
+/// Returns whether a list's item is a call that splitting at `path` would drop, because it has no name there.
+pub(super) fn has_unnamed(fields: &[LoggedMember<'_>], path: &str) -> bool {
+    let path = path.replace("[*]", ".*");
+    let Some((list, name)) = path.rsplit_once(".*.") else {
+        return false;
+    };
+    let holds_only_calls = list.to_ascii_lowercase().ends_with("calls");
+    let items = select(fields, &format!("{list}.*"));
+    items.iter().filter(|item| *item != "null").any(|item| {
+        let item = children(item).unwrap_or_default();
+        let has_arguments = ["arguments", "args"]
+            .iter()
+            .any(|name| first(&item, name).is_some());
+        (holds_only_calls || has_arguments || has_call_type(&item)) && first(&item, name).is_none()
+    })
+}
+
+/// Returns the path of a tool call whose name is not among `judged`. It does not look below the `skipped` paths.
+pub(super) fn elsewhere(line: &str, judged: &[Cow<'_, str>], skipped: &[&str]) -> Option<String> {
+    // Searching is slow, and most rows hold no call but their own.
+    let words = ["call", "Call", "tool_use", "toolUse", "executable"];
+    words.iter().find(|word| line.contains(**word))?;
+    Search { judged, skipped }.below("", &children(line)?, false)
+}
+
+struct Search<'a> {
+    judged: &'a [Cow<'a, str>],
+    skipped: &'a [&'a str],
+}
+
+impl Search<'_> {
+    fn below(&self, parent: &str, fields: &[LoggedMember<'_>], are_calls: bool) -> Option<String> {
+        fields.iter().find_map(|field| {
+            let is_among =
+                |names: &[&str]| names.iter().any(|it| step(it, &field.name) == Some(""));
+            let path = format!("{parent}{}", field.name);
+            let is_below = |skipped: &&str| {
+                [path.clone(), for_all_elements(&path)]
+                    .iter()
+                    .any(|path| step(path, skipped).is_some())
+            };
+            if is_among(&NOT_CALLED)
+                || parent.matches('.').count() > MAX_DEPTH
+                || self.skipped.iter().any(is_below)
+            {
+                return None;
+            }
+            let text = unquoted(field.value);
+            let inner = children(text.trim()).filter(|inner| !inner.is_empty())?;
+            if are_calls || is_among(&CALLS) || has_call_type(&inner) {
+                return (!self.is_judged(&inner)).then_some(path);
+            }
+            let is_list = text.starts_with('[') && is_among(&["tool_calls"]);
+            self.below(&format!("{path}."), &inner, is_list)
+        })
+    }
+
+    fn is_judged(&self, call: &[LoggedMember<'_>]) -> bool {
+        let paths = ["name", "tool", "tool_name", "function", "*.name"];
+        let mut names = paths.iter().flat_map(|path| select(call, path));
+        names.any(|name| self.judged.contains(&name))
+    }
+}
+
+fn has_call_type(fields: &[LoggedMember<'_>]) -> bool {
+    let endings = ["_call\"", "-call\"", "tool_use\""];
+    first(fields, "type").is_some_and(|kind| endings.iter().any(|end| kind.ends_with(end)))
+}
