@@ -99,6 +99,10 @@ impl World<'_> {
     }
 
     fn check_group(&mut self, settled_at: Timestamp) {
+        if let Some(halt) = self.halt() {
+            let found = format!("{halt}; no other member could take over");
+            self.checker.fail(Promise::Progress, found);
+        }
         let ledger = self.ledger().clone();
         // A real node stops replicating once its member is removed.
         let follows = |member: &&Participant| {

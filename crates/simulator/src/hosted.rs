@@ -44,6 +44,8 @@ pub(crate) struct Hosted {
     will_sync: MemberSet,
     /// How many of the scenario's failovers have happened.
     failovers: usize,
+    /// What operators had to do that the scenario did not plan.
+    pub(crate) notes: Vec<String>,
 }
 
 impl World<'_> {

@@ -58,6 +58,8 @@ pub struct Report {
     pub stops: Vec<StopReport>,
     /// Every round of consensus, in cluster mode.
     pub rounds: Vec<RoundReport>,
+    /// What operators had to do that the scenario did not plan, such as replacing a halted host.
+    pub notes: Vec<String>,
     /// The ledger.
     #[serde(skip)]
     pub(crate) ledger: PlayedLedger,
@@ -134,7 +136,9 @@ impl Report {
             lesson: scenario.lesson.clone(),
             seed,
             votes: votes
-                .map(|(plan, planned)| VoteReport::new(plan.propose.to_string(), planned, state))
+                .map(|(plan, planned)| {
+                    VoteReport::new(plan.propose.to_string(), planned, state, &world.members)
+                })
                 .collect(),
             accused: accused.map(|it| it.name.clone()).collect(),
             refusals: world.refusals.clone(),
@@ -153,6 +157,7 @@ impl Report {
             rounds: std::mem::take(&mut world.cluster.rounds)
                 .into_values()
                 .collect(),
+            notes: world.hosted.notes,
             trace: world.trace,
             ledger,
         }
@@ -177,10 +182,17 @@ fn faults(world: &World<'_>, member: &Participant) -> String {
 }
 
 impl VoteReport {
-    fn new(title: String, planned: &Planned, state: &State) -> Self {
+    fn new(title: String, planned: &Planned, state: &State, members: &[Participant]) -> Self {
         let vote = planned.vote(state);
-        let refusal = planned.refusal.unwrap_or("it was never recorded");
-        let reason = vote.map_or_else(|| refusal.to_owned(), reason);
+        let mut earlier = members.iter().flat_map(|member| &member.states);
+        let reason = match (vote, planned.refusal) {
+            (Some(vote), _) => reason(vote),
+            (None, Some(refusal)) => refusal.to_owned(),
+            _ if earlier.any(|(_, state)| planned.vote(state).is_some()) => {
+                "it was recorded, but is missing from the final ledger".to_owned()
+            }
+            _ => "it was never recorded".to_owned(),
+        };
         Self {
             title,
             status: vote.map(|vote| vote.status),
@@ -285,6 +297,7 @@ impl Report {
         });
         stops
             .chain(caveat)
+            .chain(self.notes.iter().cloned())
             .chain(votes)
             .chain(exposures)
             .chain(self.rounds_summary())

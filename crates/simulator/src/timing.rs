@@ -59,7 +59,7 @@ pub struct StopReport {
     pub planned_day: u32,
     /// When the proposer first signed. That is on a later day if the proposer was down.
     pub proposed_at: Timestamp,
-    /// Each member of the group.
+    /// Each of those who were members when it was decided.
     pub members: Vec<StopReach>,
 }
 
@@ -239,10 +239,13 @@ impl World<'_> {
                 return None;
             }
             let is_freeze = matches!(plan.propose, PlannedAction::Freeze(_));
-            let members = self
-                .members
-                .iter()
-                .filter(|member| state.members.present(member.node).is_some());
+            let end = planned.vote(state).and_then(|vote| vote.ended.as_ref());
+            let decided_at = end.map_or(*signed_last, |end| end.at);
+            let members = self.members.iter().filter(|member| {
+                state.members.get(member.node).is_some_and(|seat| {
+                    seat.joined_at <= decided_at && seat.left_at.is_none_or(|at| at > decided_at)
+                })
+            });
             // What stops a member after a freeze is over is not that freeze.
             let over = planned.vote(state).and_then(|vote| freeze_end(vote, state));
             let is_unrecorded = is_freeze && over.is_none();

@@ -254,47 +254,70 @@ fn random_groups_take_over_and_lock_up_under_other_rules() {
     }
 }
 
-#[test]
-fn a_later_revocation_does_not_pass_for_a_freeze_that_a_member_missed() {
-    let file: althing_simulator::ScenarioFile = r#"
-        name = "Cut off for a whole freeze"
-        mode = "rules"
-        members = [{ name = "a", count = 5 }]
-        votes = [{ day = 0, propose.authorize = "m" }, { day = 3, propose.freeze = "m" },
-                 { day = 5, propose.lift = "m" }, { day = 12, propose.revoke = "m" }]
-        outages = [{ members = ["a-5"], from_day = 2, until_day = 9 }]
-    "#
-    .parse()
-    .unwrap();
-    let report = althing_simulator::Simulation::default()
-        .run_file(&file, 2)
-        .unwrap();
-    let missed = |stop: usize| {
-        let members = report.stops[stop].members.iter();
-        members.filter(|reach| reach.seconds.is_none()).count()
-    };
-    assert_eq!([missed(0), missed(1)], [1, 0], "{report}");
+fn play(file: &str) -> althing_simulator::Report {
+    let file: althing_simulator::ScenarioFile = file.parse().unwrap();
+    let simulation = althing_simulator::Simulation::default();
+    simulation.run_file(&file, 2).unwrap()
 }
 
 #[test]
-fn an_earlier_freeze_does_not_pass_for_a_renewal_that_a_member_missed() {
-    let file: althing_simulator::ScenarioFile = r#"
-        name = "Cut off between two freezes"
-        mode = "rules"
-        members = [{ name = "a", count = 5 }]
-        votes = [{ day = 0, propose.authorize = "m" }, { day = 2, propose.freeze = "m" },
-                 { day = 4, propose.freeze = "m" }]
-        outages = [{ members = ["a-5"], from_day = 3, until_day = 15 }]
-    "#
-    .parse()
-    .unwrap();
-    let report = althing_simulator::Simulation::default()
-        .run_file(&file, 2)
-        .unwrap();
-    let last = report.stops[1].members.last().unwrap();
-    assert_eq!(
-        (last.member.as_str(), last.seconds),
-        ("a-5", None),
-        "{report}"
-    );
+fn no_other_decision_hides_that_a_member_missed_a_freeze() {
+    for (later, away, expected) in [
+        (
+            r#"{ day = 5, propose.lift = "m" }, { day = 12, propose.revoke = "m" }"#,
+            (2, 9),
+            vec![vec!["a-5"], vec![]],
+        ),
+        (
+            r#"{ day = 5, propose.freeze = "m" }"#,
+            (4, 16),
+            vec![vec![], vec!["a-5"]],
+        ),
+        (
+            r#"{ day = 20, propose.remove = "a-5" }"#,
+            (2, 9),
+            vec![vec!["a-5"]],
+        ),
+    ] {
+        let (from, until) = away;
+        let report = play(&format!(
+            r#"
+            name = "Cut off"
+            mode = "rules"
+            members = [{{ name = "a", count = 5 }}]
+            votes = [{{ day = 0, propose.authorize = "m" }}, {{ day = 3, propose.freeze = "m" }}, {later}]
+            outages = [{{ members = ["a-5"], from_day = {from}, until_day = {until} }}]
+            "#
+        ));
+        let missed = report.stops.iter().map(|stop| {
+            let missed = stop.members.iter().filter(|reach| reach.seconds.is_none());
+            Vec::from_iter(missed.map(|reach| reach.member.as_str()))
+        });
+        assert_eq!(Vec::from_iter(missed), expected, "{report}");
+    }
+}
+
+#[test]
+fn a_host_that_a_restore_has_halted_is_replaced_or_reported() {
+    let restores =
+        ["host", "a-1"].map(|name| format!(r#"{{ member = "{name}", backup_day = 1, day = 2 }}"#));
+    let with_others = |count: u32| {
+        play(&format!(
+            r#"
+            name = "One site loses its entries"
+            members = [{{ name = "host" }}, {{ name = "a", count = {count} }}]
+            votes = [{{ day = 1, by = "a-1", propose.authorize = "m" }}]
+            outages = [{{ members = ["host", "a-1"], from_day = 1, until_day = 3 }}]
+            restores = [{}]
+            "#,
+            restores.join(", ")
+        ))
+    };
+    let many = with_others(4);
+    assert_eq!((&many.breach, many.notes.len()), (&None, 1), "{many}");
+
+    let few = with_others(2);
+    let found = &few.breach.as_ref().unwrap().found;
+    assert!(found.ends_with("no other member could take over"), "{few}");
+    assert!(few.votes[0].reason.starts_with("it was recorded"), "{few}");
 }

@@ -110,7 +110,14 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
                 write_text(path, &report.page(), output)?;
             }
             if let Some(dir) = &it.export {
-                report.export(dir)?;
+                report
+                    .export(dir)
+                    .map_err(|error| match CliError::from(error) {
+                        error if error.code == "ledger.exists" => {
+                            error.hint("choose another directory with --export DIR")
+                        }
+                        error => error,
+                    })?;
             }
             output.report(&report);
             Ok(exit)

@@ -120,7 +120,30 @@ impl World<'_> {
             self.hosted.failovers += 1;
             self.trace.mark(0, member, self.now, Mark::Failover);
             self.sync_everyone();
+        } else if self.day() > self.last_day + 1
+            && self.members[member].is_honest()
+            && let Some(halt) = self.halt().filter(|_| member != self.reference())
+            && self.campaign(member).is_some()
+        {
+            // The halted host's error advises this.
+            let (name, day) = (&self.members[member].name, self.day());
+            let note = format!("{halt}; {name} took over on day {day}");
+            self.hosted.notes.push(note);
+            self.trace.mark(0, member, self.now, Mark::Failover);
+            self.sync_everyone();
         }
+    }
+
+    /// Says why the host records nothing, if a restore has left it without entries that it signed.
+    pub(crate) fn halt(&self) -> Option<String> {
+        let host = self.reference();
+        let name = &self.members[host].name;
+        let mut restores = self.setup.restores.iter();
+        let day = restores.rfind(|restore| restore.member == *name)?.day;
+        let health = self.node(host)?.authorizer().ok()?.health();
+        (!health.is_ready()).then(|| {
+            format!("{name} recorded nothing after its restore on day {day}, because it lacked entries that it had signed")
+        })
     }
 
     /// Returns `None` unless the candidate is the host afterwards.
