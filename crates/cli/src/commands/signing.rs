@@ -37,6 +37,10 @@ pub struct SigningArgs {
 }
 
 impl SigningArgs {
+    pub const fn is_to_file(&self) -> bool {
+        self.out.is_some()
+    }
+
     /// Refuses what the rules refuse, before anybody reads and confirms it. What goes to a file is judged when it is
     /// submitted.
     pub fn judge(&self, command: &Command, state: &State, now: Timestamp) -> Result<(), CliError> {

@@ -3,19 +3,23 @@
 use clap::Args;
 
 use super::preview;
-use super::signing::{SigningArgs, sign};
+use super::signing::{SigningArgs, approval, sign};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::resolve;
 use crate::session::CliSession;
+use crate::style::escaped;
 use althing::rules::kind::Decision;
 use althing::rules::state::{ProposalState, ProposalStatus};
+use althing::rules::statements::{hash_of, id_of};
 use althing::rules::{Command, Refusal};
 use althing::values::label::Prose;
 use althing::values::time::Timestamp;
+use althing::{Action, State};
 use althing_server::invitations::Invitations;
 use althing_views::board::hazards::Hazard;
+use althing_views::board::progress::{OUTGROWN, again, can_be_proposed_again, is_outgrown};
 
 /// Arguments of `vote`.
 #[derive(Debug, Args)]
@@ -64,7 +68,8 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    sign(&vote.signing, session, output, |signer, state, now| {
+    let mut admission = Vec::new();
+    let exit = sign(&vote.signing, session, output, |signer, state, now| {
         let proposal = resolve::proposal(state, &vote.proposal)?;
         check_time(proposal, now)?;
         if vote.decision == Decision::Approve {
@@ -89,8 +94,55 @@ pub fn run(
             shown += "! This is already decided, so your vote is recorded but has no effect. To undo it, propose the \
              opposite.\n\n";
         }
+        let is_stranded = vote.decision == Decision::Approve
+            && !vote.signing.is_to_file()
+            && is_stranded_admission(state, proposal);
+        // One at a time, or the new votes would strand each other as the first ones did.
+        let ahead = state.proposals.open().find(|other| {
+            matches!(other.content.action, Action::AddNode(_)) && !is_outgrown(state, other)
+        });
+        if is_stranded {
+            let next = match ahead {
+                Some(other) => format!(
+                    "Once the admission {} has ended, approve this again to propose it again.",
+                    other.id.short()
+                ),
+                None => "Nobody has objected, so you also propose the same admission to today's members, and approve it."
+                    .to_owned(),
+            };
+            shown += &format!("! {OUTGROWN} {next}\n\n");
+        }
         session.confirm(&shown)?;
         let choice = (vote.decision, vote.rationale.clone());
-        Ok(Command::Vote(signer.vote(choice, proposal, state, now)?))
-    })
+        let ballot = signer.vote(choice, proposal, state, now)?;
+        if is_stranded && ahead.is_none() {
+            let signed = signer.propose(again(proposal), state, now)?;
+            let approval = approval(signer, &signed, state, now)?;
+            admission = vec![Command::Propose(signed), approval];
+        }
+        Ok(Command::Vote(ballot))
+    })?;
+    if let Some(Command::Propose(signed)) = admission.first() {
+        let id = id_of(&hash_of(&signed.statement)).short();
+        // The ballot is recorded either way, so this can't fail the command.
+        match session.submit(&admission) {
+            Ok(_) => output.note(&format!("the admission is proposed again as {id}")),
+            Err(error) => session.warn(&format!(
+                "the admission is not proposed again yet: {}",
+                escaped(&error.message)
+            )),
+        }
+    }
+    Ok(exit)
+}
+
+/// Returns whether an admission that nobody rejects can no longer pass, because others were admitted first.
+fn is_stranded_admission(state: &State, proposal: &ProposalState) -> bool {
+    let mut ballots = proposal
+        .electorate
+        .values()
+        .filter_map(|elector| elector.vote.as_ref());
+    matches!(proposal.content.action, Action::AddNode(_))
+        && ballots.all(|cast| cast.ballot.content().decision != Decision::Reject)
+        && can_be_proposed_again(state, proposal)
 }

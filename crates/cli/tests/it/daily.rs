@@ -239,3 +239,44 @@ fn founders_see_the_whole_policy_and_who_gets_a_veto() {
     }
     assert!(!place.ok("policy lint").stdout.contains("Only ada"));
 }
+
+#[test]
+fn approving_an_admission_that_others_have_overtaken_proposes_it_again_unless_someone_objects() {
+    let place = Place::empty();
+    for name in ["a", "b", "c", "d", "e", "f", "g"] {
+        place.ok(&format!("key new {name}"));
+    }
+    place.ok("init --name Board --founder a --founder b");
+    let [c, d, e, f, g] = ["c", "d", "e", "f", "g"].map(|name| {
+        let line =
+            format!("propose add-node {name} --name {name} --title Join --approve --as a --json");
+        place.ok(&line).json()["proposal_id"]
+            .as_str()
+            .unwrap()
+            .to_owned()
+    });
+    let approve = |id: &str, by: &str| place.ok(&format!("vote {id} approve --as {by}")).stderr;
+    for id in [c, d] {
+        assert!(!approve(&id, "b").contains("again"));
+    }
+    place.ok(&format!("vote {f} reject --as a"));
+    assert!(!approve(&f, "b").contains("again"));
+
+    let said = approve(&e, "b");
+    assert!(
+        said.contains("you also propose the same admission"),
+        "{said}"
+    );
+    let again = said.split_whitespace().last().unwrap();
+    assert!(!approve(&e, "a").contains("again"));
+    assert!(approve(&g, "b").contains(&format!("Once the admission {again} has ended")));
+    approve(again, "c");
+    approve(again, "d");
+    let members = place.ok("members").stdout;
+    assert!(
+        members.lines().any(|line| line.starts_with("e ")),
+        "{members}"
+    );
+    let proposals = place.ok("proposal list --json").stdout;
+    assert_eq!(proposals.matches("Join, again").count(), 1, "{proposals}");
+}

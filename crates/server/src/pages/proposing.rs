@@ -12,9 +12,9 @@ use crate::service::Asker;
 use crate::submit::{self, VoteRequest};
 use althing::GrantId;
 use althing::ledger::signing::ProposalDraft;
-use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
 use althing_views::SettledState;
+use althing_views::board::progress::again;
 use althing_views::board::words::shortened;
 use althing_views::forms::{ProposalForm, invitation};
 use althing_views::pages::NavItem;
@@ -92,19 +92,6 @@ pub(super) async fn sign_again(
     Ok(login::see(
         &open(&asker, draft, Some(VoteRequest::approval())).await?,
     ))
-}
-
-/// The same proposal under a title of its own, so that it does not count as the one that is still open.
-pub(super) fn again(proposal: &ProposalState) -> ProposalDraft {
-    let content = proposal.content.clone();
-    ProposalDraft {
-        action: content.action,
-        title: format!("{}, again", content.title)
-            .parse()
-            .unwrap_or(content.title),
-        description: content.description,
-        parameters: content.parameters,
-    }
 }
 
 /// Opens a proposal for the server's member, and returns the path of its page.

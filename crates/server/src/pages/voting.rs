@@ -8,7 +8,7 @@ use axum::{Form, Json};
 use maud::{Markup, html};
 use serde_json::json;
 
-use super::{Content, PageContent, PageSource, login, proposing, stop};
+use super::{Content, PageContent, PageSource, login, stop};
 use crate::error::HttpError;
 use crate::group::{Answer, find_proposal};
 use crate::invitations::Invitations;
@@ -96,7 +96,7 @@ fn heading(status: ProposalStatus, effect: &str) -> String {
 
 fn propose_again(source: &PageSource<'_>, proposal: &ProposalState) -> Markup {
     let mut signing = Signing::new(&source.state, source.signer);
-    signing.propose(&proposing::again(proposal));
+    signing.propose(&progress::again(proposal));
     let fields = html! { input type="hidden" name="approve" value="on"; };
     html! {
         section.ballot aria-label="Propose again" {

@@ -7,6 +7,7 @@ use super::hazards::Hazard;
 use super::servers::has_own_server;
 use crate::text::plural;
 use crate::uses::date;
+use althing::ledger::signing::ProposalDraft;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::preview::percent;
@@ -284,6 +285,20 @@ pub fn can_be_proposed_again(state: &State, proposal: &ProposalState) -> bool {
     is_outgrown(state, proposal)
         && offered_key(action).is_none_or(|key| !state.members.knows_key(key))
         && !later.any(takes_its_place)
+}
+
+/// The same proposal under a title of its own, so that it does not count as the one that is still open.
+#[must_use]
+pub fn again(proposal: &ProposalState) -> ProposalDraft {
+    let content = proposal.content.clone();
+    ProposalDraft {
+        action: content.action,
+        title: format!("{}, again", content.title)
+            .parse()
+            .unwrap_or(content.title),
+        description: content.description,
+        parameters: content.parameters,
+    }
 }
 
 /// The voting key that a proposal would admit.
