@@ -185,6 +185,11 @@ impl CheckedChunk {
 
 /// As [`Digest::of`], but in assembly, which is three times as fast on processors without SHA instructions.
 fn sha256(bytes: &[u8]) -> Digest {
+    // With them, the cost of each call into that library outweighs the hashing.
+    #[cfg(target_arch = "x86_64")]
+    if is_x86_feature_detected!("sha") {
+        return Digest::of(bytes);
+    }
     let hash = digest(&SHA256, bytes);
     Digest::from_bytes(hash.as_ref().first_chunk().copied().unwrap_or_default())
 }
