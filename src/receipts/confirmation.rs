@@ -44,6 +44,8 @@ pub struct Confirmation {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PointCount {
+    /// The time of the stop's entry, or while it is pending the date of the deciding ballot.
+    pub decided_at: Timestamp,
     /// When the last one stopped, by the installation's clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_stopped_at: Option<Timestamp>,
@@ -55,9 +57,6 @@ pub struct PointCount {
     pub outlasted: u32,
     /// The freeze or revocation.
     pub proposal: ProposalId,
-    /// The time of the entry that decided it; `None` while it is pending.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub recorded_at: Option<Timestamp>,
     /// Those that were running when it was decided, or started before it arrived.
     pub running: u32,
     /// Those that have stopped.
@@ -76,10 +75,12 @@ impl PointCount {
         self.lost == 0 && self.stopped.checked_add(self.outlasted) == Some(self.running)
     }
 
-    /// Returns whether it speaks of the stop as it stands. A model can start again between a pending stop and its entry,
-    /// or between an entry that a failover dropped and the one that replaces it.
-    fn is_current(&self, recorded_at: Option<Timestamp>) -> bool {
-        !self.withdrawn && (recorded_at.is_none() || self.recorded_at == recorded_at)
+    /// Returns whether it speaks of the stop as it stands. A model can start again in between if a changed vote ends a
+    /// pending stop, or a failover drops an entry.
+    fn is_current(&self, decided_at: Timestamp, is_recorded: bool) -> bool {
+        // An installation that lacks an earlier ballot takes a later one for the deciding one.
+        let is_later = !is_recorded && self.decided_at > decided_at;
+        !self.withdrawn && (self.decided_at == decided_at || is_later)
     }
 }
 
@@ -152,14 +153,13 @@ pub struct MemberOutcome {
 }
 
 impl MemberOutcome {
-    /// Adds up the member's verified statements (CONF-3). `decided` is the number and time of the stop's entry.
+    /// Adds up the member's verified statements (CONF-3). `entry` decided the stop, if it is recorded.
     #[must_use]
     pub fn of<'a>(
         name: String,
-        (proposal, decided): (ProposalId, Option<(u64, Timestamp)>),
+        (proposal, decided_at, entry): (ProposalId, Timestamp, Option<u64>),
         statements: impl Iterator<Item = &'a Confirmation>,
     ) -> Self {
-        let (entry, recorded_at) = decided.unzip();
         let mut statements: Vec<_> = statements.collect();
         statements.sort_by_key(|statement| statement.at);
         let (mut enrolled, mut counts) = (BTreeMap::new(), BTreeMap::new());
@@ -172,7 +172,7 @@ impl MemberOutcome {
                 Some(_) => {}
             }
         }
-        let is_current = |count: &&PointCount| count.is_current(recorded_at);
+        let is_current = |count: &&PointCount| count.is_current(decided_at, entry.is_some());
         let is_awaited = |installation: &Uuid| {
             !counts.get(installation).is_some_and(is_current)
                 && enrolled.get(installation) != Some(&false)
@@ -309,12 +309,12 @@ mod tests {
     fn counts(at: u64, installation: u128, points: [u32; 4], others: &[u128]) -> Confirmation {
         let [running, stopped, lost, outlasted] = points;
         let stop = Some(PointCount {
+            decided_at: Timestamp::EARLIEST,
             last_stopped_at: None,
             lost,
             others: others.iter().copied().map(Uuid::from_u128).collect(),
             outlasted,
             proposal: STOP,
-            recorded_at: Some(Timestamp::EARLIEST),
             running,
             stopped,
             withdrawn: false,
@@ -327,35 +327,35 @@ mod tests {
     }
 
     fn member(name: &str, statements: &[Confirmation]) -> MemberOutcome {
-        let stop = (STOP, Some((10, Timestamp::EARLIEST)));
+        let stop = (STOP, Timestamp::EARLIEST, Some(10));
         MemberOutcome::of(name.to_owned(), stop, statements.iter())
     }
 
     #[test]
-    fn a_confirmation_counts_only_for_the_entry_that_it_names_and_until_it_is_withdrawn() {
+    fn a_confirmation_counts_only_for_the_decision_that_it_names_and_until_it_is_withdrawn() {
         use Outcome::{Stopped, Unconfirmed};
-        let (entry, other) = (Timestamp::EARLIEST, Timestamp::MAX);
-        let done = |recorded_at, withdrawn| {
+        let done = |decided_at, withdrawn| {
             let mut statement = counts(1, 1, [1, 1, 0, 0], &[]);
             let count = statement.stop.as_mut().unwrap();
-            (count.recorded_at, count.withdrawn) = (recorded_at, withdrawn);
+            (count.decided_at, count.withdrawn) = (decided_at, withdrawn);
             statement
         };
-        for (stands_at, signed, expected) in [
-            (None, done(None, false), Stopped),
-            (None, done(Some(entry), false), Stopped),
-            (None, done(None, true), Unconfirmed),
-            (Some(entry), done(None, false), Unconfirmed),
-            (Some(entry), done(Some(other), false), Unconfirmed),
-            (Some(entry), done(Some(entry), true), Unconfirmed),
+        let [earlier, at, later] = [1, 2, 3].map(|at| Timestamp::from_micros(at).unwrap());
+        for (entry, signed, expected) in [
+            (None, done(at, false), Stopped),
+            (None, done(later, false), Stopped),
+            (None, done(earlier, false), Unconfirmed),
+            (None, done(at, true), Unconfirmed),
+            (Some(10), done(at, false), Stopped),
+            (Some(10), done(earlier, false), Unconfirmed),
+            (Some(10), done(later, false), Unconfirmed),
         ] {
-            let stop = (STOP, stands_at.map(|at| (10, at)));
-            let found = MemberOutcome::of(String::new(), stop, [&signed].into_iter());
-            assert_eq!(found.outcome, expected, "{stands_at:?} {signed:?}");
+            let found = MemberOutcome::of(String::new(), (STOP, at, entry), [&signed].into_iter());
+            assert_eq!(found.outcome, expected, "{entry:?} {signed:?}");
         }
 
         // Another installation can't answer for it until it is retired, and its time is then not that entry's.
-        let mut statements = vec![done(Some(other), false), counts(1, 2, [0; 4], &[1])];
+        let mut statements = vec![done(later, false), counts(1, 2, [0; 4], &[1])];
         assert_eq!(member("a", &statements).outcome, Unconfirmed);
         statements.push(enrols(2, 1, None));
         let found = member("a", &statements);

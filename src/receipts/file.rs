@@ -67,7 +67,9 @@ pub enum MalformedReceipt {
         expected: &'static str,
     },
     /// It is not a receipt in canonical form.
-    #[error("expected canonical JSON in the form of {FORMAT}, then one line feed: {problem}")]
+    #[error(
+        "expected a receipt as it was written, in canonical JSON with one line feed: {problem}"
+    )]
     Form {
         /// What was expected and what was found.
         problem: String,

@@ -173,7 +173,7 @@ impl StopReceipt {
         let outcomes = members.iter().map(|member| {
             let all = self.confirmations.iter().map(Signed::content);
             let own = all.filter(|statement| statement.member == member.node);
-            let stop = (proposal, Some((decision.seq, decision.timestamp)));
+            let stop = (proposal, decision.timestamp, Some(decision.seq));
             MemberOutcome::of(member.name.to_string(), stop, own)
         });
         Ok(VerifiedStop {

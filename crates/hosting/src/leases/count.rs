@@ -184,12 +184,12 @@ impl Stop {
         authorizer: &Authorizer,
     ) -> PointCount {
         let mut count = PointCount {
+            decided_at: self.at,
             last_stopped_at: None,
             lost: 0,
             others: BTreeSet::new(),
             outlasted: 0,
             proposal: self.proposal,
-            recorded_at: self.entry.map(|_| self.at),
             running: 0,
             stopped: 0,
             withdrawn: false,

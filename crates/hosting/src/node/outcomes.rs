@@ -118,8 +118,8 @@ impl Node {
             let members = members.map(|(id, member)| {
                 let all = statements.iter().chain(&enrolments);
                 let own = all.filter(|statement| statement.member == id);
-                let decided = stop.entry.map(|entry| (entry, stop.at));
-                MemberOutcome::of(member.name.to_string(), (stop.proposal, decided), own)
+                let decided = (stop.proposal, stop.at, stop.entry);
+                MemberOutcome::of(member.name.to_string(), decided, own)
             });
             let members = GroupOutcome(members.collect());
             ConfirmedStop {

@@ -70,6 +70,7 @@ impl Node {
             }
         };
         let followed = followed_host(self.dir()).ok();
+        let stops = options.asks_everyone.then(|| self.compared_stops());
         let mut synced = self.in_parallel(sync_host, || {
             if options.asks_everyone || !self.is_polled() {
                 self.gossip(options.asks_everyone);
@@ -84,6 +85,13 @@ impl Node {
             });
         }
         self.refresh_stops();
+        // The exchange ran beside the fetch, so it could not ask about a stop that the fetch has brought.
+        if let Some(before) = stops.filter(|_| synced.is_ok() && !self.is_host()) {
+            let mut new = self.compared_stops();
+            new.retain(|stop| !before.contains(stop));
+            // What can't be fetched shows as not confirmed.
+            let _ = (!new.is_empty()).then(|| self.fetch_confirmations(&new));
+        }
         // The caller sees a rollback in its answers, or asks `pin` itself.
         let _ = self.pin();
         synced.map(|report| SyncReport {

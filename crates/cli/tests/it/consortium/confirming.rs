@@ -120,6 +120,8 @@ fn everyone_names_the_one_member_that_is_paused_and_a_stranger_can_verify_it() {
             && sentence.ends_with("; no confirmation from d"),
         "{sentence}"
     );
+    let first = group.json("auditor", "status");
+    assert_eq!(first["confirmations"][0]["sentence"], sentence);
     for name in ["a", "b", "c", "auditor"] {
         let report = group.ok(name, "report --since 2020-01-01 --out -").stdout;
         assert!(
