@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use super::RecordKind;
 use super::log_line::unquoted;
 use super::paths::{self, children, first, fold};
 use super::row::Row;
@@ -118,12 +119,18 @@ fn has_unit(name: &str, key: &str) -> bool {
         .is_some_and(|unit| unit.len() == 3 || !unit.starts_with(char::is_alphabetic))
 }
 
-/// Returns whether a value is an object such as `{"name": "amount", "value": "900"}`.
+/// Returns whether a value is a pair such as `{"name": "amount", "value": "900"}` or `["amount", 900]`.
 fn is_pair(value: &str, key: &str) -> bool {
     let fields = children(value).unwrap_or_default();
-    let mut names = ["name", "key"].iter().filter_map(|it| first(&fields, it));
-    names.any(|name| has_unit(&folded(&unquoted(&name)), key))
-        && first(&fields, "value").is_some_and(|value| has_digit(&value))
+    let is_two = value.starts_with('[') && fields.len() == 2;
+    let values = |endings: &'static [&str]| {
+        let has_role =
+            move |name: &str| is_two || endings.iter().any(|end| folded(name).ends_with(end));
+        let found = fields.iter().filter(move |field| has_role(&field.name));
+        found.map(|field| field.value)
+    };
+    values(&["name", "key"]).any(|name| has_unit(&folded(&unquoted(name)), key))
+        && values(&["value"]).any(has_digit)
 }
 
 /// Looks for a second value of a key that may exceed `harmless`, because the first would hide it.
@@ -178,7 +185,7 @@ pub(super) fn overlooked(row: &Row<'_>, key: &str) -> Option<Overlooked> {
         let text = unquoted(value);
         let is_arguments = text.trim_start_matches('[').starts_with('{')
             || ["arguments", "args", "params", "parameters"].contains(&name)
-            || name == "input" && row.arguments.is_some();
+            || name == "input" && row.kind == RecordKind::Action && text.contains(['=', ':']);
         is_fuzzy
             && mentions(&text, word).next().is_some()
             && has_digit(&text)

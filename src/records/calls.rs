@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::LogMember::{self, Model, Time, Tool};
 use super::amounts::RESULTS;
 use super::log_line::{LoggedMember, fields_of, unquoted};
-use super::paths::{first, for_all_elements, select, split};
+use super::paths::{first, for_all_elements, select, split, step};
 use super::presets::{ACTOR, CALL, Layout, MARKED_TOOL_LISTS, TOOL_LISTS};
 use super::report::{Problem, excerpt};
 use super::row::Row;
@@ -91,7 +91,8 @@ impl CallReader<'_> {
         }
         for (copy, listed) in own.into_iter().chain(listed) {
             let fields = fields_of(copy);
-            if self.passes_filters(fields.as_deref().unwrap_or_default()) {
+            let own = fields.as_deref().unwrap_or_default();
+            if self.passes_filters(own) && !(role == Tool && missed_calls::is_result(own, &path)) {
                 is_skipped = false;
                 let row = Row::read(
                     options,
@@ -171,14 +172,17 @@ impl CallReader<'_> {
         }
         let mut skipped: Vec<&str> = options.inputs.iter().map(String::as_str).collect();
         let mut judged = Vec::from_iter(own_tool(fields));
+        let named = options.form.members.get(&Tool);
+        judged.extend(named.into_iter().flat_map(|path| select(fields, path)));
         match list {
             Some((Tool, path)) => judged.extend(select(fields, path)),
             // The result of a row's one call can have any shape.
-            _ if options.is_imported && !judged.is_empty() => skipped.extend(RESULTS),
+            _ if options.is_imported && !judged.is_empty() => {
+                let holds_call = |name| named.is_some_and(|path| step(path, name).is_some());
+                skipped.extend(RESULTS.into_iter().filter(|name| !holds_call(name)));
+            }
             _ => return None,
         }
-        let named = options.form.members.get(&Tool);
-        judged.extend(named.into_iter().flat_map(|path| select(fields, path)));
         let path = for_all_elements(&missed_calls::elsewhere(line, &judged, &skipped)?);
         Some(format!(
             "the tool call at {0} would not be judged; pass --tool with a path that reaches all calls, \

@@ -5,6 +5,7 @@
 
 use std::borrow::Cow;
 
+use super::amounts::RESULTS;
 use super::log_line::{LoggedMember, unquoted};
 use super::paths::{children, first, for_all_elements, select, step};
 
@@ -28,6 +29,9 @@ const NOT_CALLED: [&str; 11] = [
 /// Fields whose value is one call.
 const CALLS: [&str; 4] = ["function_call", "toolUse", "executableCode", "toolCall"];
 
+/// Fields whose value is a list of calls.
+const CALL_LISTS: [&str; 2] = ["tool_calls", "executed_tools"];
+
 /// Returns whether a list's item is a call that splitting at `path` would drop, because it has no name there.
 pub(super) fn has_unnamed(fields: &[LoggedMember<'_>], path: &str) -> bool {
     let path = path.replace("[*]", ".*");
@@ -45,10 +49,18 @@ pub(super) fn has_unnamed(fields: &[LoggedMember<'_>], path: &str) -> bool {
     })
 }
 
+/// Returns whether a row that was split at `path` holds a call's result, which repeats the tool's name.
+pub(super) fn is_result(fields: &[LoggedMember<'_>], path: &str) -> bool {
+    let kind = path
+        .rsplit_once('.')
+        .and_then(|(item, _)| first(fields, &format!("{item}.type")));
+    kind.is_some_and(|kind| matches!(&*unquoted(&kind), "tool-result" | "tool-error"))
+}
+
 /// Returns the path of a tool call whose name is not among `judged`. It does not look below the `skipped` paths.
 pub(super) fn elsewhere(line: &str, judged: &[Cow<'_, str>], skipped: &[&str]) -> Option<String> {
     // Searching is slow, and most rows hold no call but their own.
-    let words = ["call", "Call", "tool_use", "toolUse", "executable"];
+    let words = ["call", "Call", "tool_use", "toolUse", "execut"];
     words.iter().find(|word| line.contains(**word))?;
     Search { judged, skipped }.below("", &children(line)?, false)
 }
@@ -69,7 +81,10 @@ impl Search<'_> {
                     .iter()
                     .any(|path| step(path, skipped).is_some())
             };
-            if is_among(&NOT_CALLED)
+            // The messages of a response are what the call itself produced.
+            let is_produced =
+                is_among(&["messages"]) && parent.split('.').any(|name| RESULTS.contains(&name));
+            if is_among(&NOT_CALLED) && !is_produced
                 || parent.matches('.').count() > MAX_DEPTH
                 || self.skipped.iter().any(is_below)
             {
@@ -80,7 +95,7 @@ impl Search<'_> {
             if are_calls || is_among(&CALLS) || has_call_type(&inner) {
                 return (!self.is_judged(&inner)).then_some(path);
             }
-            let is_list = text.starts_with('[') && is_among(&["tool_calls"]);
+            let is_list = text.starts_with('[') && is_among(&CALL_LISTS);
             self.below(&format!("{path}."), &inner, is_list)
         })
     }
@@ -93,6 +108,6 @@ impl Search<'_> {
 }
 
 fn has_call_type(fields: &[LoggedMember<'_>]) -> bool {
-    let endings = ["_call\"", "-call\"", "tool_use\""];
+    let endings = ["_call\"", "-call\"", "tool_use\"", "executable_code\""];
     first(fields, "type").is_some_and(|kind| endings.iter().any(|end| kind.ends_with(end)))
 }

@@ -96,7 +96,7 @@ pub(super) const TOOL_LISTS: [&str; 9] = [
 ];
 
 /// Places that hold tool calls only in rows with this word, because a result can have the same shape.
-pub(super) const MARKED_TOOL_LISTS: [(&str, &str); 10] = [
+pub(super) const MARKED_TOOL_LISTS: [(&str, &str); 13] = [
     ("tool_use", "content.*.name"),
     ("tool_use", "message.content.*.name"),
     ("tool_use", "response.content.*.name"),
@@ -108,6 +108,10 @@ pub(super) const MARKED_TOOL_LISTS: [(&str, &str); 10] = [
         "candidates.*.content.parts.*.functionCall.name",
     ),
     ("toolUse", "output.message.content.*.toolUse.name"),
+    // The AI SDK's own `toolCalls` are only those of the last step.
+    ("toolName", "steps.*.content.*.toolName"),
+    ("toolName", "steps.*.toolCalls.*.toolName"),
+    ("toolName", "response.messages.*.content.*.toolName"),
     ("toolCalls", "toolCalls.*.toolName"),
     ("tools/call", "params.name"),
 ];

@@ -2,24 +2,20 @@
 //!
 //! Options come first, then the platform's preset or the default names.
 
+mod privacy;
+mod time;
+
 use std::borrow::Cow;
 
 use super::LogMember::{self, About, Input, Model, Person, Request, Time, Tool, Version};
 use super::calls::Call;
-use super::log_line::{LoggedMember, is_nested_deeper, unquoted};
+use super::log_line::{LoggedMember, is_nested_deeper};
 use super::marks::Marks;
 use super::paths::{self, Filter, first, fold, select, step, write_object};
 use super::presets::{AGENT_PATHS, Layout, MODEL_PATHS, ORPHAN, SPAN_FIELDS};
 use super::report::{Problem, excerpt};
-use super::times::Doubt;
 use super::{LogOptions, LogReport, RecordKind, RecordMark};
 use crate::values::time::Timestamp;
-
-/// A field that a container's log wrapper adds. It dates rows that have no time of their own.
-const WRAPPER_TIME: &str = "althing.time";
-
-/// Columns with the time of day that belongs to a date. Without it, a row would be at midnight.
-const CLOCK_NAMES: [&str; 4] = ["time", "time_of_day", "uhrzeit", "zeit"];
 
 /// The fields beside a tool's name that hold its arguments.
 const ARGUMENT_NAMES: [&str; 4] = ["arguments", "args", "input", "parameters"];
@@ -422,164 +418,6 @@ impl<'a> Row<'a> {
         }
         self.values[role as usize] = Some(value);
         true
-    }
-
-    fn accept_time(&mut self, value: &str, allows_serial: bool) -> bool {
-        let times = &self.options.times;
-        let (mut value, mut read) = (
-            Cow::Borrowed(value),
-            times.read(value, allows_serial, self.now),
-        );
-        // Spreadsheets often keep the date and the time of day in separate columns.
-        if read == Err(Doubt::Unreadable)
-            && value.contains(':')
-            && let Some(date) = first(&self.fields, "date")
-        {
-            value = format!("{} {}", unquoted(&date), unquoted(&value)).into();
-            read = times.read(&value, false, self.now);
-        } else if value.starts_with('"')
-            && !value.contains(':')
-            && let Some(clock) = CLOCK_NAMES
-                .iter()
-                .find_map(|name| first(&self.fields, name).filter(|clock| clock.contains(':')))
-        {
-            let joined = format!("{} {}", unquoted(&value), unquoted(&clock));
-            let whole = times.read(&joined, false, self.now);
-            if whole != Err(Doubt::Unreadable) {
-                (value, read) = (Cow::Owned(joined), whole);
-            }
-        }
-        self.is_ambiguous = match read {
-            Err(Doubt::Order | Doubt::Zone | Doubt::ClockChange(_)) => true,
-            // A clock time in a field that can't be a duration, such as a date in another language.
-            Err(_) => allows_serial && value.starts_with('"') && value.contains(':'),
-            Ok(_) => false,
-        };
-        match read {
-            Ok(at) => (self.time, self.doubt) = (Some(at), None),
-            Err(_) if self.time.is_some() && !self.is_ambiguous => {}
-            Err(doubt) => {
-                self.time = if let Doubt::ClockChange(at) = doubt {
-                    Some(at)
-                } else {
-                    None
-                };
-                self.doubt = Some(format!("the time {} {doubt}", excerpt(&unquoted(&value))));
-            }
-        }
-        read.is_ok()
-    }
-
-    fn settle_time(&mut self, report: &mut LogReport) {
-        if let Some(wrapper) = self
-            .fields
-            .first()
-            .filter(|field| field.name == WRAPPER_TIME)
-        {
-            let read = || {
-                super::times::TimeReader::default()
-                    .read(wrapper.value, false, self.now)
-                    .ok()
-            };
-            self.time = self.time.or_else(read);
-            self.filter.remove.push(WRAPPER_TIME);
-        }
-        let form = &self.options.form;
-        if self.time.is_none()
-            && self.doubt.is_none()
-            && report.counts.undated < SEARCHED_ROWS
-            && form.kind.is_judged()
-            && !form.members.contains_key(&Time)
-        {
-            self.doubt = self.overlooked_time().map(|path| {
-                // Naming one entry's time would record all entries as a single call.
-                let all = paths::for_all_elements(&path);
-                if let (Some((list, _)), 2..) = (all.rsplit_once(".*"), select(&self.fields, &all).len()) {
-                    let filter = excerpt(&format!(".{list}.*").replace(".*", "[]"));
-                    return format!("this row holds a list of dated entries; give each call its own row, as with `jq -c {filter} FILE`");
-                }
-                let path = excerpt(&path);
-                format!(
-                    "no time was found, but the field {path} looks like one; pass --time {path}"
-                )
-            });
-        }
-        self.marks = (self.marks.with(RecordMark::Undated, self.time.is_none()))
-            .with(RecordMark::DoubtfulTime, self.doubt.is_some());
-        if let Some(doubt) = self.doubt.take() {
-            report.note(Problem::Time, "", || doubt);
-        }
-    }
-
-    /// Looks for a time under an unknown name. Ignoring it would judge an old row by today's grants.
-    fn overlooked_time(&self) -> Option<String> {
-        paths::search(self.text, 6, 1, &|name, value| {
-            let is_named = ["time", "date", "datum", "created", "start"]
-                .iter()
-                .any(|word| name.contains(word))
-                || ["at", "ts"].iter().any(|end| name.ends_with(end))
-                || matches!(name, "day" | "t" | "epoch");
-            (is_named || value.contains(':'))
-                && !name.contains("birth")
-                && !matches!(
-                    self.options.times.read(value, name == "date", self.now),
-                    Err(Doubt::Unreadable | Doubt::Year)
-                )
-        })
-    }
-
-    /// Warns of content that will stay readable although the caller may not expect it.
-    pub(super) fn check_privacy(
-        &self,
-        wants_erasable: bool,
-        is_encrypted: bool,
-        report: &mut LogReport,
-    ) {
-        if is_encrypted {
-            if self.marks.has(RecordMark::Authored) {
-                report.note(Problem::Readable, "user", || {
-                    "this follow-up's request is not one person's erasable record, so it is erased only with its user; name the person with --person".into()
-                });
-            }
-            return;
-        }
-        if wants_erasable && self.options.form.kind == RecordKind::FollowUp {
-            report.note(Problem::Readable, "", || {
-                "this follow-up names no person and no erasable request, so it cannot be erased"
-                    .into()
-            });
-        } else if wants_erasable {
-            report.note(Problem::NoPerson, "", || "no person was found, so this row cannot be erased; name the field with --person".into());
-        }
-        let looks_structured = |text: &str| {
-            !text.starts_with(['{', '[']) && text.contains("{\"")
-                || text.starts_with("20") && text.contains(':')
-        };
-        if self.fields.is_empty()
-            && report.counts.recorded <= SEARCHED_ROWS
-            && looks_structured(self.text)
-        {
-            report.note(Problem::Readable, "", || "this is neither a JSON object nor a row under a header, so its time is not read and names in it stay readable".into());
-        }
-        let is_input = |name: &str, value: &str| {
-            matches!(default_role(name), Some((Input, _))) && value.starts_with(['"', '[', '{'])
-        };
-        let path = match self.readable {
-            _ if !self.filter.keep.is_empty() => None,
-            Some(index) => Some(self.fields[index].name.clone()),
-            None if report.counts.recorded <= SEARCHED_ROWS => {
-                paths::search(self.output(&mut String::new()), 3, 1, &is_input).map(Cow::Owned)
-            }
-            None => None,
-        };
-        if let Some(path) = path {
-            report.note(Problem::Readable, &path, || {
-                format!(
-                    "the field {} stays readable permanently; see --input, --drop and --erasable",
-                    excerpt(&path)
-                )
-            });
-        }
     }
 
     /// Returns the row without the extracted fields. If only `output` is left, returns its value.

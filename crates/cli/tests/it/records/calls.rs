@@ -568,9 +568,14 @@ fn no_tool_agent_or_amount_hides_another_in_its_row() {
             "refused",
         ),
         (
-            json!({"tool_calls": [{"name": "refill", "input": "amount=9000"}]}),
+            json!({"tool": "refill", "arguments": [["amount", 9000]]}),
             "refused",
         ),
+        (
+            json!({"tool": "refill", "args": [{"parameterName": "amount", "parameterValue": 9000}]}),
+            "refused",
+        ),
+        (json!({"tool": "refill", "input": "amount=9000"}), "refused"),
         (
             json!({"tool": "refill", "amount": 5, "order": {"amount": 4000}}),
             RUN[1],
@@ -986,7 +991,38 @@ fn a_call_that_would_go_unjudged_refuses_its_row() {
     let (refill, wire) = (json!({"name": "refill"}), json!({"name": "wire"}));
     let used = |name| json!({"type": "server_tool_use", "name": name});
     let parts = json!([{"functionCall": refill}, {"executableCode": {"code": "pay()"}}]);
+    let step = |name| json!({"content": [{"type": "tool-call", "toolName": name}, {"type": "tool-result", "toolName": name}]});
+    let (steps, both) = (
+        json!([step("refill"), step("wire")]),
+        format!("{}, agent:booker wire out-of-scope", RUN[1]),
+    );
+    let last = json!([{"toolName": "wire"}]);
     for (options, row, expected) in [
+        (
+            "",
+            json!({"toolCalls": last, "steps": steps}),
+            both.as_str(),
+        ),
+        (
+            "",
+            json!({"toolCalls": last, "response": {"messages": steps}}),
+            both.as_str(),
+        ),
+        (
+            "",
+            json!({"tool_calls": [refill], "output": {"messages": [{"tool_calls": [wire]}]}}),
+            "refused",
+        ),
+        (
+            "",
+            json!({"tool_calls": [refill], "content": [{"type": "executable_code"}]}),
+            "refused",
+        ),
+        (
+            "--tool response.tool_calls[0].name",
+            json!({"response": {"tool_calls": [refill, wire]}}),
+            "refused",
+        ),
         (
             "--tool calls[*].name",
             json!({"calls": [refill, {"name": null}]}),
