@@ -92,6 +92,11 @@ pub fn run(scenario: &Scenario, seed: u64) -> Result<Report, ScenarioError> {
 #[doc = include_str!("../../../docs/simulation.md")]
 pub struct SimulationGuide;
 
+/// Runs the examples on the front page of `althing` as doctests.
+#[cfg(doctest)]
+#[doc = include_str!("../../../src/tour.md")]
+pub struct Tour;
+
 /// Runs scenarios with a custom adversary, host, invariant or rules.
 ///
 /// ```
