@@ -15,7 +15,7 @@ use althing::chain::entry::Entry;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::signing::JournaledKey;
 use althing::rules::event::Event;
-use althing::rules::statements::Proposal;
+use althing::rules::statements::{Proposal, hash_of, id_of};
 use althing::rules::{Command, State, decide};
 use althing::values::label::Prose;
 use althing::values::time::Timestamp;
@@ -102,9 +102,7 @@ impl StatementReport {
             return Err(contradiction(&state, ballot.content().voter, entries));
         }
         let hash = match command {
-            Command::Propose(signed) => {
-                Some(althing::rules::statements::hash_of(&signed.statement))
-            }
+            Command::Propose(signed) => Some(hash_of(&signed.statement)),
             Command::Vote(signed) => Some(signed.content().proposal),
             Command::Withdraw(signed) => Some(signed.content().proposal),
             _ => None,
@@ -168,12 +166,30 @@ pub fn sign_and_approve(
     mut statement: impl FnMut(&mut JournaledKey, &State, Timestamp) -> Result<Command, CliError>,
     approves: bool,
 ) -> Result<ExitReason, CliError> {
+    sign_together(signing, session, output, |signer, state, now| {
+        let first = statement(signer, state, now)?;
+        let second = match &first {
+            Command::Propose(signed) if approves && !signing.is_to_file() => {
+                Some(approval(signer, signed, state, now)?)
+            }
+            _ => None,
+        };
+        Ok((first, Vec::from_iter(second)))
+    })
+}
+
+/// As [`sign`], with further statements that are kept or recorded together with the first. A file holds only the first.
+pub fn sign_together(
+    signing: &SigningArgs,
+    session: &CliSession,
+    output: &CliOutput,
+    statements: impl FnOnce(
+        &mut JournaledKey,
+        &State,
+        Timestamp,
+    ) -> Result<(Command, Vec<Command>), CliError>,
+) -> Result<ExitReason, CliError> {
     let mut signer = session.signer(&session.key_name(signing.signer.as_deref())?)?;
-    let mut statement = |signer: &mut JournaledKey, state: &State, now| {
-        // Whoever can't sign need not read what there is to sign.
-        signer.member(state)?;
-        statement(signer, state, now)
-    };
     let node = match signing.out {
         Some(_) => session.node()?,
         None => session.writable_node()?,
@@ -186,22 +202,25 @@ pub fn sign_and_approve(
     let mut state = node.signing_state(now)?;
     // Previews and renewals are about today, however long ago the last entry was.
     state.now = state.now.max(now);
-    let first = statement(&mut signer, &state, now)?;
+    // Someone who can't sign need not read what there is to sign.
+    signer.member(&state)?;
+    let (first, further) = statements(&mut signer, &state, now)?;
     if let Some(path) = &signing.out {
         statement_file::write(path, &first, output)?;
         return Ok(ExitReason::Ok);
     }
-    let second = match &first {
-        Command::Propose(signed) if approves => Some(approval(&mut signer, signed, &state, now)?),
-        _ => None,
-    };
-    let last = second.clone().unwrap_or_else(|| first.clone());
-    let recorded = session.submit(&Vec::from_iter([first].into_iter().chain(second)))?;
-    output.report(&StatementReport::of(
-        &session.view()?.state,
-        &last,
-        &recorded,
-    )?);
+    let commands = Vec::from_iter([first.clone()].into_iter().chain(further));
+    let recorded = session.submit(&commands)?;
+    let ballot = commands
+        .iter()
+        .find(|command| matches!(command, Command::Vote(_)));
+    let mut report =
+        StatementReport::of(&session.view()?.state, ballot.unwrap_or(&first), &recorded)?;
+    if let [Command::Vote(_), Command::Propose(again), ..] = &commands[..] {
+        let id = id_of(&hash_of(&again.statement)).short();
+        report.remark = Some(format!("proposed again as {id}"));
+    }
+    output.report(&report);
     super::stop::approve_identical(&mut signer, session);
     Ok(ExitReason::Ok)
 }

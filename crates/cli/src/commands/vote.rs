@@ -3,23 +3,24 @@
 use clap::Args;
 
 use super::preview;
-use super::signing::{SigningArgs, approval, sign};
+use super::signing::{SigningArgs, approval, sign_together};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::resolve;
 use crate::session::CliSession;
-use crate::style::escaped;
 use althing::rules::kind::Decision;
 use althing::rules::state::{ProposalState, ProposalStatus};
-use althing::rules::statements::{hash_of, id_of};
+use althing::rules::tally::OtherVotes;
 use althing::rules::{Command, Refusal};
 use althing::values::label::Prose;
 use althing::values::time::Timestamp;
 use althing::{Action, State};
 use althing_server::invitations::Invitations;
+use althing_views::board::card::earlier_objections;
 use althing_views::board::hazards::Hazard;
-use althing_views::board::progress::{OUTGROWN, again, can_be_proposed_again, is_outgrown};
+use althing_views::board::names::Names;
+use althing_views::board::progress::{OUTGROWN, again, can_be_proposed_again};
 
 /// Arguments of `vote`.
 #[derive(Debug, Args)]
@@ -68,8 +69,7 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let mut admission = Vec::new();
-    let exit = sign(&vote.signing, session, output, |signer, state, now| {
+    sign_together(&vote.signing, session, output, |signer, state, now| {
         let proposal = resolve::proposal(state, &vote.proposal)?;
         check_time(proposal, now)?;
         if vote.decision == Decision::Approve {
@@ -94,55 +94,63 @@ pub fn run(
             shown += "! This is already decided, so your vote is recorded but has no effect. To undo it, propose the \
              opposite.\n\n";
         }
-        let is_stranded = vote.decision == Decision::Approve
+        for objection in earlier_objections(state, &Names::of(state), proposal) {
+            shown += &format!("! {objection}\n\n");
+        }
+        let mut repeat = None;
+        if vote.decision == Decision::Approve
             && !vote.signing.is_to_file()
-            && is_stranded_admission(state, proposal);
-        // One at a time, or the new votes would strand each other as the first ones did.
-        let ahead = state.proposals.open().find(|other| {
-            matches!(other.content.action, Action::AddNode(_)) && !is_outgrown(state, other)
-        });
-        if is_stranded {
-            let next = match ahead {
-                Some(other) => format!(
-                    "Once the admission {} has ended, approve this again to propose it again.",
-                    other.id.short()
-                ),
-                None => "Nobody has objected, so you also propose the same admission to today's members, and approve it."
-                    .to_owned(),
-            };
-            shown += &format!("! {OUTGROWN} {next}\n\n");
+            && proposal.electorate.contains_key(&signer.member(state)?)
+            && is_stranded_admission(state, proposal)
+        {
+            // One at a time, or the new votes would strand each other as the first ones did.
+            if let Some(other) = admission_under_way(state) {
+                let id = other.id.short();
+                shown += &format!(
+                    "! {OUTGROWN} Once the admission {id} has ended, approve this again to propose it again.\n\n"
+                );
+            } else {
+                let signed = signer.propose(again(proposal), state, now)?;
+                let command = Command::Propose(signed.clone());
+                if vote.signing.judge(&command, state, now).is_ok() {
+                    shown += &format!(
+                        "! {OUTGROWN} Nobody has objected, so you also propose the same admission to today's members, and approve it.\n\n"
+                    );
+                    repeat = Some(signed);
+                }
+            }
         }
         session.confirm(&shown)?;
         let choice = (vote.decision, vote.rationale.clone());
-        let ballot = signer.vote(choice, proposal, state, now)?;
-        if is_stranded && ahead.is_none() {
-            let signed = signer.propose(again(proposal), state, now)?;
-            let approval = approval(signer, &signed, state, now)?;
-            admission = vec![Command::Propose(signed), approval];
-        }
-        Ok(Command::Vote(ballot))
-    })?;
-    if let Some(Command::Propose(signed)) = admission.first() {
-        let id = id_of(&hash_of(&signed.statement)).short();
-        // The ballot is recorded either way, so this can't fail the command.
-        match session.submit(&admission) {
-            Ok(_) => output.note(&format!("the admission is proposed again as {id}")),
-            Err(error) => session.warn(&format!(
-                "the admission is not proposed again yet: {}",
-                escaped(&error.message)
-            )),
-        }
-    }
-    Ok(exit)
+        let ballot = Command::Vote(signer.vote(choice, proposal, state, now)?);
+        let Some(signed) = repeat else {
+            return Ok((ballot, Vec::new()));
+        };
+        let approval = approval(signer, &signed, state, now)?;
+        Ok((ballot, vec![Command::Propose(signed), approval]))
+    })
 }
 
-/// Returns whether an admission that nobody rejects can no longer pass, because others were admitted first.
+/// Returns whether an admission can no longer pass because others were admitted first, and no vote on the same member
+/// has a rejection.
 fn is_stranded_admission(state: &State, proposal: &ProposalState) -> bool {
-    let mut ballots = proposal
-        .electorate
-        .values()
+    let Action::AddNode(new) = &proposal.content.action else {
+        return false;
+    };
+    let votes = state.proposals.iter().filter(
+        |vote| matches!(&vote.content.action, Action::AddNode(other) if other.keys.node == new.keys.node),
+    );
+    let mut ballots = votes
+        .flat_map(|vote| vote.electorate.values())
         .filter_map(|elector| elector.vote.as_ref());
-    matches!(proposal.content.action, Action::AddNode(_))
-        && ballots.all(|cast| cast.ballot.content().decision != Decision::Reject)
+    ballots.all(|cast| cast.ballot.content().decision != Decision::Reject)
         && can_be_proposed_again(state, proposal)
+}
+
+/// An open admission that can still pass.
+fn admission_under_way(state: &State) -> Option<&ProposalState> {
+    state.proposals.open().find(|vote| {
+        matches!(vote.content.action, Action::AddNode(_))
+            && state.shortfalls(vote, OtherVotes::Approve).is_empty()
+    })
 }

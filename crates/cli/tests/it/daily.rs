@@ -262,12 +262,9 @@ fn approving_an_admission_that_others_have_overtaken_proposes_it_again_unless_so
     place.ok(&format!("vote {f} reject --as a"));
     assert!(!approve(&f, "b").contains("again"));
 
-    let said = approve(&e, "b");
-    assert!(
-        said.contains("you also propose the same admission"),
-        "{said}"
-    );
-    let again = said.split_whitespace().last().unwrap();
+    let repeated = place.ok(&format!("vote {e} approve --as b --json")).json();
+    let again = repeated["remark"].as_str().unwrap();
+    let again = again.strip_prefix("proposed again as ").unwrap();
     assert!(!approve(&e, "a").contains("again"));
     assert!(approve(&g, "b").contains(&format!("Once the admission {again} has ended")));
     approve(again, "c");
