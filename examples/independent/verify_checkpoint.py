@@ -41,8 +41,7 @@ TYPES = {"ML-DSA-44": b"\x06", "ML-DSA-65": b"\xffalthing/ml-dsa-65/subtree/v1",
          "ML-DSA-87": b"\xffalthing/ml-dsa-87/subtree/v1"}
 CONFIRMATION = {"at": is_time, "installation": UUID, "ledger": HASH, "member": NODE, "since?": number(0), "stop?": {
     "last_stopped_at?": is_time, "lost": number(0), "others": [UUID], "outlasted": number(0), "proposal": UUID,
-    "decided_at": is_time, "running": number(0), "stopped": number(0), "withdrawn": lambda value: isinstance(value, bool),
-    "within_ms?": number(0)}}
+    "decided_at": is_time, "running": number(0), "stopped": number(0), "within_ms?": number(0)}}
 
 
 def read_checkpoint(note, members):
@@ -175,7 +174,7 @@ def outcome(statements, entry, time):
     statements = sorted(statements, key=lambda one: one["at"])
     counts = {one["installation"]: one["stop"] for one in statements if "stop" in one}
     enrolled = {one["installation"]: one.get("since", entry) < entry for one in statements if "stop" not in one}
-    current = {one for one, count in counts.items() if count["decided_at"] == time and not count["withdrawn"]}
+    current = {one for one, count in counts.items() if count["decided_at"] == time}
     awaited = {other for count in counts.values() for other in count["others"]} | enrolled.keys()
     if any(count["lost"] or count["stopped"] + count["outlasted"] != count["running"] for count in counts.values()):
         return "still running"

@@ -20,7 +20,7 @@ pub const MAX_INSTALLATIONS: usize = 64;
 /// A statement by one of a member's installations, signed with the member's machine key.
 ///
 /// With `stop`, it reports on that stop. With `since`, it enrols the installation, so that the member's other
-/// installations can't confirm later stops without it. With neither, it retires the installation (CONF-2).
+/// installations can't confirm later stops without it, and withdraws its reports on pending stops. With neither, it retires the installation (CONF-2).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Confirmation {
@@ -61,8 +61,6 @@ pub struct PointCount {
     pub running: u32,
     /// Those that have stopped.
     pub stopped: u32,
-    /// True if the stop has ceased to deny at this installation without being recorded, so points may run again.
-    pub withdrawn: bool,
     /// An upper bound on the time from the recorded decision to the last stop, if that is known (CONF-4).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub within_ms: Option<u64>,
@@ -73,14 +71,6 @@ impl PointCount {
     #[must_use]
     pub fn is_finished(&self) -> bool {
         self.lost == 0 && self.stopped.checked_add(self.outlasted) == Some(self.running)
-    }
-
-    /// Returns whether it speaks of the stop as it stands. A model can start again in between if a changed vote ends a
-    /// pending stop, or a failover drops an entry.
-    fn is_current(&self, decided_at: Timestamp, is_recorded: bool) -> bool {
-        // An installation that lacks an earlier ballot takes a later one for the deciding one.
-        let is_later = !is_recorded && self.decided_at > decided_at;
-        !self.withdrawn && (self.decided_at == decided_at || is_later)
     }
 }
 
@@ -163,22 +153,33 @@ impl MemberOutcome {
         let mut statements: Vec<_> = statements.collect();
         statements.sort_by_key(|statement| statement.at);
         let (mut enrolled, mut counts) = (BTreeMap::new(), BTreeMap::new());
+        // The installations whose counts are about the stop as it stands. A model can start again in between, if a
+        // changed vote ends a pending stop or a failover drops an entry.
+        let mut current = BTreeSet::new();
         for statement in statements {
-            match &statement.stop {
-                None => drop(enrolled.insert(statement.installation, statement.enrols_for(entry))),
+            let is_current = match &statement.stop {
+                None => {
+                    enrolled.insert(statement.installation, statement.enrols_for(entry));
+                    entry.is_some() && current.contains(&statement.installation)
+                }
                 Some(count) if count.proposal == proposal => {
                     counts.insert(statement.installation, count);
+                    // An installation that lacks an earlier ballot takes a later one for the deciding one.
+                    count.decided_at == decided_at
+                        || entry.is_none() && count.decided_at > decided_at
                 }
-                Some(_) => {}
-            }
+                Some(_) => continue,
+            };
+            match is_current {
+                true => current.insert(statement.installation),
+                false => current.remove(&statement.installation),
+            };
         }
-        let is_current = |count: &&PointCount| count.is_current(decided_at, entry.is_some());
         let is_awaited = |installation: &Uuid| {
-            !counts.get(installation).is_some_and(is_current)
-                && enrolled.get(installation) != Some(&false)
+            !current.contains(installation) && enrolled.get(installation) != Some(&false)
         };
         let named = counts.values().flat_map(|count| &count.others);
-        let is_silent = !counts.values().any(is_current)
+        let is_silent = current.is_empty()
             || counts.len().max(enrolled.len()) >= MAX_INSTALLATIONS
             || enrolled.keys().chain(named).any(is_awaited);
         let sum = |field: fn(&PointCount) -> u32| -> u64 {
@@ -196,16 +197,16 @@ impl MemberOutcome {
         } else {
             Outcome::NothingRunning
         };
-        let busy = || counts.values().filter(|count| count.running > 0);
+        let busy = || counts.iter().filter(|(_, count)| count.running > 0);
+        let times = busy().map(|(id, count)| count.within_ms.filter(|_| current.contains(id)));
         Self {
             member: name,
             outcome,
             running,
             stopped: sum(|count| count.stopped),
             lost: sum(|count| count.lost),
-            last_stopped_at: busy().filter_map(|count| count.last_stopped_at).max(),
-            within_ms: longest(busy().map(|count| count.within_ms.filter(|_| is_current(count))))
-                .filter(|_| outcome == Outcome::Stopped),
+            last_stopped_at: busy().filter_map(|(_, count)| count.last_stopped_at).max(),
+            within_ms: longest(times).filter(|_| outcome == Outcome::Stopped),
         }
     }
 }
@@ -317,7 +318,6 @@ mod tests {
             proposal: STOP,
             running,
             stopped,
-            withdrawn: false,
             within_ms: Some(301),
         });
         Confirmation {
@@ -334,28 +334,28 @@ mod tests {
     #[test]
     fn a_confirmation_counts_only_for_the_decision_that_it_names_and_until_it_is_withdrawn() {
         use Outcome::{Stopped, Unconfirmed};
-        let done = |decided_at, withdrawn| {
-            let mut statement = counts(1, 1, [1, 1, 0, 0], &[]);
-            let count = statement.stop.as_mut().unwrap();
-            (count.decided_at, count.withdrawn) = (decided_at, withdrawn);
+        let done = |decided_at| {
+            let mut statement = counts(5, 1, [1, 1, 0, 0], &[]);
+            statement.stop.as_mut().unwrap().decided_at = decided_at;
             statement
         };
         let [earlier, at, later] = [1, 2, 3].map(|at| Timestamp::from_micros(at).unwrap());
+        let (before, after) = (enrols(4, 1, Some(1)), enrols(6, 1, Some(1)));
         for (entry, signed, expected) in [
-            (None, done(at, false), Stopped),
-            (None, done(later, false), Stopped),
-            (None, done(earlier, false), Unconfirmed),
-            (None, done(at, true), Unconfirmed),
-            (Some(10), done(at, false), Stopped),
-            (Some(10), done(earlier, false), Unconfirmed),
-            (Some(10), done(later, false), Unconfirmed),
+            (None, [&done(at), &before], Stopped),
+            (None, [&done(later), &before], Stopped),
+            (None, [&done(earlier), &before], Unconfirmed),
+            (None, [&done(at), &after], Unconfirmed),
+            (Some(10), [&done(at), &after], Stopped),
+            (Some(10), [&done(earlier), &before], Unconfirmed),
+            (Some(10), [&done(later), &before], Unconfirmed),
         ] {
-            let found = MemberOutcome::of(String::new(), (STOP, at, entry), [&signed].into_iter());
+            let found = MemberOutcome::of(String::new(), (STOP, at, entry), signed.into_iter());
             assert_eq!(found.outcome, expected, "{entry:?} {signed:?}");
         }
 
         // Another installation can't answer for it until it is retired, and its time is then not that entry's.
-        let mut statements = vec![done(later, false), counts(1, 2, [0; 4], &[1])];
+        let mut statements = vec![done(later), counts(1, 2, [0; 4], &[1])];
         assert_eq!(member("a", &statements).outcome, Unconfirmed);
         statements.push(enrols(2, 1, None));
         let found = member("a", &statements);

@@ -192,7 +192,6 @@ impl Stop {
             proposal: self.proposal,
             running: 0,
             stopped: 0,
-            withdrawn: false,
             within_ms: None,
         };
         let ends = match leases {

@@ -92,6 +92,11 @@ impl Signer<'_> {
         own.map(|it| (it.installation, it)).collect()
     }
 
+    fn is_enrolled(&self) -> bool {
+        let known = self.statements(ENROLMENTS).remove(&self.installation);
+        known.is_some_and(|enrolment| enrolment.since.is_some())
+    }
+
     fn blank(&self) -> Confirmation {
         Confirmation {
             at: Timestamp::EARLIEST,
@@ -116,7 +121,7 @@ impl Signer<'_> {
         let has_records = self.node.dir().join("records").exists();
         if let Some(count) = content
             .stop
-            .filter(|count| !count.withdrawn && (count.running > 0 || has_records))
+            .filter(|count| count.running > 0 || has_records)
         {
             let hash = Digest::of(signed.statement.as_str().as_bytes());
             let detail = format!(
@@ -161,13 +166,14 @@ impl Signer<'_> {
         (own.iter()).try_for_each(|signed| self.sign(signed.content().clone(), progress))
     }
 
-    fn enrol(&mut self, progress: &mut Progress) -> io::Result<()> {
+    /// Enrolling `again` withdraws the installation's reports on pending stops (CONF-2).
+    fn enrol(&mut self, again: bool, progress: &mut Progress) -> io::Result<()> {
         let known = self.statements(ENROLMENTS).remove(&self.installation);
         let known = known.unwrap_or_else(|| self.blank());
-        if known.since.is_some() {
+        if known.since.is_some() && !again {
             return Ok(());
         }
-        let since = Some(self.state.entries);
+        let since = known.since.or(Some(self.state.entries));
         self.sign(Confirmation { since, ..known }, progress)
     }
 
@@ -178,31 +184,19 @@ impl Signer<'_> {
         progress: &mut Progress,
     ) -> io::Result<()> {
         let mut others = self.ever_signed(ENROLMENTS);
-        others.retain(|id, other| *id != self.installation && other.enrols_for(stop.entry));
+        let enrolment = others.remove(&self.installation);
+        others.retain(|_, other| other.enrols_for(stop.entry));
         let others = others.into_keys().collect();
         let count = Some(PointCount { others, ..count });
         let known = self.statements(stop.proposal).remove(&self.installation);
-        let known = known.unwrap_or_else(|| self.blank());
-        progress.reported.insert(stop.proposal);
-        if known.stop == count {
+        let mut known = known.unwrap_or_else(|| self.blank());
+        let enrolled_at = enrolment.filter(|_| stop.entry.is_none()).map(|it| it.at);
+        if known.stop == count && enrolled_at < Some(known.at) {
             return Ok(());
         }
+        known.at = known.at.max(enrolled_at.unwrap_or(known.at));
         let stop = count;
         self.sign(Confirmation { stop, ..known }, progress)
-    }
-
-    /// Takes back its report on a stop that no longer denies here, as after a changed vote or `unblock --dropped`.
-    fn withdraw(&mut self, stop: ProposalId, progress: &mut Progress) -> io::Result<()> {
-        let Some(mut known) = self.ever_signed(stop).remove(&self.installation) else {
-            return Ok(());
-        };
-        if let Some(count) = &mut known.stop {
-            count.withdrawn = true;
-        }
-        self.sign(known, progress)?;
-        // That stop is missing from what the peers watch, so a new enrolment tells them that there is news.
-        let enrolment = self.statements(ENROLMENTS).remove(&self.installation);
-        enrolment.map_or(Ok(()), |enrolment| self.sign(enrolment, progress))
     }
 }
 
@@ -368,16 +362,14 @@ impl Node {
             return Ok(false);
         };
         signer.follow_rotation(progress)?;
-        if must_enrol {
-            signer.enrol(progress)?;
+        let recent: BTreeSet<_> = stops.iter().map(|stop| stop.proposal).collect();
+        // A changed vote or `unblock --dropped` has ended such a stop here, so its points may run again.
+        let has_lapsed = |id: &ProposalId| Stop::all(authorizer).all(|stop| stop.proposal != *id);
+        let withdraws = (&progress.reported - &recent).iter().any(has_lapsed);
+        if must_enrol || withdraws && signer.is_enrolled() {
+            signer.enrol(withdraws, progress)?;
         }
-        let recent = stops.iter().map(|stop| stop.proposal).collect();
-        for gone in &progress.reported - &recent {
-            if Stop::all(authorizer).all(|stop| stop.proposal != gone) {
-                signer.withdraw(gone, progress)?;
-            }
-            progress.reported.remove(&gone);
-        }
+        progress.reported = recent;
         for (stop, count) in stops.iter().zip(counts) {
             signer.report(stop, count, progress)?;
         }
