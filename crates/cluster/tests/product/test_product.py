@@ -203,6 +203,24 @@ class Product(GroupTest):
         self.assertEqual(b.run("evidence list")["evidence"], [])
         b.run("cluster verify")
 
+    def test_a_backup_from_before_the_cluster_does_not_host_again(self):
+        a, b, _, _ = members = self.found()
+        a.stop()
+        backup = shutil.copytree(a.ledger, a.home / "backup")
+        a.serve()
+        self.move_into_cluster(members)
+        a.stop()
+        shutil.rmtree(a.ledger)
+        backup.rename(a.ledger)
+        self.assertIn("moved to a cluster", a.run("check triage", UNAVAILABLE)["error"]["message"])
+        self.assertEqual(json.loads(a.attempt("propose authorize-model lost --title Test").stdout)["error"]["code"], "host.behind")
+
+        shutil.rmtree(a.ledger)
+        a.run(f"join {b.url}")
+        a.become_node(members)
+        a.serve()
+        a.awaits("triage", ALLOWED, FRESH)
+
     def test_a_node_that_cannot_listen_exits_and_takes_its_server_with_it(self):
         [a] = self.found("a")
         a.stop()

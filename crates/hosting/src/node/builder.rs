@@ -234,7 +234,7 @@ impl NodeBuilder {
             Some(Err(error)) if !error.is_rollback() => return Err(error.into()),
             _ => {}
         }
-        Ok(Node {
+        let node = Node {
             is_cache: self.database.is_some(),
             database: self.database,
             pins: pins.map(Mutex::new),
@@ -252,7 +252,9 @@ impl NodeBuilder {
             settings,
             options,
             ledger,
-        })
+        };
+        node.refuse_hosting_a_cluster();
+        Ok(node)
     }
 }
 

@@ -1,5 +1,6 @@
 //! A node's role in a cluster. The engine runs in another process, which alone appends to the ledger.
 
+use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -13,9 +14,10 @@ use crate::installation::admit::Reason;
 use crate::place::{Lock, known_checkpoint};
 use crate::replica::Replica;
 use crate::{dropped, history, lock, outbox};
-use althing::authorization::Role;
+use althing::authorization::{Fault, Role};
 use althing::ledger::cluster::changes_members;
 use althing::side_files::HOST;
+use althing::storage::files;
 use althing::{Action, Command, Seconds, State};
 
 /// Each term has its own heights, so that a key never signs for one height in two clusters of the same ledger.
@@ -76,6 +78,10 @@ impl Node {
     /// Forgets the host, once the directory has become a cluster node's.
     pub fn forget_host(&self) -> Result<(), NodeError> {
         self.replica().stop_following()?;
+        if let Some(path) = self.cluster_marker(&self.ledger.view()?.state) {
+            files::create_private_dirs(files::parent_of(&path))?;
+            files::replace(&path, 0o600, b"")?;
+        }
         Ok(HOST.remove(self.dir())?)
     }
 
@@ -111,6 +117,28 @@ impl Node {
 }
 
 impl Node {
+    /// The file that shows that this term belongs to a cluster. It is with the journal, which a restore leaves alone.
+    fn cluster_marker(&self, state: &State) -> Option<PathBuf> {
+        let name = format!("journal/cluster.{}.{}", state.ledger, state.term);
+        Some(self.settings.keys.as_ref()?.dir().join(name))
+    }
+
+    /// Keeps a backup from before `cluster setup` from being the host again, beside the cluster.
+    pub(super) fn refuse_hosting_a_cluster(&self) {
+        let Some(view) = self.ledger.last_view() else {
+            return;
+        };
+        let marker = self.cluster_marker(&view.state);
+        if !self.options.is_offline && marker.is_some_and(|path| path.exists()) && self.is_host() {
+            // Only an election ends that.
+            let mut later = view.tree_head();
+            (later.origin.term, later.tree.size) = (view.state.term + 1, 1);
+            let detail = "the group has since moved to a cluster, so elect no host: move this directory aside, then run \
+                          `althing join` with a node's server and `althing cluster setup`";
+            self.local().report(Fault::HostBehind, &later, detail);
+        }
+    }
+
     pub(super) fn cluster_step(&self, replica: &mut Replica) -> Result<(), NodeError> {
         self.stop_hosting();
         Ok(replica.copy.check_membership(&*self.ledger.view()?)?)
