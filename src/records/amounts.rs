@@ -15,7 +15,14 @@ const MAX_ELEMENTS: usize = 256;
 pub(super) const RESULTS: [&str; 3] = ["output", "result", "response"];
 
 /// Below these, even a model's result describes a call.
-const CALL_PARTS: [&str; 5] = ["arguments", "args", "tool_calls", "toolCalls", "toolUse"];
+const CALL_PARTS: [&str; 6] = [
+    "arguments",
+    "args",
+    "input",
+    "tool_calls",
+    "toolCalls",
+    "toolUse",
+];
 
 /// Further words for the attributes and events that describe a tool or its answer.
 const NO_ARGUMENTS: [&str; 4] = ["choice", "definition", "schema", ".parameters"];
@@ -70,8 +77,14 @@ pub(super) struct Overlooked {
 /// Returns the part of a row that may hold a call's amounts.
 fn searched<'a>(row: &Row<'a>) -> Option<Cow<'a, str>> {
     // Beside the arguments, a trace's fields describe the call's result and its surroundings.
+    // So do the steps and messages of the AI SDK, which repeat the row's other calls.
+    let is_repeated = |path: &str| {
+        ["steps.*.content", "response.messages"]
+            .iter()
+            .any(|list| path.starts_with(list))
+    };
     Some(match &row.arguments {
-        Some(path) if row.is_preset => match first(&row.fields, path) {
+        Some(path) if row.is_preset || is_repeated(path) => match first(&row.fields, path) {
             Some(arguments) => format!("{{{}:{arguments}}}", serde_json::json!(path)).into(),
             None => possible_arguments(row).into(),
         },

@@ -174,21 +174,32 @@ impl CallReader<'_> {
         let mut judged = Vec::from_iter(own_tool(fields));
         let named = options.form.members.get(&Tool);
         judged.extend(named.into_iter().flat_map(|path| select(fields, path)));
+        let mut listed = Vec::new();
         match list {
-            Some((Tool, path)) => judged.extend(select(fields, path)),
+            Some((Tool, path)) => {
+                judged.extend(select(fields, path));
+                listed = missed_calls::items(fields, path);
+            }
+            _ if !options.is_imported || self.is_tool_given() => return None,
+            _ if judged.is_empty() => {}
             // The result of a row's one call can have any shape.
-            _ if options.is_imported && !judged.is_empty() => {
+            _ => {
                 let holds_call = |name| named.is_some_and(|path| step(path, name).is_some());
                 skipped.extend(RESULTS.into_iter().filter(|name| !holds_call(name)));
             }
-            _ => return None,
         }
-        let path = for_all_elements(&missed_calls::elsewhere(line, &judged, &skipped)?);
+        let path = for_all_elements(&missed_calls::elsewhere(line, &judged, &listed, &skipped)?);
         Some(format!(
             "the tool call at {0} would not be judged; pass --tool with a path that reaches all calls, \
              give each call its own row, or pass --input {0} if it did not run",
             excerpt(&path)
         ))
+    }
+
+    /// A program that states its tool reports one call, whatever that returned.
+    fn is_tool_given(&self) -> bool {
+        let mut keys = self.options.form.context.keys();
+        keys.any(|key| key.as_str() == "tool")
     }
 
     /// Returns whether a row names a tool of its own beside a chat API's list of other calls.
@@ -247,13 +258,7 @@ impl CallReader<'_> {
                         Preset::LiteLlm | Preset::OpenAiBatch | Preset::AnthropicBatch
                     )
                 });
-            // A program that states its tool reports one call, whatever that returned.
-            let is_tool_given = self
-                .options
-                .form
-                .context
-                .keys()
-                .any(|key| key.as_str() == "tool");
+            let is_tool_given = self.is_tool_given();
             let marked = MARKED_TOOL_LISTS
                 .into_iter()
                 .filter(|(word, _)| !is_tool_given && line.contains(word));

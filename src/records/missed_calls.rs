@@ -32,6 +32,13 @@ const CALLS: [&str; 4] = ["function_call", "toolUse", "executableCode", "toolCal
 /// Fields whose value is a list of calls.
 const CALL_LISTS: [&str; 2] = ["tool_calls", "executed_tools"];
 
+/// Returns the items of the innermost list in a path.
+pub(super) fn items<'a>(fields: &[LoggedMember<'a>], path: &str) -> Vec<Cow<'a, str>> {
+    let path = path.replace("[*]", ".*");
+    let list = path.rsplit_once(".*.").map(|(list, _)| format!("{list}.*"));
+    list.map(|list| select(fields, &list)).unwrap_or_default()
+}
+
 /// Returns whether a list's item is a call that splitting at `path` would drop, because it has no name there.
 pub(super) fn has_unnamed(fields: &[LoggedMember<'_>], path: &str) -> bool {
     let path = path.replace("[*]", ".*");
@@ -39,7 +46,7 @@ pub(super) fn has_unnamed(fields: &[LoggedMember<'_>], path: &str) -> bool {
         return false;
     };
     let holds_only_calls = list.to_ascii_lowercase().ends_with("calls");
-    let items = select(fields, &format!("{list}.*"));
+    let items = items(fields, &path);
     items.iter().filter(|item| *item != "null").any(|item| {
         let item = children(item).unwrap_or_default();
         let has_arguments = ["arguments", "args"]
@@ -57,16 +64,28 @@ pub(super) fn is_result(fields: &[LoggedMember<'_>], path: &str) -> bool {
     kind.is_some_and(|kind| matches!(&*unquoted(&kind), "tool-result" | "tool-error"))
 }
 
-/// Returns the path of a tool call whose name is not among `judged`. It does not look below the `skipped` paths.
-pub(super) fn elsewhere(line: &str, judged: &[Cow<'_, str>], skipped: &[&str]) -> Option<String> {
+/// Returns the path of a tool call whose name is not among `judged`, or whose id none of the `listed` calls has. It does
+/// not look below the `skipped` paths.
+pub(super) fn elsewhere(
+    line: &str,
+    judged: &[Cow<'_, str>],
+    listed: &[Cow<'_, str>],
+    skipped: &[&str],
+) -> Option<String> {
     // Searching is slow, and most rows hold no call but their own.
     let words = ["call", "Call", "tool_use", "toolUse", "execut"];
     words.iter().find(|word| line.contains(**word))?;
-    Search { judged, skipped }.below("", &children(line)?, false)
+    Search {
+        judged,
+        listed,
+        skipped,
+    }
+    .below("", &children(line)?, false)
 }
 
 struct Search<'a> {
     judged: &'a [Cow<'a, str>],
+    listed: &'a [Cow<'a, str>],
     skipped: &'a [&'a str],
 }
 
@@ -103,7 +122,11 @@ impl Search<'_> {
     fn is_judged(&self, call: &[LoggedMember<'_>]) -> bool {
         let paths = ["name", "tool", "tool_name", "function", "*.name"];
         let mut names = paths.iter().flat_map(|path| select(call, path));
+        let ids = ["id", "call_id", "toolCallId", "toolUseId"];
+        let ids: Vec<_> = ids.iter().filter_map(|name| first(call, name)).collect();
+        let is_listed = |id: &Cow<'_, str>| self.listed.iter().any(|item| item.contains(&**id));
         names.any(|name| self.judged.contains(&name))
+            && (ids.is_empty() || self.listed.is_empty() || ids.iter().any(is_listed))
     }
 }
 

@@ -272,7 +272,15 @@ impl Source {
         report: &mut LogReport,
     ) -> Option<String> {
         let overlooked = match found {
-            None => amounts::overlooked(row, key.as_str()),
+            // Of several, the first must not hide one that exceeds the limit.
+            None => (self.lowest_limit)
+                .and_then(|limit| amounts::larger(row, key.as_str(), limit as f64, false))
+                .filter(|larger| {
+                    !select(&row.fields, &larger.path)
+                        .iter()
+                        .any(|it| it.starts_with(['{', '[']))
+                })
+                .or_else(|| amounts::overlooked(row, key.as_str())),
             Some(found) => {
                 let harmless = found.parse::<f64>().ok()?.max(self.lowest_limit? as f64);
                 amounts::larger(row, key.as_str(), harmless, !self.named.is_empty())

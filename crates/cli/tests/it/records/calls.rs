@@ -997,7 +997,24 @@ fn a_call_that_would_go_unjudged_refuses_its_row() {
         format!("{}, agent:booker wire out-of-scope", RUN[1]),
     );
     let last = json!([{"toolName": "wire"}]);
+    let pay = |id, amount| json!({"type": "tool-call", "toolCallId": id, "toolName": "refill", "input": {"amount": amount}});
+    let (large, small) = (pay("1", 9000), pay("2", 5));
+    let history = json!({"messages": [{"content": [large]}]});
+    let payments = json!([{"content": [large]}, {"content": [small], "response": history}]);
+    let one_each = format!("agent:booker refill out-of-scope, {}", RUN[1]);
     for (options, row, expected) in [
+        (
+            "",
+            json!({"toolCalls": [small], "result": history}),
+            "refused",
+        ),
+        ("", json!({"output": [small]}), "refused"),
+        ("", json!({"steps": payments}), one_each.as_str()),
+        (
+            "--lenient",
+            json!({"tool": "refund", "a": {"amount": 5}, "b": {"amount": 9000}}),
+            RUN[3],
+        ),
         (
             "",
             json!({"toolCalls": last, "steps": steps}),
