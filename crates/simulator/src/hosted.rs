@@ -303,7 +303,9 @@ impl World<'_> {
             .all()
             .filter(|member| machines.usage(*member) == Usage::Absent)
         {
-            if self.members[member].replica.head() != self.ledger().head() {
+            if self.links.reachable(member).contains(self.reference())
+                && self.members[member].replica.head() != self.ledger().head()
+            {
                 self.members[member].replica = self.ledger().clone();
             }
         }

@@ -86,8 +86,12 @@ impl World<'_> {
         }
         match state.proposals.get(*id).map(|vote| vote.status) {
             // A node drops an incomplete stop that it could not deliver within a day.
-            None | Some(ProposalStatus::Open) => {
-                self.mode == Mode::Host
+            // And nobody records a proposal whose key the group has replaced meanwhile.
+            status @ (None | Some(ProposalStatus::Open)) => {
+                let seat = state.members.get(self.members[member].node);
+                let may_be_void =
+                    status.is_none() && seat.is_some_and(|seat| seat.replacements > 0);
+                (self.mode == Mode::Host || may_be_void)
                     && self.now > signed_at.saturating_add(Seconds::days(2))
                     && !self.honours(member, place, &model)
             }

@@ -59,7 +59,7 @@ pub struct StopReport {
     pub planned_day: u32,
     /// When the proposer first signed. That is on a later day if the proposer was down.
     pub proposed_at: Timestamp,
-    /// Each of those who were members when it was decided.
+    /// Those who were members when it was decided, and later ones that still allowed the model.
     pub members: Vec<StopReach>,
 }
 
@@ -241,10 +241,10 @@ impl World<'_> {
             let is_freeze = matches!(plan.propose, PlannedAction::Freeze(_));
             let end = planned.vote(state).and_then(|vote| vote.ended.as_ref());
             let decided_at = end.map_or(*signed_last, |end| end.at);
-            let members = self.members.iter().filter(|member| {
-                state.members.get(member.node).is_some_and(|seat| {
-                    seat.joined_at <= decided_at && seat.left_at.is_none_or(|at| at > decided_at)
-                })
+            let members = self.members.iter().filter_map(|member| {
+                let seat = state.members.get(member.node)?;
+                let is_member = seat.left_at.is_none_or(|at| at > decided_at);
+                is_member.then_some((member, seat.joined_at))
             });
             // What stops a member after a freeze is over is not that freeze.
             let over = planned.vote(state).and_then(|vote| freeze_end(vote, state));
@@ -258,9 +258,9 @@ impl World<'_> {
                 .map_or(self.observed_until(), |over| {
                     over.min(self.observed_until())
                 });
-            let members = members.map(|member| {
-                let mut periods =
-                    self.allowing(member, (&model, &grants), proposed_at, earliest_end);
+            let members = members.filter_map(|(member, joined_at)| {
+                let since = joined_at.clamp(proposed_at, self.observed_until().max(proposed_at));
+                let mut periods = self.allowing(member, (&model, &grants), since, earliest_end);
                 periods.retain(|period| period.start < over);
                 periods
                     .iter_mut()
@@ -269,11 +269,11 @@ impl World<'_> {
                 let mut crashes = self.crashes(member);
                 let is_missed =
                     end >= over || crashes.any(|crash| crash.contains(&end) && crash.end >= over);
-                StopReach {
+                (joined_at <= decided_at || !periods.is_empty()).then(|| StopReach {
                     member: member.name.clone(),
                     seconds: (!is_missed).then(|| periods.iter().map(seconds).sum()),
                     periods,
-                }
+                })
             });
             Some(StopReport {
                 vote,
@@ -309,13 +309,12 @@ impl World<'_> {
                 && !grant_ids.is_empty()
                 && entry.timestamp < self.observed_until()
             {
-                let members = self
-                    .members
-                    .iter()
-                    .filter(|member| ledger.state.members.get(member.node).is_some());
-                exposures.extend(members.map(|member| {
-                    let periods =
-                        self.allowing(member, (subject, grant_ids), entry.timestamp, None);
+                let members = self.members.iter().filter_map(|member| {
+                    Some((member, ledger.state.members.get(member.node)?.joined_at))
+                });
+                exposures.extend(members.map(|(member, joined_at)| {
+                    let since = joined_at.clamp(entry.timestamp, self.observed_until());
+                    let periods = self.allowing(member, (subject, grant_ids), since, None);
                     Exposure {
                         member: member.name.clone(),
                         subject: subject.clone(),

@@ -298,6 +298,41 @@ fn no_other_decision_hides_that_a_member_missed_a_freeze() {
 }
 
 #[test]
+fn a_stop_does_not_reach_a_newcomer_that_is_cut_off() {
+    for (mode, admitted) in [("host", 2), ("rules", 2), ("rules", 6)] {
+        let report = play(&format!(
+            r#"
+            name = "A newcomer is away"
+            mode = "{mode}"
+            members = [{{ name = "a", count = 3 }}, {{ name = "n", joins_later = true }}]
+            votes = [{{ day = 0, propose.authorize = "m" }}, {{ day = {admitted}, propose.admit = "n" }},
+                     {{ day = 4, propose.revoke = "m" }}]
+            outages = [{{ members = ["n"], from_day = 1, until_day = 10 }}]
+            "#
+        ));
+        let newcomer = report.stops[0].members.last().unwrap();
+        assert_eq!(newcomer.member.as_str(), "n", "{report}");
+        assert!(newcomer.seconds > Some(86_400), "{report}");
+    }
+}
+
+#[test]
+fn a_stop_is_proposed_again_after_its_proposers_key_was_replaced() {
+    let report = play(
+        r#"
+        name = "Signed with the old key"
+        mode = "rules"
+        members = [{ name = "a", count = 5 }]
+        votes = [{ day = 0, propose.authorize = "m" }, { day = 2, propose.replace-key = "a-5" },
+                 { day = 3, by = "a-5", propose.revoke = "m" }]
+        outages = [{ members = ["a-5"], from_day = 2, until_day = 6 }]
+        "#,
+    );
+    assert_eq!(report.breach, None, "{report}");
+    assert!(report.votes[2].reason.contains("times"), "{report}");
+}
+
+#[test]
 fn a_host_that_a_restore_has_halted_is_replaced_or_reported() {
     let restores =
         ["host", "a-1"].map(|name| format!(r#"{{ member = "{name}", backup_day = 1, day = 2 }}"#));

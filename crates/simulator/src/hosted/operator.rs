@@ -120,7 +120,7 @@ impl World<'_> {
             self.hosted.failovers += 1;
             self.trace.mark(0, member, self.now, Mark::Failover);
             self.sync_everyone();
-        } else if self.day() > self.last_day + 1
+        } else if self.day() > self.last_fault_day() + 1
             && self.members[member].is_honest()
             && let Some(halt) = self.halt().filter(|_| member != self.reference())
             && self.campaign(member).is_some()
@@ -132,6 +132,12 @@ impl World<'_> {
             self.trace.mark(0, member, self.now, Mark::Failover);
             self.sync_everyone();
         }
+    }
+
+    fn last_fault_day(&self) -> u64 {
+        let outages = self.scenario.outages.iter().map(|outage| outage.until_day);
+        let restores = self.setup.restores.iter().map(|restore| restore.day);
+        outages.chain(restores).max().unwrap_or(0).into()
     }
 
     /// Says why the host records nothing, if a restore has left it without entries that it signed.
