@@ -92,11 +92,6 @@ impl Signer<'_> {
         own.map(|it| (it.installation, it)).collect()
     }
 
-    fn is_enrolled(&self) -> bool {
-        let known = self.statements(ENROLMENTS).remove(&self.installation);
-        known.is_some_and(|enrolment| enrolment.since.is_some())
-    }
-
     fn blank(&self) -> Confirmation {
         Confirmation {
             at: Timestamp::EARLIEST,
@@ -166,15 +161,35 @@ impl Signer<'_> {
         (own.iter()).try_for_each(|signed| self.sign(signed.content().clone(), progress))
     }
 
-    /// Enrolling `again` withdraws the installation's reports on pending stops (CONF-2).
-    fn enrol(&mut self, again: bool, progress: &mut Progress) -> io::Result<()> {
+    fn enrol(&mut self, progress: &mut Progress) -> io::Result<()> {
         let known = self.statements(ENROLMENTS).remove(&self.installation);
         let known = known.unwrap_or_else(|| self.blank());
-        if known.since.is_some() && !again {
+        if known.since.is_some() {
             return Ok(());
         }
-        let since = known.since.or(Some(self.state.entries));
-        self.sign(Confirmation { since, ..known }, progress)
+        let since = Some(self.state.entries);
+        self.supersede_reports(Confirmation { since, ..known }, progress)
+    }
+
+    /// Withdraws the installation's reports on pending stops by enrolling again (CONF-2).
+    fn withdraw(&mut self, progress: &mut Progress) -> io::Result<()> {
+        match self.ever_signed(ENROLMENTS).remove(&self.installation) {
+            Some(enrolment) => self.supersede_reports(enrolment, progress),
+            // Its first lease will enrol it, which has the same effect.
+            None => Ok(()),
+        }
+    }
+
+    /// Signs an enrolment that is newer than those reports, even if the clock has been set back.
+    fn supersede_reports(
+        &mut self,
+        mut enrolment: Confirmation,
+        progress: &mut Progress,
+    ) -> io::Result<()> {
+        let reports = progress.reported.iter();
+        let reports = reports.filter_map(|stop| self.ever_signed(*stop).remove(&self.installation));
+        enrolment.at = reports.fold(enrolment.at, |at, report| at.max(report.at));
+        self.sign(enrolment, progress)
     }
 
     fn report(
@@ -224,8 +239,13 @@ impl Node {
 
     /// Switches confirmations on or off for every process that uses this directory.
     pub fn set_confirming(&self, is_on: bool) -> Result<(), NodeError> {
-        let entries = self.ledger.view()?.head.seq;
+        let view = self.ledger.view()?;
+        let entries = view.head.seq;
         self.change_progress(|progress| {
+            // From now on it could not take them back.
+            if let Some(mut signer) = self.signer(&view.state, progress).filter(|_| !is_on) {
+                signer.withdraw(progress)?;
+            }
             // It has not kept the leases for the stops in between.
             if is_on && progress.is_off {
                 progress.since = entries;
@@ -365,9 +385,11 @@ impl Node {
         let recent: BTreeSet<_> = stops.iter().map(|stop| stop.proposal).collect();
         // A changed vote or `unblock --dropped` has ended such a stop here, so its points may run again.
         let has_lapsed = |id: &ProposalId| Stop::all(authorizer).all(|stop| stop.proposal != *id);
-        let withdraws = (&progress.reported - &recent).iter().any(has_lapsed);
-        if must_enrol || withdraws && signer.is_enrolled() {
-            signer.enrol(withdraws, progress)?;
+        if (&progress.reported - &recent).iter().any(has_lapsed) {
+            signer.withdraw(progress)?;
+        }
+        if must_enrol {
+            signer.enrol(progress)?;
         }
         progress.reported = recent;
         for (stop, count) in stops.iter().zip(counts) {

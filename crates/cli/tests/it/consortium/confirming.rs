@@ -271,6 +271,7 @@ fn a_confirmation_of_a_pending_stop_ends_with_the_denial_and_does_not_count_for_
 
     let stop = group.latest_stop("b");
     let id = stop["proposal"].as_str().unwrap();
+    group.set_clock("d", -50);
     group.ok("d", &format!("unblock --dropped {id}"));
     group.ok("d", "status");
     group.await_outcomes("b", [silent, idle, idle, silent], &["d"]);
