@@ -11,16 +11,17 @@ use crate::resolve;
 use crate::session::CliSession;
 use althing::rules::kind::Decision;
 use althing::rules::state::{ProposalState, ProposalStatus};
+use althing::rules::statements::{hash_of, id_of};
 use althing::rules::tally::OtherVotes;
 use althing::rules::{Command, Refusal};
 use althing::values::label::Prose;
 use althing::values::time::Timestamp;
-use althing::{Action, State};
+use althing::{Action, ProposalId, State};
 use althing_server::invitations::Invitations;
 use althing_views::board::card::earlier_objections;
 use althing_views::board::hazards::Hazard;
 use althing_views::board::names::Names;
-use althing_views::board::progress::{OUTGROWN, again, can_be_proposed_again};
+use althing_views::board::progress::{OUTGROWN, again, can_be_proposed_again, is_outgrown};
 
 /// Arguments of `vote`.
 #[derive(Debug, Args)]
@@ -97,6 +98,20 @@ pub fn run(
         for objection in earlier_objections(state, &Names::of(state), proposal) {
             shown += &format!("! {objection}\n\n");
         }
+        let is_repeat = |later: &&ProposalState| {
+            later.entry > proposal.entry && later.content.action == *action
+        };
+        if let Some(later) = state
+            .proposals
+            .open()
+            .find(is_repeat)
+            .filter(|_| is_outgrown(state, proposal))
+        {
+            let id = later.id.short();
+            shown += &format!(
+                "! It has been proposed again as {id}. Vote there: this ballot does not carry over.\n\n"
+            );
+        }
         let mut repeat = None;
         if vote.decision == Decision::Approve
             && !vote.signing.is_to_file()
@@ -104,8 +119,8 @@ pub fn run(
             && is_stranded_admission(state, proposal)
         {
             // One at a time, or the new votes would strand each other as the first ones did.
-            if let Some(other) = admission_under_way(state) {
-                let id = other.id.short();
+            if let Some(id) = admission_under_way(state, session) {
+                let id = id.short();
                 shown += &format!(
                     "! {OUTGROWN} Once the admission {id} has ended, approve this again to propose it again.\n\n"
                 );
@@ -114,7 +129,7 @@ pub fn run(
                 let command = Command::Propose(signed.clone());
                 if vote.signing.judge(&command, state, now).is_ok() {
                     shown += &format!(
-                        "! {OUTGROWN} Nobody has objected, so you also propose the same admission to today's members, and approve it.\n\n"
+                        "! {OUTGROWN} This ledger shows no objection, so you also propose the same admission to today's members, and approve it.\n\n"
                     );
                     repeat = Some(signed);
                 }
@@ -147,10 +162,19 @@ fn is_stranded_admission(state: &State, proposal: &ProposalState) -> bool {
         && can_be_proposed_again(state, proposal)
 }
 
-/// An open admission that can still pass.
-fn admission_under_way(state: &State) -> Option<&ProposalState> {
-    state.proposals.open().find(|vote| {
-        matches!(vote.content.action, Action::AddNode(_))
-            && state.shortfalls(vote, OtherVotes::Approve).is_empty()
-    })
+/// An open admission that can still pass, or one that is kept for the host.
+fn admission_under_way(state: &State, session: &CliSession) -> Option<ProposalId> {
+    let is_admission = |action: &Action| matches!(action, Action::AddNode(_));
+    let open = state.proposals.open().find(|vote| {
+        is_admission(&vote.content.action) && state.shortfalls(vote, OtherVotes::Approve).is_empty()
+    });
+    let kept = althing_hosting::sent(session.ledger_dir()).unwrap_or_default();
+    let mut kept = kept.iter().filter_map(|sent| match &sent.command {
+        Command::Propose(signed) if is_admission(&signed.content().action) => {
+            Some(id_of(&hash_of(&signed.statement)))
+        }
+        _ => None,
+    });
+    open.map(|vote| vote.id)
+        .or_else(|| kept.find(|id| state.proposals.get(*id).is_none()))
 }

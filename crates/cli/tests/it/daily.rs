@@ -265,7 +265,7 @@ fn approving_an_admission_that_others_have_overtaken_proposes_it_again_unless_so
     let repeated = place.ok(&format!("vote {e} approve --as b --json")).json();
     let again = repeated["remark"].as_str().unwrap();
     let again = again.strip_prefix("proposed again as ").unwrap();
-    assert!(!approve(&e, "a").contains("again"));
+    assert!(approve(&e, "a").contains(&format!("It has been proposed again as {again}.")));
     assert!(approve(&g, "b").contains(&format!("Once the admission {again} has ended")));
     approve(again, "c");
     approve(again, "d");
