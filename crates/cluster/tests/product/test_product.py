@@ -213,7 +213,7 @@ class Product(GroupTest):
         shutil.rmtree(a.ledger)
         backup.rename(a.ledger)
         self.assertIn("moved to a cluster", a.run("check triage", UNAVAILABLE)["error"]["message"])
-        self.assertEqual(json.loads(a.attempt("propose authorize-model lost --title Test").stdout)["error"]["code"], "host.behind")
+        self.assertIn("[host.behind]", a.attempt("propose authorize-model lost --title Test").stderr)
 
         shutil.rmtree(a.ledger)
         a.run(f"join {b.url}")

@@ -78,7 +78,9 @@ impl Node {
     /// Forgets the host, once the directory has become a cluster node's.
     pub fn forget_host(&self) -> Result<(), NodeError> {
         self.replica().stop_following()?;
-        if let Some(path) = self.cluster_marker(&self.ledger.view()?.state) {
+        // Setup may have cut the ledger back, so it can't be read on from there.
+        let view = self.ledger.last_view();
+        if let Some(path) = view.and_then(|view| self.cluster_marker(&view.state)) {
             files::create_private_dirs(files::parent_of(&path))?;
             files::replace(&path, 0o600, b"")?;
         }
