@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::Year;
 use super::following::{eventually, forward};
 use crate::harness::copy_dir;
+use crate::operations::contents;
 
 /// A wrapper that is killed with its command if the test fails.
 struct Model(Child);
@@ -215,13 +216,12 @@ fn members_confirm_without_the_host_and_refuse_forged_and_replayed_confirmations
 
     let shelf = |name: &str| group.one(name).home.join("althing-ledger/confirmations-v1");
     let files = |name: &str| {
-        let paths = fs::read_dir(shelf(name))
-            .unwrap()
-            .map(|file| file.unwrap().path());
-        Vec::from_iter(paths.map(|path| {
+        let mut files = contents(&shelf(name));
+        files.retain(|path, _| path.extension().is_none_or(|extension| extension != "tmp"));
+        Vec::from_iter(files.into_iter().map(|(path, content)| {
             (
                 path.file_name().unwrap().to_str().unwrap().to_owned(),
-                fs::read_to_string(path).unwrap(),
+                String::from_utf8(content).unwrap(),
             )
         }))
     };

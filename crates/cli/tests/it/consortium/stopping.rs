@@ -1,14 +1,13 @@
 //! `althing stop` and `--offline` with real processes.
 
-use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::Year;
 use super::following::{eventually, group};
+use crate::operations::contents;
 
 const CHECK: &str = "check urn:m:x";
 
@@ -255,17 +254,6 @@ fn a_server_survives_a_hangup() {
             .unwrap()
             .is_none()
     );
-}
-
-fn contents(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let paths = fs::read_dir(dir)
-        .unwrap()
-        .map(|entry| entry.unwrap().path());
-    let files = paths.flat_map(|path| match path.is_dir() {
-        true => contents(&path),
-        false => BTreeMap::from([(path.clone(), fs::read(path).unwrap())]),
-    });
-    files.collect()
 }
 
 #[test]

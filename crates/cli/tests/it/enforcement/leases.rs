@@ -39,10 +39,10 @@ impl Group {
     fn age_leases(&self) {
         for file in fs::read_dir(self.0.path("althing-ledger/leases-v1")).unwrap() {
             let then = std::time::SystemTime::now() - Duration::from_secs(60);
-            fs::File::open(file.unwrap().path())
-                .unwrap()
-                .set_modified(then)
-                .unwrap();
+            // A temporary file can be renamed after it was listed.
+            if let Ok(lease) = fs::File::open(file.unwrap().path()) {
+                lease.set_modified(then).unwrap();
+            }
         }
     }
 }
