@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::RecordKind;
-use super::log_line::unquoted;
+use super::log_line::{LoggedMember, unquoted};
 use super::paths::{self, children, first, fold};
 use super::row::Row;
 
@@ -79,7 +79,7 @@ fn searched<'a>(row: &Row<'a>) -> Option<Cow<'a, str>> {
     // Beside the arguments, a trace's fields describe the call's result and its surroundings.
     // So do the steps and messages of the AI SDK, which repeat the row's other calls.
     let is_repeated = |path: &str| {
-        ["steps.*.content", "response.messages"]
+        ["steps.*.content", "response.messages.*"]
             .iter()
             .any(|list| path.starts_with(list))
     };
@@ -162,19 +162,26 @@ pub(super) fn larger(
         has_unit(name, &key) && has_digit(value) && size().is_none_or(|size| size > harmless)
             || !is_naming && is_pair(value, &key)
     };
-    let mut fields = children(&text)?;
-    fields.retain(|field| {
-        !RESULTS
+    let (results, rest): (Vec<_>, Vec<_>) = children(&text)?.into_iter().partition(|field| {
+        RESULTS
             .iter()
             .any(|name| paths::step(name, &field.name).is_some())
     });
-    let mut call = String::new();
-    paths::write_object(
-        fields.iter().map(|field| (field.quoted, field.value)),
-        &mut call,
-    );
+    let search = |fields: &[LoggedMember<'_>], test: &dyn Fn(&str, &str) -> bool| {
+        let mut json = String::new();
+        paths::write_object(
+            fields.iter().map(|field| (field.quoted, field.value)),
+            &mut json,
+        );
+        paths::search(&json, MAX_DEPTH, MAX_ELEMENTS, test)
+    };
+    let holds_larger = |name: &str, value: &str| {
+        CALL_PARTS.iter().any(|part| folded(part) == name)
+            && paths::search(unquoted(value).trim(), MAX_DEPTH, MAX_ELEMENTS, &is_larger).is_some()
+    };
+    let path = search(&rest, &is_larger).or_else(|| search(&results, &holds_larger))?;
     Some(Overlooked {
-        path: paths::for_all_elements(&paths::search(&call, MAX_DEPTH, MAX_ELEMENTS, &is_larger)?),
+        path: paths::for_all_elements(&path),
         is_in_text: false,
         is_likely: true,
     })

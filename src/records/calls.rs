@@ -180,8 +180,9 @@ impl CallReader<'_> {
                 judged.extend(select(fields, path));
                 listed = missed_calls::items(fields, path);
             }
-            _ if !options.is_imported || self.is_tool_given() => return None,
-            _ if judged.is_empty() => {}
+            _ if self.is_tool_given() => return None,
+            // A program that reports its own call puts whatever that returned there.
+            _ if judged.is_empty() => skipped.extend((!options.is_imported).then_some("output")),
             // The result of a row's one call can have any shape.
             _ => {
                 let holds_call = |name| named.is_some_and(|path| step(path, name).is_some());

@@ -1008,6 +1008,11 @@ fn a_call_that_would_go_unjudged_refuses_its_row() {
             json!({"toolCalls": [small], "result": history}),
             "refused",
         ),
+        (
+            "",
+            json!({"toolCalls": [pay("1", 5)], "result": history}),
+            "refused",
+        ),
         ("", json!({"output": [small]}), "refused"),
         ("", json!({"steps": payments}), one_each.as_str()),
         (
