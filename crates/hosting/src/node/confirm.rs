@@ -180,6 +180,24 @@ impl Signer<'_> {
         }
     }
 
+    /// Replaces its report on a stop by one that names no decision, and so confirms nothing (CONF-1).
+    fn void(&mut self, stop: ProposalId, progress: &mut Progress) -> io::Result<()> {
+        let Some(mut known) = self.ever_signed(stop).remove(&self.installation) else {
+            return Ok(());
+        };
+        known.stop = known.stop.map(|count| PointCount {
+            decided_at: Timestamp::EARLIEST,
+            last_stopped_at: None,
+            lost: 0,
+            outlasted: 0,
+            running: 0,
+            stopped: 0,
+            within_ms: None,
+            ..count
+        });
+        self.sign(known, progress)
+    }
+
     /// Signs an enrolment that is newer than those reports, even if the clock has been set back.
     fn supersede_reports(
         &mut self,
@@ -242,9 +260,11 @@ impl Node {
         let view = self.ledger.view()?;
         let entries = view.head.seq;
         self.change_progress(|progress| {
-            // From now on it could not take them back.
+            // From now on it could not correct them.
             if let Some(mut signer) = self.signer(&view.state, progress).filter(|_| !is_on) {
-                signer.withdraw(progress)?;
+                for stop in std::mem::take(&mut progress.reported) {
+                    signer.void(stop, progress)?;
+                }
             }
             // It has not kept the leases for the stops in between.
             if is_on && progress.is_off {

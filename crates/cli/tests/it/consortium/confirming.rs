@@ -293,6 +293,13 @@ fn a_founder_without_a_server_confirms_the_first_stop() {
         place.ok("status --json").json()["confirmations"][0]["sentence"],
         "nothing was running at 1 of 1 member"
     );
+
+    // It keeps no count while it is switched off, so its earlier word must not stand.
+    for setting in ["off", "on"] {
+        place.ok(&format!("leases --confirm {setting}"));
+        let stop = &place.ok("status --json").json()["confirmations"][0];
+        assert_eq!(stop["members"][0]["outcome"], "unconfirmed");
+    }
 }
 
 #[test]
