@@ -303,7 +303,11 @@ impl World<'_> {
             .all()
             .filter(|member| machines.usage(*member) == Usage::Absent)
         {
-            if self.links.reachable(member).contains(self.reference())
+            let known = self.members[member].replica.entries.len();
+            let is_hidden =
+                self.reference() == 0 && self.visible(member, known) < self.ledger().entries.len();
+            if !is_hidden
+                && self.links.reachable(member).contains(self.reference())
                 && self.members[member].replica.head() != self.ledger().head()
             {
                 self.members[member].replica = self.ledger().clone();

@@ -28,7 +28,10 @@ impl World<'_> {
         let is_reversed = votes
             .iter()
             .any(|later| later.day >= plan.day && later.propose.allowed().as_ref() == Some(&model));
-        let is_wanted = plan.honest == Opinion::Approve
+        let is_member = |member: usize| state.members.present(self.members[member].node).is_some();
+        let is_wanted = (planned.vote(state).is_some()
+            || self.proposer(plan).is_some_and(is_member))
+            && plan.honest == Opinion::Approve
             && self.scenario.rules == RuleSet::Althing
             && !planned.attempts.is_empty()
             && planned.refusal.is_none()

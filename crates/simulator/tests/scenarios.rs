@@ -299,7 +299,15 @@ fn no_other_decision_hides_that_a_member_missed_a_freeze() {
 
 #[test]
 fn a_stop_does_not_reach_a_newcomer_that_is_cut_off() {
-    for (mode, admitted) in [("host", 2), ("rules", 2), ("rules", 6)] {
+    let outage = r#"outages = [{ members = ["n"], from_day = 1, until_day = 10 }]"#;
+    let hiding = r#"peers = false
+        host = [{ attack = "hide", statements = "revocations", members = ["n"], until_day = 10 }]"#;
+    for (mode, admitted, fault) in [
+        ("host", 2, outage),
+        ("host", 6, hiding),
+        ("rules", 2, outage),
+        ("rules", 6, outage),
+    ] {
         let report = play(&format!(
             r#"
             name = "A newcomer is away"
@@ -307,13 +315,32 @@ fn a_stop_does_not_reach_a_newcomer_that_is_cut_off() {
             members = [{{ name = "a", count = 3 }}, {{ name = "n", joins_later = true }}]
             votes = [{{ day = 0, propose.authorize = "m" }}, {{ day = {admitted}, propose.admit = "n" }},
                      {{ day = 4, propose.revoke = "m" }}]
-            outages = [{{ members = ["n"], from_day = 1, until_day = 10 }}]
+            {fault}
             "#
         ));
         let newcomer = report.stops[0].members.last().unwrap();
         assert_eq!(newcomer.member.as_str(), "n", "{report}");
         assert!(newcomer.seconds > Some(86_400), "{report}");
     }
+}
+
+#[test]
+fn a_stop_by_a_removed_member_is_not_owed() {
+    let report = play(
+        r#"
+        name = "Removed while away"
+        mode = "rules"
+        members = [{ name = "a", count = 5 }]
+        votes = [{ day = 0, propose.authorize = "m" }, { day = 2, propose.remove = "a-5" },
+                 { day = 4, by = "a-5", propose.revoke = "m" }]
+        outages = [{ members = ["a-5"], from_day = 2, until_day = 6 }]
+        "#,
+    );
+    assert_eq!(
+        (&report.breach, report.votes[2].status),
+        (&None, None),
+        "{report}"
+    );
 }
 
 #[test]

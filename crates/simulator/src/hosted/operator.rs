@@ -23,6 +23,7 @@ impl World<'_> {
         else {
             return Ok(());
         };
+        self.hide_from(member);
         machines.join(member, self.host_of(member), false)?;
         let usage = if self.setup.has_peers() {
             Usage::Announced
