@@ -114,6 +114,10 @@ async fn run_engine(
     requests: mpsc::Receiver<ApplicationRequest>,
     quorum: watch::Sender<Quorum>,
 ) -> Result<(), ClusterError> {
+    let node = Node::builder(dir)
+        .keys(KeyStore::new(dir.join(KEY_DIR)))
+        .open()?;
+    node.check_cluster_term()?;
     let signer = signer(dir, config, replica.state())?;
     let next = replica.next_height();
     let has_log = fs::metadata(dir.join(engine::WAL)).is_ok_and(|metadata| metadata.len() > 0);
@@ -135,8 +139,7 @@ async fn run_engine(
         .then(|| key_finder(dir, config))
         .transpose()?;
     let find = Box::new(move |key: &PublicKey| find.as_ref()?(key).ok());
-    let node = Node::builder(dir).keys(KeyStore::new(dir.join(KEY_DIR)));
-    let mesh = MeshLink::start(node.open()?, config.node, find)?;
+    let mesh = MeshLink::start(node, config.node, find)?;
     let mut application =
         ClusterApplication::new(replica, me, signer, watches_until, highest, mesh, quorum);
     tokio::select! {

@@ -203,6 +203,24 @@ class Product(GroupTest):
         self.assertEqual(b.run("evidence list")["evidence"], [])
         b.run("cluster verify")
 
+    def test_an_election_ends_the_nodes_that_did_not_sign_and_those_that_are_restored(self):
+        a, b, c, d = self.cluster()
+        c.stop()
+        backup = shutil.copytree(c.ledger, c.home / "backup", symlinks=True, ignore=shutil.ignore_patterns("*.sock"))
+        c.serve()
+        c.hears()
+        b.run(f"host stand --url {b.url}")
+        for member in a, c:
+            member.run(f"host sign {b.url}")
+        propose([a, b, c], "revoke-model triage")
+        d.awaits("triage", DENIED)
+
+        c.run("status")
+        c.stop()
+        shutil.rmtree(c.ledger)
+        backup.rename(c.ledger)
+        self.assertIn("cluster.ended", c.attempt(f"cluster run {c.ledger}").stderr)
+
     def test_a_backup_from_before_the_cluster_does_not_host_again(self):
         a, b, _, _ = members = self.found()
         a.stop()

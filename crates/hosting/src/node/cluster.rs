@@ -11,6 +11,7 @@ use crate::connection::{ClusterStart, HostError};
 use crate::error::CopyError;
 use crate::fate::{self, Fate};
 use crate::installation::admit::Reason;
+use crate::installation::guards;
 use crate::place::{Lock, known_checkpoint};
 use crate::replica::Replica;
 use crate::{dropped, history, lock, outbox};
@@ -73,6 +74,21 @@ impl Node {
                     .saturating_add(1),
             ),
         })
+    }
+
+    /// Refuses a node's directory that was restored from before an election, because its vote could revive the cluster.
+    pub fn check_cluster_term(&self) -> Result<(), NodeError> {
+        let view = self.ledger.view()?;
+        let signed =
+            (self.settings.keys.as_ref()).and_then(|keys| guards::signed_beyond(keys, &view));
+        match signed.filter(|(head, _)| head.origin.term > view.state.term) {
+            Some((_, detail)) => {
+                let detail = format!("an election has ended this cluster: {detail}");
+                let hint = "run `althing join` with the new host's address";
+                Err(CopyError::coded("cluster.ended", detail, hint).into())
+            }
+            None => Ok(()),
+        }
     }
 
     /// Forgets the host, once the directory has become a cluster node's.

@@ -199,13 +199,16 @@ impl Node {
         let announced =
             announced.filter(|(member, url)| *member == state.host.node || !is_hosts(url));
         let former = book.former_hosts().filter(|_| with_former_hosts);
-        // What it follows is the host's server, unless that has said otherwise.
+        // What it follows is the host's server, unless that has said otherwise. A cluster's nodes ask the former host's,
+        // which is told of an election that they did not sign.
+        let asks_former =
+            self.role() == Role::ClusterNode && !self.speaks_for(state.host.node, state);
         let named = state
             .host
             .url
             .as_ref()
             .map(|url| url.as_str())
-            .filter(|_| followed.is_some());
+            .filter(|_| followed.is_some() || asks_former);
         let is_relay =
             |url: &str| lock(&self.peers.relays).contains(&(state.host.node, url.to_owned()));
         let host = followed
