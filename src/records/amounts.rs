@@ -85,7 +85,10 @@ fn searched<'a>(row: &Row<'a>) -> Option<Cow<'a, str>> {
     };
     Some(match &row.arguments {
         Some(path) if row.is_preset || is_repeated(path) => match first(&row.fields, path) {
-            Some(arguments) => format!("{{{}:{arguments}}}", serde_json::json!(path)).into(),
+            Some(arguments) => {
+                let beside = possible_arguments(row);
+                format!("{{{}:{arguments},{}", serde_json::json!(path), &beside[1..]).into()
+            }
             None => possible_arguments(row).into(),
         },
         _ => row.text.into(),
@@ -126,9 +129,14 @@ fn has_digit(value: &str) -> bool {
     value.bytes().any(|byte| byte.is_ascii_digit())
 }
 
-/// Returns whether a folded name is the key with a unit, as in `amount_eur` or `Amount (EUR)`.
+/// Returns whether a folded name is the key with a unit, as in `amount_eur` or `Amount (EUR)`. A flattened
+/// table or a span may put a path before it.
 fn has_unit(name: &str, key: &str) -> bool {
-    (name.strip_prefix(key))
+    let mut ends = name
+        .match_indices('.')
+        .map(|(at, _)| &name[at + 1..])
+        .chain([name]);
+    (ends.find_map(|end| end.strip_prefix(key)))
         .is_some_and(|unit| unit.len() == 3 || !unit.starts_with(char::is_alphabetic))
 }
 
@@ -165,7 +173,7 @@ pub(super) fn larger(
     let (results, rest): (Vec<_>, Vec<_>) = children(&text)?.into_iter().partition(|field| {
         RESULTS
             .iter()
-            .any(|name| paths::step(name, &field.name).is_some())
+            .any(|name| paths::step(&field.name, name).is_some())
     });
     let search = |fields: &[LoggedMember<'_>], test: &dyn Fn(&str, &str) -> bool| {
         let mut json = String::new();
@@ -189,6 +197,13 @@ pub(super) fn larger(
 
 /// Looks for the value of a key, because a row without one satisfies the limit.
 pub(super) fn overlooked(row: &Row<'_>, key: &str) -> Option<Overlooked> {
+    if let Some(path) = cut_off_arguments(row) {
+        return Some(Overlooked {
+            path,
+            is_in_text: true,
+            is_likely: true,
+        });
+    }
     let text = searched(row)?;
     // Searching is slow, and most rows don't mention the key at all.
     let word = key.split('_').next().unwrap_or(key);
@@ -228,6 +243,14 @@ pub(super) fn overlooked(row: &Row<'_>, key: &str) -> Option<Overlooked> {
             path,
         })
     })
+}
+
+/// Returns the path of a call's arguments if a length limit has cut them off, perhaps before the amount.
+fn cut_off_arguments(row: &Row<'_>) -> Option<String> {
+    let path = row.arguments.as_deref().unwrap_or("arguments");
+    let arguments = (row.kind == RecordKind::Action).then(|| first(&row.fields, path))??;
+    let text = unquoted(&arguments);
+    (text.starts_with("{\"") && children(text.trim()).is_none()).then(|| path.to_owned())
 }
 
 fn mentions<'a>(text: &'a str, word: &'a str) -> impl Iterator<Item = &'a [u8]> {

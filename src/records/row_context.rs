@@ -300,7 +300,7 @@ impl Source {
         report.note(problem, key.as_str(), || {
             let path = excerpt(&path);
             if is_in_text {
-                format!("a grant limits {key}, but the field {path} mentions it in text that is not JSON, or in a list of names and values; export the arguments as a JSON object")
+                format!("a grant limits {key}, but the field {path} is cut off, is not JSON, or holds it in a list of names and values; export the arguments as a JSON object")
             } else {
                 format!("a grant limits {key}, but the field {path} is not compared with it; pass --context-field {key}={path}")
             }

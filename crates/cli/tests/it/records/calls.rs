@@ -1014,6 +1014,26 @@ fn a_call_that_would_go_unjudged_refuses_its_row() {
             "refused",
         ),
         ("", json!({"output": [small]}), "refused"),
+        (
+            "",
+            json!({"tool": "refill", "payment.amount": "$9000"}),
+            "refused",
+        ),
+        (
+            "",
+            json!({"tool": "refill", "amount": 5, "payment.amount": 9000}),
+            "refused",
+        ),
+        (
+            "",
+            json!({"tool": "refill", "amount": 5, "result.amount": 9000}),
+            RUN[1],
+        ),
+        (
+            "",
+            json!({"tool": "refill", "arguments": "{\"note\":\"a long te"}),
+            "refused",
+        ),
         ("", json!({"steps": payments}), one_each.as_str()),
         (
             "--lenient",
