@@ -251,7 +251,12 @@ impl<'f> Checker<'f> {
         for entry in &ledger.entries {
             let is_vote = matches!(entry.event, Event::VoteCast(_));
             let command = Command::that_causes(&entry.event);
-            if let Some(command) = command.filter(|_| !is_vote || last.contains(&entry.seq)) {
+            if matches!(entry.event, Event::HostChanged(_)) {
+                // It extends missed deadlines, and its signatures are over the history with all ballots.
+                (self.engine.apply)(&mut state, entry.timestamp, &entry.event);
+                self.engine.settle(&mut state, entry.timestamp, |_, _| ());
+            } else if let Some(command) = command.filter(|_| !is_vote || last.contains(&entry.seq))
+            {
                 self.engine.settle(&mut state, entry.timestamp, |_, _| ());
                 self.engine.submit(&mut state, &command, entry.timestamp);
             }

@@ -331,8 +331,8 @@ fn a_member_that_loses_a_pending_freeze_in_a_restore_is_not_counted_as_stopped()
 #[test]
 fn a_failover_after_a_missed_deadline_is_legal() {
     let text = "name = 'x'
-        members = [{ name = 'clinic', count = 3 }]
-        votes = [{ day = 2, propose.revoke = 'm', honest = 'abstain' }]
+        members = [{ name = 'clinic-1', behaviour = 'opponent' }, { name = 'clinic-2' }, { name = 'clinic-3' }]
+        votes = [{ day = 2, by = 'clinic-1', propose.revoke = 'm' }]
         failovers = [{ day = 4, to = 'clinic-3' }]
         outages = [
             { members = ['clinic-1'], from_day = 3, until_day = 9, crash = true },
@@ -342,4 +342,10 @@ fn a_failover_after_a_missed_deadline_is_legal() {
         .run_file(&text.parse().unwrap(), 0)
         .unwrap();
     assert_eq!(report.breach, None, "{report}");
+    assert!(report.decision_times[0].seconds > 86_400, "{report}");
+    assert_eq!(
+        report.votes[0].status,
+        Some(althing::ProposalStatus::Passed),
+        "{report}"
+    );
 }
