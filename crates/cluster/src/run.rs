@@ -21,8 +21,8 @@ use althing::keys::{ConsensusJournal, KeyStore};
 use althing::side_files::CLUSTER;
 use althing::storage::EntryStore as _;
 use althing::{Member, PublicKey, State};
-use althing_hosting::Node;
 use althing_hosting::internal::ClusterStart;
+use althing_hosting::{Node, known_checkpoint};
 
 /// The subdirectory with a node's keys.
 pub const KEY_DIR: &str = "keys";
@@ -160,6 +160,13 @@ pub fn signer(
     let first = stored.iter().find(|key| key.export.node == config.node);
     let member = state.members.get(config.node);
     let key = member.and_then(Member::voting_key).map(&find);
+    // A new node replays the cluster from its start, where the member may have had a key that is lost by now.
+    let is_behind =
+        known_checkpoint(dir).is_some_and(|known| known.head().tree.size > state.entries);
+    let (key, first) = match (key, &stored[..]) {
+        (Some(Err(_)), [only]) if is_behind => (None, Some(only)),
+        (key, _) => (key, first),
+    };
     let key = key.or_else(|| Some(find(&first?.export.key)));
     let key = key.ok_or_else(|| missing_key(dir, config))??;
     Ok(SharedSigner::new(ConsensusSigner::new(

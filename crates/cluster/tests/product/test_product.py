@@ -221,6 +221,17 @@ class Product(GroupTest):
         backup.rename(c.ledger)
         self.assertIn("cluster.ended", c.attempt(f"cluster run {c.ledger}").stderr)
 
+    def test_a_member_whose_keys_are_lost_sets_up_a_new_node(self):
+        a, b, c, d = self.cluster()
+        d.kill()
+        successor = self.fleet("successor", of=a)
+        successor.run("key new d2")
+        successor.run("key claim d2 --for d --out d2.claim")
+        propose([a, b, c], "replace-key d --key d2.claim")
+        successor.become_node([a, b, c])
+        successor.serve()
+        a.hears()
+
     def test_a_backup_from_before_the_cluster_does_not_host_again(self):
         a, b, _, _ = members = self.found()
         a.stop()
