@@ -197,13 +197,6 @@ pub(super) fn larger(
 
 /// Looks for the value of a key, because a row without one satisfies the limit.
 pub(super) fn overlooked(row: &Row<'_>, key: &str) -> Option<Overlooked> {
-    if let Some(path) = cut_off_arguments(row) {
-        return Some(Overlooked {
-            path,
-            is_in_text: true,
-            is_likely: true,
-        });
-    }
     let text = searched(row)?;
     // Searching is slow, and most rows don't mention the key at all.
     let word = key.split('_').next().unwrap_or(key);
@@ -245,12 +238,25 @@ pub(super) fn overlooked(row: &Row<'_>, key: &str) -> Option<Overlooked> {
     })
 }
 
-/// Returns the path of a call's arguments if a length limit has cut them off, perhaps before the amount.
-fn cut_off_arguments(row: &Row<'_>) -> Option<String> {
-    let path = row.arguments.as_deref().unwrap_or("arguments");
-    let arguments = (row.kind == RecordKind::Action).then(|| first(&row.fields, path))??;
-    let text = unquoted(&arguments);
-    (text.starts_with("{\"") && children(text.trim()).is_none()).then(|| path.to_owned())
+/// Looks for a call's arguments that a length limit has cut off, perhaps before the amount.
+pub(super) fn cut_off(row: &Row<'_>) -> Option<Overlooked> {
+    let may_hold_text = ["\"{", "\"["].iter().any(|start| row.text.contains(start));
+    let text = (row.kind == RecordKind::Action && may_hold_text).then(|| searched(row))??;
+    let is_cut_off = |name: &str, value: &str| {
+        let names = ["arguments", "args", "params", "parameters", "input"];
+        let text = unquoted(value);
+        let rest = text.trim_start_matches('[').strip_prefix('{');
+        value.starts_with('"')
+            && names.iter().any(|end| name.ends_with(end))
+            && rest.is_some_and(|rest| rest.trim_start().starts_with(['"', '\'']))
+            && (!text.trim_end().ends_with(['}', ']'])
+                || text.contains("{\"") && children(text.trim()).is_none())
+    };
+    Some(Overlooked {
+        path: paths::for_all_elements(&paths::search(&text, MAX_DEPTH, MAX_ELEMENTS, &is_cut_off)?),
+        is_in_text: true,
+        is_likely: true,
+    })
 }
 
 fn mentions<'a>(text: &'a str, word: &'a str) -> impl Iterator<Item = &'a [u8]> {

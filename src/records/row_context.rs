@@ -271,7 +271,9 @@ impl Source {
         row: &mut Row<'_>,
         report: &mut LogReport,
     ) -> Option<String> {
+        let cut_off = amounts::cut_off(row);
         let overlooked = match found {
+            _ if cut_off.is_some() => cut_off,
             // Of several, the first must not hide one that exceeds the limit.
             None => (self.lowest_limit)
                 .and_then(|limit| amounts::larger(row, key.as_str(), limit as f64, false))

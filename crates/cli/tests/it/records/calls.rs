@@ -1016,6 +1016,11 @@ fn a_call_that_would_go_unjudged_refuses_its_row() {
         ("", json!({"output": [small]}), "refused"),
         (
             "",
+            json!({"tool": "refill", "amount": 5, "tool_input": "[{'note': 'a long te"}),
+            "refused",
+        ),
+        (
+            "",
             json!({"tool": "refill", "payment.amount": "$9000"}),
             "refused",
         ),
