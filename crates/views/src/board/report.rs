@@ -201,7 +201,12 @@ impl Report<'_> {
             let denied = self.denied(|subject| target.covers(subject), at, end);
             rows.push(html! {
                 tr {
-                    th scope="row" { @if target == FreezeTarget::Everything { "Everything" } @else { (said(&self.names.system(&target.to_string()))) } br; small { (cause) } }
+                    th scope="row" {
+                        @if target == FreezeTarget::Everything { "Everything" } @else { (said(&self.names.system(&target.to_string()))) }
+                        br; small { (cause) }
+                        // Receipts and logs name the system by this.
+                        details.terms { summary { "Identifier" } small { (target) } }
+                    }
                     td { (time(proposal.opened_at)) }
                     td { (time(at)) }
                     td { (elapsed(proposal.opened_at, at)) }
