@@ -49,8 +49,8 @@ pub use {
     values::{id::Subject, scope::Context},
 };
 
-// These are as stable as the others. The front page leaves them to their modules.
-#[doc(hidden)]
+// The front page only links to these. Hiding them would take released paths out of the public API.
+#[doc(no_inline)]
 pub use {
     chain::checkpoint::Checkpoint,
     keys::{MlDsaVerifier, SigningKey},
