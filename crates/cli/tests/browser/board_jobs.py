@@ -253,7 +253,7 @@ def report_to_an_auditor(site, member):
     auditor = site.person(file.as_uri())
     revocation = "[aria-label^=Revocations] tr:has-text('Triage assistant')"
     # The demo's members run no installations, so a local record of the stop must not count as theirs.
-    says(auditor, "stopped at 0 of 4 members; no confirmation from", revocation)
+    says(auditor, "nothing was running at 1 of 4 members; no confirmation from", revocation)
     says(auditor, "37", f"{revocation} td:last-child")
     says(auditor, "For: medicine, Ethics", ".cards")
     says(auditor, "Cited file: ", ".cards")
