@@ -33,7 +33,7 @@ pub enum LedgerError {
     /// The ledger holds entries that can't be replayed. Nothing is recorded behind them.
     #[error("the ledger has entries that can't be replayed, so nothing can be appended")]
     OutOfStep,
-    /// The machine's clock is not believed. Nothing was recorded.
+    /// The machine's clock is not trusted. Nothing was recorded.
     #[error(transparent)]
     Clock(#[from] ClockError),
     /// The ledger is still being opened.
