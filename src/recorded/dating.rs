@@ -1,4 +1,4 @@
-//! The time of the next entries, and which clocks are not believed.
+//! The time of the next entries, and which clocks are not trusted.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -6,16 +6,16 @@ use std::time::Duration;
 use crate::recorded::clock::running_time;
 use crate::values::time::{Seconds, Timestamp};
 
-/// Distance that a ledger's head may lie ahead of the writer's clock.
+/// How far a ledger's head may be ahead of the writer's clock.
 pub const MAX_CLOCK_LEAD: Seconds = Seconds::FIVE_MINUTES;
 
-/// Distance that a clock may depart from the time that has passed since it was first believed.
+/// How far a clock may differ from the time elapsed since it was first trusted.
 pub const MAX_CLOCK_JUMP: Seconds = Seconds::DAY;
 
 /// Greatest age of the last entry before a person has to confirm the time.
 pub const MAX_SILENCE: Seconds = Seconds::days(90);
 
-/// Why the machine's clock is not believed. Nothing is written then.
+/// Why the machine's clock is not trusted. Nothing is written then.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ClockError {
     /// The last entry lies more than five minutes in this clock's future.
@@ -39,7 +39,7 @@ pub enum ClockError {
         /// The machine's time.
         now: Timestamp,
     },
-    /// Nothing speaks for the clock: the last entry is more than 90 days old.
+    /// The clock cannot be checked, because the last entry is more than 90 days old.
     #[error(
         "the last entry is dated {head}, and this machine's clock says {now}, more than 90 days later: \
          the time has to be confirmed"
@@ -82,11 +82,11 @@ impl ClockError {
     }
 }
 
-/// The time of the next entries behind one of `head`, by a clock that says `now`: never before the head.
-/// `expected` is what the clock should say, where it was believed before (WRITE-3).
+/// Returns the time for the entries that follow one dated `head`, by a clock that says `now`. It is never before `head`.
+/// `expected` is what the clock should say, if it was trusted before (WRITE-3).
 ///
 /// # Errors
-/// [`ClockError`] where the clock is not to be believed.
+/// [`ClockError`] if the clock is not trusted.
 pub fn time_behind(
     head: Timestamp,
     now: Timestamp,
@@ -111,7 +111,7 @@ pub fn time_behind(
     Ok(now.max(head))
 }
 
-/// When the machine's clock was first believed, and what the running clock said then.
+/// When the machine's clock was first trusted, and what the running clock said then.
 #[derive(Debug, Default)]
 pub(crate) struct FirstBelieved(OnceLock<(Timestamp, Duration)>);
 

@@ -278,20 +278,19 @@ impl<L: EntryStore> LedgerWriter<L> {
         &self.store
     }
 
-    /// The time for the next entries, given the machine's clock: never before the last entry. From the
-    /// first time that is given on, the clock is held to the time that passes.
+    /// The time for the next entries, given the machine's clock: never before the last entry. After the
+    /// first call, the clock must agree with the elapsed time.
     ///
     /// # Errors
-    /// [`ClockError`] where the clock is not to be believed; its documentation says when.
+    /// [`ClockError`] if the clock is not trusted.
     pub fn timestamp(&self, now: Timestamp) -> Result<Timestamp, ClockError> {
         let at = time_behind(self.state.now, now, self.clock.expected())?;
         self.clock.note(now);
         Ok(at)
     }
 
-    /// Takes a person's word that it is `now`: however old the last entry is, the machine's clock is
-    /// believed while it is no more than a day away from that and the time that has passed since.
-    /// Nothing changes where the clock was believed before.
+    /// Accepts a person's confirmation that it is `now`, however old the last entry is. The machine's clock is then
+    /// trusted while it stays within a day of `now` plus the elapsed time. Has no effect if it is already trusted.
     pub fn confirm_time(&self, now: Timestamp) {
         self.clock.note(now);
     }
