@@ -3,10 +3,9 @@
 use std::borrow::Cow;
 
 use super::LogMember::{self, Model, Time, Tool};
-use super::amounts::RESULTS;
 use super::log_line::{LoggedMember, fields_of, unquoted};
 use super::paths::{first, for_all_elements, select, split, step};
-use super::presets::{ACTOR, CALL, Layout, MARKED_TOOL_LISTS, TOOL_LISTS};
+use super::presets::{ACTOR, CALL, Layout, MARKED_TOOL_LISTS, RESULTS, TOOL_LISTS};
 use super::report::{Problem, excerpt};
 use super::row::Row;
 use super::subjects::known_subject;
@@ -57,8 +56,7 @@ impl CallReader<'_> {
             let missed = self.missed_call(line, fields, call, None);
             let mut row = Row::read(options, line, parsed, call, self.now, report);
             if let Some(problem) = missed {
-                row.marks = row.marks.with(RecordMark::Conflict, true);
-                report.note(Problem::Conflict, "call", || problem);
+                row.conflict("call", report, || problem);
             }
             return see(row, report);
         };
@@ -85,8 +83,7 @@ impl CallReader<'_> {
         {
             is_skipped = false;
             let mut row = Row::read(options, line, fields_of(line), call, self.now, report);
-            row.marks = row.marks.with(RecordMark::Conflict, true);
-            report.note(Problem::Conflict, "call", || problem);
+            row.conflict("call", report, || problem);
             see(row, report)?;
         }
         for (copy, listed) in own.into_iter().chain(listed) {
@@ -180,7 +177,7 @@ impl CallReader<'_> {
                 judged.extend(select(fields, path));
                 listed = missed_calls::items(fields, path);
             }
-            _ if self.is_tool_given() => return None,
+            _ if self.options.is_tool_given() => return None,
             // A program that reports its own call puts whatever that returned there.
             _ if judged.is_empty() => skipped.extend((!options.is_imported).then_some("output")),
             // The result of a row's one call can have any shape.
@@ -195,12 +192,6 @@ impl CallReader<'_> {
              give each call its own row, or pass --input {0} if it did not run",
             excerpt(&path)
         ))
-    }
-
-    /// A program that states its tool reports one call, whatever that returned.
-    fn is_tool_given(&self) -> bool {
-        let mut keys = self.options.form.context.keys();
-        keys.any(|key| key.as_str() == "tool")
     }
 
     /// Returns whether a row names a tool of its own beside a chat API's list of other calls.
@@ -259,7 +250,7 @@ impl CallReader<'_> {
                         Preset::LiteLlm | Preset::OpenAiBatch | Preset::AnthropicBatch
                     )
                 });
-            let is_tool_given = self.is_tool_given();
+            let is_tool_given = self.options.is_tool_given();
             let marked = MARKED_TOOL_LISTS
                 .into_iter()
                 .filter(|(word, _)| !is_tool_given && line.contains(word));

@@ -181,7 +181,12 @@ impl<'a> LogReader<'a> {
         let (keys, values) = submission.contexts.read(row, report);
         let owner = self.request_owner(row)?;
         if let Some(repeats) = repeats
-            && repeats.take(row, keys.subject.as_ref(), &values, &mut self.persons)?
+            && repeats.take(
+                row,
+                keys,
+                (&options.form.context, &values),
+                &mut self.persons,
+            )?
         {
             report.repeated += 1;
             return Ok(());
@@ -271,9 +276,12 @@ impl<'a> LogReader<'a> {
             None => options.is_imported.then_some(Timestamp::EARLIEST),
             time => time,
         };
-        let is_forgotten = match &person {
-            Some(person) => time.is_some_and(|time| self.persons.is_forgotten_since(person, time)),
-            None => is_about_erased,
+        let is_erased =
+            |person: &str| time.is_some_and(|time| self.persons.is_forgotten_since(person, time));
+        let is_forgotten = match (&person, &row.hidden_person) {
+            (Some(person), _) => is_erased(person),
+            (None, Some(hidden)) => is_about_erased || is_erased(&unquoted(hidden)),
+            (None, None) => is_about_erased,
         };
         let (pseudonym, key) = match person {
             _ if is_forgotten => {

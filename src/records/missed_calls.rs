@@ -5,24 +5,20 @@
 
 use std::borrow::Cow;
 
-use super::amounts::RESULTS;
 use super::log_line::{LoggedMember, unquoted};
-use super::paths::{children, first, for_all_elements, select, step};
+use super::paths::{children, first, for_all_elements, select, split_at_list, step};
+use super::presets::{ARGUMENTS, RESULTS};
 
 const MAX_DEPTH: usize = 8;
 
-/// Fields that hold earlier turns, what was asked, or calls that did not run.
-const NOT_CALLED: [&str; 11] = [
+/// Like a call's arguments, these hold earlier turns, what was asked, or calls that did not run.
+const NOT_CALLED: [&str; 7] = [
     "messages",
     "contents",
     "history",
-    "input",
     "inputs",
     "request",
     "proxy_server_request",
-    "arguments",
-    "args",
-    "parameters",
     "invalid_tool_calls",
 ];
 
@@ -34,19 +30,17 @@ const CALL_LISTS: [&str; 2] = ["tool_calls", "executed_tools"];
 
 /// Returns the items of the innermost list in a path.
 pub(super) fn items<'a>(fields: &[LoggedMember<'a>], path: &str) -> Vec<Cow<'a, str>> {
-    let path = path.replace("[*]", ".*");
-    let list = path.rsplit_once(".*.").map(|(list, _)| format!("{list}.*"));
+    let list = split_at_list(path).map(|(list, _)| format!("{list}.*"));
     list.map(|list| select(fields, &list)).unwrap_or_default()
 }
 
 /// Returns whether a list's item is a call that splitting at `path` would drop, because it has no name there.
 pub(super) fn has_unnamed(fields: &[LoggedMember<'_>], path: &str) -> bool {
-    let path = path.replace("[*]", ".*");
-    let Some((list, name)) = path.rsplit_once(".*.") else {
+    let Some((list, name)) = split_at_list(path) else {
         return false;
     };
     let holds_only_calls = list.to_ascii_lowercase().ends_with("calls");
-    let items = items(fields, &path);
+    let items = items(fields, path);
     items.iter().filter(|item| *item != "null").any(|item| {
         let item = children(item).unwrap_or_default();
         let has_arguments = ["arguments", "args"]
@@ -104,6 +98,7 @@ impl Search<'_> {
             let is_produced =
                 is_among(&["messages"]) && parent.split('.').any(|name| RESULTS.contains(&name));
             if is_among(&NOT_CALLED) && !is_produced
+                || is_among(&ARGUMENTS)
                 || parent.matches('.').count() > MAX_DEPTH
                 || self.skipped.iter().any(is_below)
             {

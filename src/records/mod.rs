@@ -22,6 +22,7 @@ mod log_form;
 mod log_line;
 mod log_reader;
 mod marks;
+mod missed_amounts;
 mod missed_calls;
 mod older_log;
 mod options;

@@ -56,6 +56,11 @@ impl fmt::Debug for LogOptions {
 }
 
 impl LogOptions {
+    /// A program that states its tool reports one call, whatever that returned.
+    pub(super) fn is_tool_given(&self) -> bool {
+        self.form.context.keys().any(|key| key.as_str() == "tool")
+    }
+
     /// Starts with the defaults: detect the platform, assume UTC and encrypt nothing.
     #[must_use]
     pub fn new(form: impl Into<Arc<LogForm>>) -> Self {
@@ -293,7 +298,7 @@ impl LogOptions {
             let (keys, values) = contexts.read(&mut row, report);
             if result.is_ok() {
                 result = repeats
-                    .take(&row, keys.subject.as_ref(), &values, &mut persons)
+                    .take(&row, keys, (&self.form.context, &values), &mut persons)
                     .map(drop);
             }
         });

@@ -146,6 +146,15 @@ pub(super) fn split(json: &str, path: &str, budget: &mut usize) -> Option<Vec<St
     Some(copies)
 }
 
+/// Returns the path of the innermost list that a path enters with `*`, and the path within its items.
+pub(super) fn split_at_list(path: &str) -> Option<(&str, &str)> {
+    let splits = [".*.", "[*]."].map(|mark| path.rsplit_once(mark));
+    splits
+        .into_iter()
+        .flatten()
+        .max_by_key(|(list, _)| list.len())
+}
+
 /// Replaces the indexes in a path by `*`.
 pub(super) fn for_all_elements(path: &str) -> String {
     let steps = path
@@ -204,7 +213,8 @@ impl<'p> Filter<'p> {
         self.remove.is_empty() && self.keep.is_empty()
     }
 
-    fn apply_within<'a>(&self, value: &'a str, depth: usize) -> Option<Cow<'a, str>> {
+    /// Returns what is left of a value.
+    pub(super) fn apply_within<'a>(&self, value: &'a str, depth: usize) -> Option<Cow<'a, str>> {
         if self.is_empty() {
             return Some(value.into());
         }

@@ -44,6 +44,12 @@ pub(super) struct Layout {
     pub(super) keep: &'static [&'static str],
 }
 
+/// The fields beside a tool's name that hold its arguments.
+pub(super) const ARGUMENTS: [&str; 4] = ["arguments", "args", "input", "parameters"];
+
+/// The fields that hold what a call returned.
+pub(super) const RESULTS: [&str; 3] = ["output", "result", "response"];
+
 /// The field that `althing-logs` puts first in a span that is a call: `prediction`, `action`, or
 /// null if only the caller knows. The other `althing.` fields say what it found in the trace.
 pub(super) const CALL: &str = "althing.call";

@@ -6,6 +6,7 @@
 #![allow(clippy::disallowed_types, reason = "the hashes are only looked up")]
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::ops::Range;
@@ -19,14 +20,14 @@ use super::log_form::short;
 use super::log_line::unquoted;
 use super::persons::PersonKeys;
 use super::row::Row;
-use super::row_context::{INVALID, RowValues};
+use super::row_context::{INVALID, RowValues, SubjectKeys};
 use super::sealing::slot_of;
 use super::{OpenedRecord, RecordKind, RecordMark, RecordsError, StoredRecord};
 use crate::chain::lines::ReadLineError;
 use crate::ledger::Ledger;
 use crate::storage::LedgerFiles;
 use crate::values::digest::Digest;
-use crate::values::id::Subject;
+use crate::values::scope::{Context, ScopeKey};
 use crate::values::time::Timestamp;
 
 /// How far rows may be out of order, or ahead of their recording, before the whole chain is read.
@@ -50,6 +51,7 @@ struct Known {
     context: u32,
     /// The start of its pseudonym, or 0 if its person is not known.
     person: u32,
+    recorded_at: Timestamp,
 }
 
 #[derive(Hash)]
@@ -238,6 +240,7 @@ impl Repeats {
             hash,
             context: u32::try_from(index).unwrap_or(u32::MAX),
             person: person.as_ref().map_or(0, start_of),
+            recorded_at: record.line.timestamp,
         }))
     }
 
@@ -245,8 +248,8 @@ impl Repeats {
     pub(super) fn take(
         &mut self,
         row: &Row<'_>,
-        subject: Option<&Subject>,
-        values: &RowValues,
+        subject_keys: &SubjectKeys,
+        (given, values): (&Context, &RowValues),
         keys: &mut PersonKeys,
     ) -> Result<bool, RecordsError> {
         let micros = row.time.map(Timestamp::as_micros);
@@ -256,7 +259,10 @@ impl Repeats {
             return Ok(false);
         }
         let name = |role| row.get(role).map(|value| short(unquoted(value)));
-        let subject = subject.map(|subject| subject.as_str().into());
+        let subject = subject_keys
+            .subject
+            .as_ref()
+            .map(|subject| subject.as_str().into());
         let identity = Identity {
             kind: row.kind,
             micros,
@@ -283,9 +289,13 @@ impl Repeats {
             }
             let persons = persons.as_ref().and_then(Option::as_ref);
             let is_same = |known: &Known| {
-                let context = &self.contexts[known.context as usize];
+                let comparison = Comparison {
+                    recorded: &self.contexts[known.context as usize],
+                    was_read: &|key| subject_keys.was_read(key, known.recorded_at),
+                    is_rewritten: self.is_rewritten,
+                };
                 (known.person == 0 || persons.is_none_or(|own| own.contains(&known.person)))
-                    && !has_other_value(context, values)
+                    && !comparison.differs(given, values)
             };
             let compared = equal.iter().take(MAX_COMPARED);
             let found = compared
@@ -318,20 +328,40 @@ fn pseudonyms_of(row: &Row<'_>, keys: &mut PersonKeys) -> Result<Option<Vec<u32>
     ))
 }
 
-/// Returns whether a record's context has another value than a row. One request may call a tool twice in a second.
-fn has_other_value(context: &str, values: &RowValues) -> bool {
-    if values.is_empty() {
-        return false;
+/// Compares a record's context with a row's. One request may call a tool twice in a second.
+struct Comparison<'a> {
+    recorded: &'a str,
+    /// Whether the record lacks a key only if its row did.
+    was_read: &'a dyn Fn(&ScopeKey) -> bool,
+    /// An edit may have removed or masked a value.
+    is_rewritten: bool,
+}
+
+impl Comparison<'_> {
+    fn differs(&self, given: &Context, values: &RowValues) -> bool {
+        let recorded: BTreeMap<ScopeKey, Cow<'_, str>> =
+            serde_json::from_str(self.recorded).unwrap_or_default();
+        let number = |text: &str| text.parse::<f64>().ok().filter(|number| number.is_finite());
+        let is_other = |(key, logged): &(ScopeKey, String)| match recorded.get(key) {
+            _ if self.is_rewritten && logged == INVALID => false,
+            None => (self.was_read)(key),
+            Some(recorded) => match (number(recorded), number(logged)) {
+                (Some(recorded), Some(logged)) => recorded != logged,
+                _ if recorded == INVALID
+                    && Context::default().set(key.as_str(), logged).is_err() =>
+                {
+                    false
+                }
+                _ => recorded != logged,
+            },
+        };
+        let is_lacking = |key: &ScopeKey| {
+            (self.was_read)(key)
+                && given.get(key).is_none()
+                && values.iter().all(|(logged, _)| logged != key)
+        };
+        values.iter().any(is_other) || !self.is_rewritten && recorded.keys().any(is_lacking)
     }
-    let context: serde_json::Value = serde_json::from_str(context).unwrap_or_default();
-    let number = |text: &str| text.parse::<f64>().ok().filter(|number| number.is_finite());
-    values.iter().any(|(key, logged)| {
-        let recorded = context[key.as_str()].as_str();
-        recorded.is_some_and(|recorded| match (number(recorded), number(logged)) {
-            (Some(recorded), Some(logged)) => recorded != logged,
-            _ => recorded != logged && ![recorded, logged].contains(&INVALID),
-        })
-    })
 }
 
 /// Returns the first record of the last file that began before a time.

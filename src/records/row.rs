@@ -12,13 +12,10 @@ use super::calls::Call;
 use super::log_line::{LoggedMember, is_nested_deeper};
 use super::marks::Marks;
 use super::paths::{self, Filter, first, fold, select, step, write_object};
-use super::presets::{AGENT_PATHS, Layout, MODEL_PATHS, ORPHAN, SPAN_FIELDS};
+use super::presets::{AGENT_PATHS, ARGUMENTS, Layout, MODEL_PATHS, ORPHAN, SPAN_FIELDS};
 use super::report::{Problem, excerpt};
 use super::{LogOptions, LogReport, RecordKind, RecordMark};
 use crate::values::time::Timestamp;
-
-/// The fields beside a tool's name that hold its arguments.
-const ARGUMENT_NAMES: [&str; 4] = ["arguments", "args", "input", "parameters"];
 
 const MAX_NESTING: usize = 128;
 
@@ -85,6 +82,21 @@ fn is_id(value: &str) -> bool {
     }
 }
 
+/// Returns the id in an object that describes a person, or else the whole value.
+#[inline]
+fn person_in(value: Cow<'_, str>) -> Cow<'_, str> {
+    if !value.starts_with(['{', '[']) {
+        return value;
+    }
+    let fields = paths::children(&value).unwrap_or_default();
+    let names = ["id", "user_id", "patient_id", "mrn", "email", "username"];
+    let only = (fields.len() == 1).then_some("*");
+    let id = (names.into_iter().chain(only))
+        .find_map(|name| first(&fields, name).filter(|id| id != "\"\""))
+        .map(Cow::into_owned);
+    id.map_or(value, Cow::Owned)
+}
+
 /// One call.
 pub(super) struct Row<'a> {
     options: &'a LogOptions,
@@ -101,6 +113,8 @@ pub(super) struct Row<'a> {
     pub(super) fields: Vec<LoggedMember<'a>>,
     /// The JSON text for each role.
     values: [Option<Cow<'a, str>>; 8],
+    /// The person in a field that an option drops or hashes. An erasure still applies to the row.
+    pub(super) hidden_person: Option<Cow<'a, str>>,
     /// The indexes of the fields that were taken under a default name, by role.
     taken: [usize; 8],
     filter: Filter<'a>,
@@ -146,6 +160,7 @@ impl<'a> Row<'a> {
             is_split_by_model: matches!(call.listed, Some((Model, _))),
             fields: fields.unwrap_or_default(),
             values: Default::default(),
+            hidden_person: None,
             taken: [usize::MAX; 8],
             filter: Filter::default(),
             now,
@@ -166,6 +181,17 @@ impl<'a> Row<'a> {
             report.note(Problem::Stray, "", || "unlike the other rows, this one has no time or other known field; remove it if it is a comment or a row of units".into());
         }
         row
+    }
+
+    /// Keeps the call from being granted, and reports why.
+    pub(super) fn conflict(
+        &mut self,
+        field: &str,
+        report: &mut LogReport,
+        message: impl FnOnce() -> String,
+    ) {
+        self.marks = self.marks.with(RecordMark::Conflict, true);
+        report.note(Problem::Conflict, field, message);
     }
 
     /// Counts the call as recorded.
@@ -209,9 +235,7 @@ impl<'a> Row<'a> {
         };
         self.values[role as usize] = first(&self.fields, path);
         if let (Tool, Some((element, _))) = (role, path.rsplit_once('.')) {
-            let mut paths = ARGUMENT_NAMES
-                .iter()
-                .map(|name| format!("{element}.{name}"));
+            let mut paths = ARGUMENTS.iter().map(|name| format!("{element}.{name}"));
             let found = paths.find(|path| first(&self.fields, path).is_some());
             self.arguments = Some(found.unwrap_or_else(|| element.to_owned()));
         }
@@ -315,6 +339,9 @@ impl<'a> Row<'a> {
                 .any(|named| step(path, named).is_some());
             let is_open =
                 self.get(*role).is_none() && !self.options.form.members.contains_key(role);
+            if *role == Person && is_open && is_claimed && self.hidden_person.is_none() {
+                self.hidden_person = first(&self.fields, path).map(person_in);
+            }
             let value = (is_open && !is_claimed)
                 .then(|| first(&self.fields, path))
                 .flatten();
@@ -349,6 +376,9 @@ impl<'a> Row<'a> {
                 .iter()
                 .filter_map(|path| step(path, name));
             if named.any(|rest| rest.is_empty() || role != Person) {
+                if role == Person && self.hidden_person.is_none() {
+                    self.hidden_person = Some(person_in(Cow::Borrowed(*value)));
+                }
                 continue;
             }
             let is_content = match role {
@@ -405,15 +435,7 @@ impl<'a> Row<'a> {
             Time | Person if matches!(&*value, "\"\"" | "NaN") => return false,
             Model if value == "\"\"" => return false,
             Time if !self.accept_time(&value, allows_serial) => return false,
-            Person if value.starts_with(['{', '[']) => {
-                let fields = paths::children(&value).unwrap_or_default();
-                let names = ["id", "user_id", "patient_id", "mrn", "email", "username"];
-                let only = (fields.len() == 1).then_some("*");
-                let id = (names.into_iter().chain(only))
-                    .find_map(|name| first(&fields, name).filter(|id| id != "\"\""))
-                    .map(Cow::into_owned);
-                value = id.map_or(value, Cow::Owned);
-            }
+            Person => value = person_in(value),
             _ => {}
         }
         self.values[role as usize] = Some(value);

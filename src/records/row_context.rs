@@ -1,13 +1,14 @@
 //! Takes the subject and the context of an authorization question from a row (REC-3).
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use indexmap::IndexMap;
 
-use super::amounts::{self, Overlooked};
+use super::amounts;
 use super::judgement::{grant_kinds, question};
 use super::log_line::unquoted;
+use super::missed_amounts::{Doubt, Limited, MissedAmount};
 use super::paths::select;
 use super::report::{Problem, excerpt};
 use super::row::Row;
@@ -19,6 +20,7 @@ use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
 use crate::values::id::Subject;
 use crate::values::scope::{Context, ScopeDimension, ScopeKey};
+use crate::values::time::Timestamp;
 
 /// Objects that are searched for a key that the row does not have at its top level.
 const CONTAINERS: [&str; 7] = [
@@ -46,8 +48,8 @@ pub(super) struct SubjectKeys {
     similar: Option<Subject>,
     /// The subject that an unknown name means without its date or tag, if it is a row's second name.
     meant: Option<Subject>,
-    /// The keys in the scopes of its grants.
-    granted: BTreeSet<ScopeKey>,
+    /// The keys in the scopes of its grants, each with the time of its first grant.
+    granted: BTreeMap<ScopeKey, Timestamp>,
     /// Each of its grants names tools, so a call without one is a violation.
     needs_tool: bool,
     sources: BTreeMap<ScopeKey, Source>,
@@ -180,8 +182,7 @@ impl<'a> ContextReader<'a> {
                 &others,
             )
         {
-            row.marks = row.marks.with(RecordMark::Conflict, true);
-            report.note(Problem::Conflict, "subject", || {
+            row.conflict("subject", report, || {
                 if path.is_empty() {
                     return format!("this text names {other} rather than {own}; convert the log to JSON or CSV, so that each row is judged by its own name");
                 }
@@ -192,16 +193,15 @@ impl<'a> ContextReader<'a> {
         for (key, source) in &keys.sources {
             let may_be_elsewhere = source.is_limit && form.context.get(key).is_none();
             let value = source.read(row, report);
-            let elsewhere =
-                may_be_elsewhere.then(|| source.read_elsewhere(key, value.as_deref(), row, report));
+            let elsewhere = may_be_elsewhere
+                .then(|| source.read_elsewhere(self.options, key, value.as_deref(), row, report));
             let Some(value) = elsewhere.flatten().or(value) else {
                 continue;
             };
             match form.context.get(key) {
                 Some(given) if source.agrees(key, given, &value) => continue,
                 Some(given) => {
-                    row.marks = row.marks.with(RecordMark::Conflict, true);
-                    report.note(Problem::Conflict, key.as_str(), || {
+                    row.conflict(key.as_str(), report, || {
                         format!("the logged {key} {} conflicts with --context {key}={given}; omit that option to judge each row by its own value", excerpt(&value))
                     });
                 }
@@ -209,14 +209,10 @@ impl<'a> ContextReader<'a> {
             }
             values.push((key.clone(), value));
         }
-        let is_tool = |key: &ScopeKey| key.as_str() == "tool";
         if keys.needs_tool
             && row.kind == RecordKind::Action
-            && !values
-                .iter()
-                .map(|(key, _)| key)
-                .chain(form.context.keys())
-                .any(is_tool)
+            && !self.options.is_tool_given()
+            && !values.iter().any(|(key, _)| key.as_str() == "tool")
         {
             report.note(Problem::MissingField, "tool", || {
                 "the grant names tools, but no tool was found; name its field, as with --tool 'calls[*].name'".into()
@@ -263,36 +259,27 @@ impl Source {
     }
 
     /// Reports a limited value in an unknown place. Live output is recorded anyway, so a likely value then counts.
-    /// Beside a `found` value, only one that could change the verdict is reported.
     fn read_elsewhere(
         &self,
+        options: &LogOptions,
         key: &ScopeKey,
         found: Option<&str>,
         row: &mut Row<'_>,
         report: &mut LogReport,
     ) -> Option<String> {
-        let cut_off = amounts::cut_off(row);
-        let overlooked = match found {
-            _ if cut_off.is_some() => cut_off,
-            // Of several, the first must not hide one that exceeds the limit.
-            None => (self.lowest_limit)
-                .and_then(|limit| amounts::larger(row, key.as_str(), limit as f64, false))
-                .filter(|larger| {
-                    !select(&row.fields, &larger.path)
-                        .iter()
-                        .any(|it| it.starts_with(['{', '[']))
-                })
-                .or_else(|| amounts::overlooked(row, key.as_str())),
-            Some(found) => {
-                let harmless = found.parse::<f64>().ok()?.max(self.lowest_limit? as f64);
-                amounts::larger(row, key.as_str(), harmless, !self.named.is_empty())
-            }
+        let limited = Limited {
+            key: key.as_str(),
+            lowest_limit: self
+                .lowest_limit
+                .map_or(f64::INFINITY, |limit| limit as f64),
+            is_named: !self.named.is_empty(),
+            dropped: &options.dropped,
         };
-        let Overlooked {
+        let MissedAmount {
             path,
-            is_in_text,
+            doubt,
             is_likely,
-        } = overlooked?;
+        } = limited.missed_in(row, found)?;
         let (problem, mark) = if is_likely {
             (Problem::Amount, RecordMark::DoubtfulAmount)
         } else {
@@ -300,12 +287,19 @@ impl Source {
         };
         row.marks = row.marks.with(mark, true);
         report.note(problem, key.as_str(), || {
+            // Traces of all libraries have their arguments copied to this name.
+            let field = match &*path {
+                "althing.input" => "the tool's input".to_owned(),
+                _ => format!("the field {}", excerpt(&path)),
+            };
             let path = excerpt(&path);
-            if is_in_text {
-                format!("a grant limits {key}, but the field {path} is cut off, is not JSON, or holds it in a list of names and values; export the arguments as a JSON object")
-            } else {
-                format!("a grant limits {key}, but the field {path} is not compared with it; pass --context-field {key}={path}")
-            }
+            let problem = match doubt {
+                Doubt::CutOff => "is cut off or broken; raise the logger's length limit, or pass --lenient to record the call as out of scope".to_owned(),
+                Doubt::InText => "has it in text, or in a list of names and values; export the arguments as a JSON object".to_owned(),
+                Doubt::Similar if is_likely => format!("is not compared with it; pass --context-field {key}={path} if the limit applies to it, and otherwise --drop {path}"),
+                Doubt::Named | Doubt::Similar => format!("is not compared with it; pass --context-field {key}={path}"),
+            };
+            format!("a grant limits {key}, but {field} {problem}")
         });
         is_likely.then(|| {
             let value = self.decisive(select(&row.fields, &path).into_iter());
@@ -364,21 +358,28 @@ impl SubjectKeys {
             .iter()
             .filter_map(|kind| Some(grants.of(*kind, subject.as_ref()?)))
             .flatten();
-        let scopes = Vec::from_iter(ids.filter_map(|id| Some(&grants.get(*id)?.terms.scope)));
-        let needs_tool = !scopes.is_empty()
-            && (scopes.iter())
-                .all(|scope| scope.dimensions().any(|(key, _)| key.as_str() == "tool"));
-        let dimensions = scopes.iter().flat_map(|scope| scope.dimensions());
-        // Each key with its lowest limit, if it has one.
-        let mut granted: BTreeMap<&ScopeKey, Option<u64>> = BTreeMap::new();
-        for (key, dimension) in dimensions {
-            let lowest = granted.entry(key).or_default();
-            if let ScopeDimension::Limit(limit) = *dimension {
-                *lowest = Some(lowest.unwrap_or(limit).min(limit));
+        let grants = Vec::from_iter(ids.filter_map(|id| grants.get(*id)));
+        let needs_tool = !grants.is_empty()
+            && (grants.iter()).all(|grant| {
+                grant
+                    .terms
+                    .scope
+                    .dimensions()
+                    .any(|(key, _)| key.as_str() == "tool")
+            });
+        // Each key with the time of its first grant and its lowest limit, if it has one.
+        let mut granted: BTreeMap<&ScopeKey, (Timestamp, Option<u64>)> = BTreeMap::new();
+        for grant in grants {
+            for (key, dimension) in grant.terms.scope.dimensions() {
+                let (since, lowest) = granted.entry(key).or_insert((grant.granted_at, None));
+                *since = grant.granted_at.min(*since);
+                if let ScopeDimension::Limit(limit) = *dimension {
+                    *lowest = Some(lowest.unwrap_or(limit).min(limit));
+                }
             }
         }
         let mut sources: BTreeMap<ScopeKey, Source> = BTreeMap::new();
-        for (&key, &lowest_limit) in granted.iter().filter(|_| kind.is_judged()) {
+        for (&key, &(_, lowest_limit)) in granted.iter().filter(|_| kind.is_judged()) {
             let name = bare_name(key);
             // A value under `max_amount` hides one under `amount`, so it is the one to replace.
             let target = name
@@ -420,7 +421,9 @@ impl SubjectKeys {
             sources.entry(key).or_default().named.push(path.clone());
         }
         Self {
-            granted: granted.into_keys().cloned().collect(),
+            granted: (granted.into_iter())
+                .map(|(key, (since, _))| (key.clone(), since))
+                .collect(),
             needs_tool,
             subject,
             is_known,
@@ -457,6 +460,11 @@ impl SubjectKeys {
         }
     }
 
+    /// Returns whether a record written at `at` must have the row's value for a key, because a grant named the key by then.
+    pub(super) fn was_read(&self, key: &ScopeKey, at: Timestamp) -> bool {
+        (self.granted.iter()).any(|(granted, since)| granted.covers(key) && *since <= at)
+    }
+
     /// Merges a row's values into the log's context. Returns the part that stays readable and
     /// the part to encrypt, which cannot affect a verdict.
     pub(super) fn merge(
@@ -471,7 +479,7 @@ impl SubjectKeys {
         for (key, value) in logged.chain(given) {
             // An artifact counts even where no grant names one.
             let counts = key.as_str() == "artifact"
-                || self.granted.iter().any(|granted| granted.covers(key));
+                || self.granted.keys().any(|granted| granted.covers(key));
             let context = if is_encrypted && !counts {
                 &mut hidden
             } else {

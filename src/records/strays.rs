@@ -32,6 +32,8 @@ const MAX_REMEMBERED: usize = 4_096;
 pub(super) struct StrayNames {
     /// By kind, the subject that each value names. Finding that out can take a pass over all grants.
     meanings: [BTreeMap<String, Option<Subject>>; 2],
+    /// The last row in lower case.
+    lowered: String,
 }
 
 impl StrayNames {
@@ -54,6 +56,9 @@ impl StrayNames {
         } else {
             &["model", "engine", "deployment"]
         };
+        if !self.has_other_mention(row, words) {
+            return None;
+        }
         let is_allowed = |subject: &Subject| {
             let at = row.time.unwrap_or(state.now);
             grant_kinds(row.kind).iter().any(|kind| {
@@ -105,6 +110,27 @@ impl StrayNames {
             }
         }
         found
+    }
+
+    /// Searching the fields is slow, and most rows have one of the words only as the name of their own model or agent.
+    fn has_other_mention(&mut self, row: &Row<'_>, words: &[&str]) -> bool {
+        let is_own = |field: &&LoggedMember<'_>| {
+            words.contains(&&*field.name)
+                && row.get(LogMember::Model) == Some(field.value)
+                && !field.value.trim_start_matches('"').starts_with(['{', '['])
+        };
+        let own = row.fields.iter().find(is_own);
+        let around = own.and_then(|own| {
+            let start = (own.quoted.as_ptr().addr()).checked_sub(row.text.as_ptr().addr())?;
+            Some([
+                row.text.get(..start)?,
+                row.text.get(start + own.quoted.len()..)?,
+            ])
+        });
+        self.lowered.clear();
+        self.lowered.extend(around.unwrap_or([row.text, ""]));
+        self.lowered.make_ascii_lowercase();
+        words.iter().any(|word| self.lowered.contains(word))
     }
 }
 

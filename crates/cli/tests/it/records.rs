@@ -1,11 +1,13 @@
 //! Records of what models and agents did, from logs as people write them.
 
+mod amounts;
 mod calls;
 mod erasure;
 mod formats;
 mod lasting;
 mod once;
 mod saved;
+mod traces;
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};

@@ -2,12 +2,11 @@
 
 use serde_json::json;
 
-use super::formats::sample;
-use super::once::Follower;
+use super::traces::otlp_span;
 use super::*;
 
 /// `small` and `booker` are granted, and `large` is revoked.
-fn place() -> Place {
+pub(super) fn place() -> Place {
     let place = Place::founded();
     place.pass("authorize-model small");
     place.pass("authorize-model large");
@@ -19,7 +18,7 @@ fn place() -> Place {
 }
 
 /// Returns each record as `subject tool reason`, and removes the records.
-fn take_verdicts(place: &Place) -> Vec<String> {
+pub(super) fn take_verdicts(place: &Place) -> Vec<String> {
     let verdicts = found(place, "").into_iter().map(|record| {
         let words = [
             &record["subject"],
@@ -34,98 +33,12 @@ fn take_verdicts(place: &Place) -> Vec<String> {
     verdicts
 }
 
-const RUN: [&str; 4] = [
+pub(super) const RUN: [&str; 4] = [
     "model:small granted",
     "agent:booker refill granted",
     "model:large revoked",
     "agent:booker refund out-of-scope",
 ];
-
-#[test]
-fn every_call_in_a_trace_from_a_real_library_is_judged() {
-    let place = place();
-    for library in ["otel", "openinference", "mlflow"] {
-        let trace = sample(&format!("agent-{library}.jsonl"));
-        let log = place.file("trace", &trace);
-        let report = place.json(&format!("record prediction {log} --erasable"));
-        assert!(report["ignored"].as_u64() >= Some(2), "{library}: {report}");
-        assert_eq!(place.json(&format!("record action {log}"))["recorded"], 0);
-        let own = found(&place, "--person 'Mira Holt'");
-        assert_eq!(own.len(), 4, "{library}");
-        assert!(own.iter().all(|record| record["input"].is_string()));
-        for secret in ["chest pain", "Mira", "althing."] {
-            assert!(!json!(own).to_string().contains(secret), "{own:?}");
-        }
-        assert_eq!(take_verdicts(&place), RUN, "{library}");
-
-        let told = place
-            .run_with("record action --subject booker", &trace)
-            .exits(0);
-        assert!(told.stderr.contains("model calls were skipped"), "{told:?}");
-        assert_eq!(take_verdicts(&place), [RUN[1], RUN[3]], "{library}");
-    }
-}
-
-fn otlp_span(id: usize, model: &str) -> Value {
-    let attribute = json!({"key": "gen_ai.request.model", "value": {"stringValue": model}});
-    json!({"spanId": id.to_string(), "startTimeUnixNano": "1772619330000000000", "attributes": [attribute]})
-}
-
-#[test]
-fn exports_of_other_platforms_are_split_into_their_calls() {
-    let (place, time) = (place(), "2026-03-04T10:15:30Z");
-    let jaeger = |id: &str, key: &str, value: &str| json!({"traceID": "t", "spanID": id, "startTime": 1_772_619_330_000_000_u64, "tags": [{"key": key, "type": "string", "value": value}]});
-    let langfuse = |id: &str, kind: &str, model: &str| json!({"id": id, "traceId": "t", "type": kind, "startTime": time, "model": model, "parentObservationId": null});
-    let observations = [
-        langfuse("1", "GENERATION", "small"),
-        langfuse("2", "SPAN", ""),
-        langfuse("3", "GENERATION", "large"),
-    ];
-    let model = "gen_ai.request.model";
-    for log in [
-        json!({"batches": [{"scopeSpans": [{"spans": [otlp_span(1, "small"), otlp_span(2, "large")]}]}]}),
-        json!({"data": [{"traceID": "t", "spans": [jaeger("1", model, "small"), jaeger("2", "http.method", "GET"), jaeger("3", model, "large")]}]}),
-        json!({"id": "t", "timestamp": time, "observations": observations}),
-        json!({"data": observations, "meta": {"page": 1}}),
-    ] {
-        for text in [log.to_string(), format!("{log:#}")] {
-            place.ok(&format!(
-                "record prediction --subject small {}",
-                place.file("log", &text)
-            ));
-            assert_eq!(take_verdicts(&place), [RUN[0], RUN[2]], "{text}");
-        }
-    }
-    let unknown = place.file(
-        "log",
-        json!({"runs": [{"started": time}, {"started": time}]}).to_string(),
-    );
-    let refused = place
-        .run(&format!("record prediction --subject small {unknown}"))
-        .exits(1);
-    assert!(refused.stderr.contains("jq -c \".runs[]\""), "{refused:?}");
-}
-
-#[test]
-fn an_export_is_read_in_pieces_and_refused_if_it_is_cut_off() {
-    let place = place();
-    let mut spans = vec![json!({"spanId": "0", "name": "x".repeat(3 << 20)})];
-    spans.extend([otlp_span(1, "small"), otlp_span(2, "large")]);
-    let log = json!({"resourceSpans": [{"scopeSpans": [{"spans": spans}]}]});
-    for text in [log.to_string(), format!("{log:#}")] {
-        place.file("log", &text[..text.len() - 4]);
-        assert!(
-            place
-                .run("record prediction log")
-                .exits(1)
-                .stderr
-                .contains("cut off")
-        );
-        place.file("log", &text);
-        place.ok("record prediction log");
-        assert_eq!(take_verdicts(&place), [RUN[0], RUN[2]]);
-    }
-}
 
 #[test]
 fn rows_are_split_filtered_and_judged_under_the_subject_that_they_name() {
@@ -237,45 +150,6 @@ fn rows_are_split_filtered_and_judged_under_the_subject_that_they_name() {
 }
 
 #[test]
-fn an_amount_is_read_with_certainty_or_refused_and_never_granted_above_the_limit() {
-    let place = place();
-    for (column, cell, expected) in [
-        ("amount", "\"1,250.75\"", Some("granted")),
-        ("amount", "\"9.250,75\"", Some("out-of-scope")),
-        ("amount", "\"1,000,000\"", Some("out-of-scope")),
-        ("amount", "\"9,000\"", None),
-        ("amount", "$9000.50", None),
-        ("amount", "9 000", None),
-        ("arguments", "{'amount': 9000}", None),
-        ("Amount (EUR)", "9000", None),
-        ("amount_eur", "9000", None),
-    ] {
-        let log = format!("request,tool,{column}\n1,refill,\n2,refill,{cell}\n");
-        let record = format!(
-            "record action --subject booker {}",
-            place.file("log.csv", log)
-        );
-        assert_eq!(
-            place.run(&record).code,
-            i32::from(expected.is_none()),
-            "{column} {cell}"
-        );
-        if expected.is_none() {
-            assert_eq!(found(&place, "").len(), 0);
-            place.ok(&format!("{record} --lenient"));
-            assert_eq!(
-                found(&place, "")[1]["marks"],
-                json!(["undated", "doubtful-amount"])
-            );
-        }
-        assert!(
-            take_verdicts(&place)[1].ends_with(expected.unwrap_or("out-of-scope")),
-            "{column} {cell}"
-        );
-    }
-}
-
-#[test]
 fn a_dry_run_totals_the_verdicts_of_the_whole_file() {
     let place = place();
     place.file(
@@ -332,7 +206,7 @@ fn status_stays_short_with_many_unauthorized_models() {
 }
 
 /// Imports one row, and returns its verdicts or `refused`.
-fn judge(place: &Place, options: &str, row: &Value) -> String {
+pub(super) fn judge(place: &Place, options: &str, row: &Value) -> String {
     let log = place.file("log", row.to_string());
     match place.run(&format!("record {options} {log}")).code {
         0 => take_verdicts(place).join(", "),
@@ -610,251 +484,6 @@ fn no_tool_agent_or_amount_hides_another_in_its_row() {
 }
 
 #[test]
-fn a_trace_that_is_split_over_files_is_not_judged_in_parts() {
-    let place = place();
-    let [tool, agent] = tool_and_agent(&place, "small");
-    let record = "record action --subject booker";
-    let files = format!("{} {}", place.file("a", &tool), place.file("b", &agent));
-    let refused = place.run(&format!("{record} {files}")).exits(1);
-    assert!(refused.stderr.contains("join them"), "{refused:?}");
-    assert_eq!(found(&place, "").len(), 0);
-    let whole = place.ok(&format!("{record} {}", place.file("all", tool + &agent)));
-    assert!(!whole.stderr.contains("parent span"), "{whole:?}");
-    take_verdicts(&place);
-    place.run(&format!("{record} a")).exits(1);
-    place.run(&format!("{record} a --model agent")).exits(1);
-    let live = place
-        .run_with(record, fs::read(place.path("a")).unwrap().as_slice())
-        .exits(0);
-    assert!(live.stderr.contains("parent span"), "{live:?}");
-    let marks = &found(&place, "")[0]["marks"];
-    assert_eq!(*marks, json!(["conflict", "missing-field"]));
-    assert_eq!(take_verdicts(&place), ["agent:booker refill out-of-scope"]);
-}
-
-/// Returns a line with a tool call, and one with its parent.
-fn tool_and_agent(place: &Place, agent: &str) -> [String; 2] {
-    [("2", Some("1"), "execute_tool", "refill"), ("1", None, "invoke_agent", agent)].map(|(id, parent, operation, name)| {
-        let attributes = json!({"gen_ai.operation.name": operation});
-        json!({"spanId": id, "parentSpanId": parent, "name": name, "startTime": place.now(), "attributes": attributes}).to_string() + "\n"
-    })
-}
-
-fn attributes(pairs: &[(&str, &str)]) -> Value {
-    let pair = |(key, value): &(&str, &str)| json!({"key": key, "value": {"stringValue": value}});
-    pairs.iter().map(pair).collect()
-}
-
-fn span(id: u8, parent: Option<u8>, pairs: &[(&str, &str)]) -> Value {
-    json!({"spanId": id, "parentSpanId": parent, "startTimeUnixNano": "1772619330000000000", "attributes": attributes(pairs)})
-}
-
-type Attributes<'a> = &'a [(&'a str, &'a str)];
-
-/// An OTLP export with the spans of each resource.
-fn export(resources: &[(Attributes<'_>, &[&Value])]) -> Value {
-    let resources = resources.iter().map(|(pairs, spans)| {
-        let mut own = json!({"scopeSpans": [{"spans": spans}]});
-        if !pairs.is_empty() {
-            own["resource"] = json!({"attributes": attributes(pairs)});
-        }
-        own
-    });
-    json!({"resourceSpans": Value::from_iter(resources)})
-}
-
-#[test]
-fn a_tool_call_has_the_agent_of_a_remote_parent_an_id_or_a_resource() {
-    let place = place();
-    place.pass("authorize-agent rogue");
-    place.pass("revoke-agent rogue");
-    let (name, refill) = ("gen_ai.agent.name", ("gen_ai.tool.name", "refill"));
-    let (tool, alone) = (span(3, Some(2), &[refill]), span(4, None, &[refill]));
-    let mut handler = span(2, Some(1), &[]);
-    handler["flags"] = json!(0x300);
-    let caller = span(1, None, &[(name, "rogue")]);
-    let by_id = span(2, None, &[(name, "Helper"), ("gen_ai.agent.id", "rogue")]);
-    let service = [("service.name", "pharmacy")];
-    let downstream = (&service[..], &[&tool, &handler][..]);
-    let by_service = "--model resource.attributes.service.name";
-    let revoked = "agent:rogue refill revoked";
-    for (log, options, expected) in [
-        (export(&[downstream, (&[], &[&caller])]), "", revoked),
-        (
-            export(&[downstream, (&[], &[&caller])]),
-            by_service,
-            revoked,
-        ),
-        (export(&[downstream]), "", "refused"),
-        (export(&[downstream]), by_service, RUN[1]),
-        (export(&[(&[], &[&tool, &by_id])]), "", revoked),
-        (
-            export(&[(&[(name, "rogue")], &[&alone]), (&[], &[&alone])]),
-            "",
-            "agent:rogue refill revoked, agent:booker refill granted",
-        ),
-    ] {
-        let options = format!("action --subject booker {options}");
-        assert_eq!(judge(&place, &options, &log), expected, "{options} {log}");
-    }
-}
-
-#[test]
-fn an_amount_in_an_unknown_part_of_a_span_is_not_ignored() {
-    let place = place();
-    let (refund, large) = (("gen_ai.tool.name", "refund"), r#"{"amount":9000}"#);
-    let with = |name| span(1, None, &[refund, (name, large)]);
-    let with_event = |name: &str| {
-        let mut span = span(1, None, &[refund]);
-        span["events"] = json!([{"name": name, "attributes": attributes(&[("content", large)])}]);
-        span
-    };
-    let granted = "agent:booker refund granted";
-    for (span, expected) in [
-        (with("tool_arguments"), RUN[3]),
-        (with("gcp.vertex.agent.tool_call_args"), RUN[3]),
-        (with("acme.payload"), "refused"),
-        (with_event("gen_ai.tool.message"), "refused"),
-        (with("tool_response"), granted),
-        (with("tool.parameters"), granted),
-        (with_event("gen_ai.choice"), granted),
-    ] {
-        let log = export(&[(&[], &[&span])]);
-        assert_eq!(
-            judge(&place, "action --subject booker", &log),
-            expected,
-            "{log}"
-        );
-    }
-    let named = "action --subject booker --context-field amount=attributes.acme.payload.amount";
-    let log = export(&[(&[], &[&with("acme.payload")])]);
-    assert_eq!(judge(&place, named, &log), RUN[3]);
-}
-
-#[test]
-fn a_followed_call_finds_its_parent_after_a_rotation() {
-    let place = place();
-    place.pass("authorize-agent rogue");
-    place.pass("revoke-agent rogue");
-    let [tool, agent] = tool_and_agent(&place, "rogue");
-    place.file(
-        "app.log",
-        "{\"request\":1,\"tool\":\"refill\"}\n".to_owned() + &tool,
-    );
-    let follow = format!(
-        "record action --subject booker --follow app.log --now {}",
-        place.now()
-    );
-    let _follower = Follower(place.command(&follow).spawn().unwrap());
-    let wait_for = |count: usize| {
-        let is_done = (0..600).any(|_| {
-            std::thread::sleep(Duration::from_millis(100));
-            place.run("records find").stdout.lines().count() >= count
-        });
-        assert!(is_done);
-    };
-    wait_for(1);
-    fs::rename(place.path("app.log"), place.path("app.log.1")).unwrap();
-    place.file(
-        "app.log",
-        "{\"request\":3,\"tool\":\"refill\"}\n".to_owned() + &agent,
-    );
-    wait_for(3);
-    assert_eq!(
-        take_verdicts(&place),
-        [RUN[1], "agent:rogue refill revoked", RUN[1]]
-    );
-}
-
-#[test]
-fn a_link_does_not_stand_in_for_a_parent() {
-    let place = place();
-    place.pass("authorize-agent rogue");
-    place.pass("revoke-agent rogue");
-    let span = |id: &str, name: &str, operation: &str, references: Value| json!({"traceID": "t", "spanID": id, "operationName": name, "startTime": 1_772_619_330_000_000_u64, "references": references, "tags": [{"key": "gen_ai.operation.name", "value": operation}]});
-    let to = |kind: &str, id: &str| json!({"refType": kind, "traceID": "t", "spanID": id});
-    let spans = [
-        span("1", "booker", "invoke_agent", json!([])),
-        span("2", "rogue", "invoke_agent", json!([])),
-        span(
-            "3",
-            "refill",
-            "execute_tool",
-            json!([to("FOLLOWS_FROM", "1"), to("CHILD_OF", "2")]),
-        ),
-        span(
-            "4",
-            "refill",
-            "execute_tool",
-            json!([to("FOLLOWS_FROM", "1")]),
-        ),
-    ];
-    assert_eq!(
-        judge(
-            &place,
-            "action",
-            &json!({"data": [{"traceID": "t", "spans": spans}]})
-        ),
-        "agent:rogue refill revoked, agent:booker refill granted"
-    );
-}
-
-#[test]
-fn a_named_amount_hides_no_other() {
-    let place = place();
-    let (small, large) = (json!({"amount": 5}), json!({"amount": 9000}));
-    let (named, both) = (
-        "amount=order.amount",
-        "amount=order.amount --context-field amount=cart.amount",
-    );
-    for (field, row, expected) in [
-        (
-            named,
-            json!({"tool": "refund", "order": small, "amount": 9000}),
-            RUN[3],
-        ),
-        (
-            named,
-            json!({"tool": "refund", "order": {"amount": null}, "arguments": large}),
-            RUN[3],
-        ),
-        (
-            "max_amount=order.amount",
-            json!({"tool": "refund", "order": small, "amount": 9000}),
-            RUN[3],
-        ),
-        (
-            "amount=sum",
-            json!({"tool": "refund", "sum": 5, "cart": large}),
-            "refused",
-        ),
-        (
-            both,
-            json!({"tool": "refund", "order": large, "cart": small}),
-            RUN[3],
-        ),
-        (named, json!({"tool": "refill", "order": small}), RUN[1]),
-    ] {
-        let options = format!("action --subject booker --context-field {field}");
-        assert_eq!(judge(&place, &options, &row), expected, "{field} {row}");
-    }
-}
-
-#[test]
-fn a_skipped_call_never_counts_as_already_recorded() {
-    let place = place();
-    let log = tool_and_agent(&place, "BookBot").concat() + "{\"model\":\"small\",\"request\":1}\n";
-    let record = format!("record prediction {}", place.file("log", log));
-    let first = place.json(&record);
-    place.file("names.json", r#"{"BookBot": "booker"}"#);
-    let again = format!("{record} --subjects names.json");
-    let second = place.json(&again);
-    assert_eq!(second["already_recorded"], 1);
-    assert_eq!(second["ignored"], first["ignored"]);
-    assert!(place.ok(&again).stderr.contains("althing record action"));
-}
-
-#[test]
 fn a_call_during_a_block_is_not_granted_after_the_block_is_lifted() {
     let place = place();
     let mut log = String::new();
@@ -892,39 +521,6 @@ fn a_call_during_a_block_is_not_granted_after_the_block_is_lifted() {
     );
     place.ok("check small");
     place.ok(&format!("check small --now {during}"));
-}
-
-#[test]
-fn a_second_call_of_a_request_with_another_amount_is_no_repeat() {
-    let place = place();
-    let time = place.now();
-    let row = |amount: &str| format!("{time},r1,refund,{amount}\n");
-    for (name, amounts, expected) in [
-        ("a", &["5"][..], 1),
-        ("b", &["9000"], 1),
-        ("c", &["9000.0", "7", "5"], 1),
-    ] {
-        let rows: String = amounts.iter().map(|amount| row(amount)).collect();
-        let log = place.file(name, format!("time,request,tool,amount\n{rows}"));
-        let report = place.json(&format!("record action --subject booker {log}"));
-        assert_eq!(report["recorded"], expected, "{name}");
-    }
-}
-
-#[test]
-fn a_call_with_another_context_is_no_repeat() {
-    let place = Place::founded();
-    place.pass("authorize-model small --scope environment=test");
-    let time = place.now();
-    for environment in ["test", "prod"] {
-        let row =
-            json!({"at": time, "request": "r1", "model": "small", "environment": environment});
-        place.ok(&format!(
-            "record prediction {}",
-            place.file(environment, row.to_string())
-        ));
-    }
-    assert_eq!(take_verdicts(&place), [RUN[0], "model:small out-of-scope"]);
 }
 
 #[test]

@@ -368,3 +368,24 @@ fn lost_keys_are_reported_and_tombstones_are_not_silently_orphaned() {
             .contains("another key file")
     );
 }
+
+#[test]
+fn a_row_whose_person_is_dropped_or_hashed_is_still_erased_on_arrival() {
+    let place = Place::founded();
+    let row = |user| json!({"user": {"id": user}, "at": place.now(), "output": "secret"});
+    let rows = format!("{}\n{}\n", row("ana"), row("bo"));
+    place
+        .run_with(
+            &format!("{RECORD} --erasable"),
+            row("ana").to_string().as_bytes(),
+        )
+        .exits(0);
+    place.wait_days(1);
+    place.ok("records forget ana");
+    for option in ["--drop user", "--input user"] {
+        let record = format!("{RECORD} {option}");
+        place.run_with(&record, rows.as_bytes()).exits(0);
+    }
+    assert_eq!(found(&place, "").len(), 6);
+    assert_eq!(found(&place, "--text secret").len(), 2);
+}
