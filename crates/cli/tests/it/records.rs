@@ -539,7 +539,8 @@ fn the_log_of_a_server_names_each_client_that_records_and_each_refusal() {
         stream.write_all(request.as_bytes()).unwrap();
         std::io::read_to_string(stream).unwrap();
     }
-    server.kill().unwrap();
+    // Another thread writes the log, so a kill could lose its last line.
+    kill_process(Pid::from_child(&server), Signal::TERM).unwrap();
     server.wait().unwrap();
     let log = fs::read_to_string(place.path("log")).unwrap();
     for (client, expected) in [
