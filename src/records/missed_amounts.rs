@@ -6,7 +6,7 @@ use super::log_line::unquoted;
 use super::paths::{self, Filter, children, first, fold, select, step};
 use super::presets::{ARGUMENTS, RESULTS};
 use super::row::Row;
-use super::{RecordKind, amounts};
+use super::{RecordKind, amounts, text_lines};
 
 /// The levels of a row, and the elements of a list, that are searched for an amount.
 const MAX_DEPTH: usize = 16;
@@ -31,7 +31,7 @@ type FieldTest<'a> = &'a dyn Fn(&str, &str) -> bool;
 /// Why a field is in doubt.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Doubt {
-    /// It holds a call's arguments, which a length limit may have cut off before the amount.
+    /// It holds a call's arguments, which are redacted, or were cut off perhaps before the amount.
     CutOff,
     /// It has the key's name, perhaps with a unit.
     Named,
@@ -70,7 +70,7 @@ impl Limited<'_> {
             word,
             is_fuzzy: !row.is_preset || row.arguments.is_some(),
         };
-        if let Some(cut_off) = search.cut_off() {
+        if let Some(cut_off) = search.cut_off(found.is_none()) {
             return Some(cut_off);
         }
         // Searching is slow, and most rows mention the key only where it was read.
@@ -79,7 +79,8 @@ impl Limited<'_> {
         search.ignore_similar(self.dropped);
         if let Some(found) = found {
             let harmless = found.parse::<f64>().ok()?.max(self.lowest_limit);
-            return search.larger(harmless, !self.is_named);
+            let larger = search.larger(harmless, !self.is_named);
+            return larger.or_else(|| search.larger_in_text(harmless, false));
         }
         let is_single = |larger: &MissedAmount| {
             let values = select(&row.fields, &larger.path);
@@ -87,6 +88,7 @@ impl Limited<'_> {
         };
         // Of several, the first must not hide one that exceeds the limit.
         let larger = search.larger(self.lowest_limit, true).filter(is_single);
+        let larger = larger.or_else(|| search.larger_in_text(self.lowest_limit, true));
         larger.or_else(|| match search.any() {
             Some(first) if first.is_likely => Some(first),
             first => search.similar_above(self.lowest_limit).or(first),
@@ -109,14 +111,17 @@ impl Search<'_> {
         text.to_ascii_lowercase().matches(self.word).count()
     }
 
-    fn cut_off(&self) -> Option<MissedAmount> {
-        let starts = ["\"{", "\"[", "(", "=", "```"];
-        (self.row.kind == RecordKind::Action && starts.iter().any(|it| self.text.contains(it)))
+    /// Redacted arguments matter only if the row `lacks` the amount elsewhere.
+    fn cut_off(&self, lacks: bool) -> Option<MissedAmount> {
+        let signs = ["\"{", "\"[", "(", "=", "```", "edacted", "REDACTED"];
+        (self.row.kind == RecordKind::Action && signs.iter().any(|it| self.text.contains(it)))
             .then_some(())?;
         let is_cut_off = |name: &str, value: &str| {
             let name = name.trim_end_matches("json");
-            let is_cut =
-                |value: &str| value.starts_with('"') && is_unfinished(unquoted(value).trim());
+            let is_cut = |value: &str| {
+                value.starts_with('"')
+                    && (lacks && is_redacted(value) || is_unfinished(unquoted(value).trim()))
+            };
             let items = || children(value).filter(|_| value.starts_with('['));
             (ARGUMENTS.iter().chain(&["params", "inputs"])).any(|end| name.ends_with(end))
                 && (is_cut(value) || items().into_iter().flatten().any(|item| is_cut(item.value)))
@@ -139,6 +144,33 @@ impl Search<'_> {
         Some(MissedAmount {
             path: self.in_call(&is_larger)?,
             doubt: Doubt::Named,
+            is_likely: true,
+        })
+    }
+
+    /// Looks for an assignment such as `amount=900` in a line of text.
+    fn larger_in_text(&self, harmless: f64, with_similar: bool) -> Option<MissedAmount> {
+        let with_similar = with_similar && self.row.kind == RecordKind::Action;
+        let is_wanted = |name: &str| {
+            let name = folded(name);
+            has_unit(&name, &self.key) || with_similar && self.is_similar(&name)
+        };
+        let is_larger = |rest: &str| {
+            let value = text_lines::value_of(rest);
+            // As in `9,000` and `EUR 900`.
+            let next = rest[value.len()..].strip_prefix([',', ' ']);
+            next.is_some_and(|next| next.starts_with(|it: char| it.is_ascii_digit()))
+                || has_digit(value)
+                    && size(&format!("\"{value}\"")).is_none_or(|size| size > harmless)
+        };
+        let texts = text_lines::texts(self.row).filter(|_| !self.row.is_preset);
+        // The fields of whole JSON are searched by name.
+        let mut texts = texts.filter(|(name, _)| !name.is_empty() || self.row.fields.len() != 1);
+        let (name, _) =
+            texts.find(|(_, text)| text_lines::assigned(text, is_wanted).any(is_larger))?;
+        Some(MissedAmount {
+            path: name.to_owned(),
+            doubt: Doubt::InText,
             is_likely: true,
         })
     }
@@ -263,6 +295,15 @@ fn is_result(path: &str) -> bool {
 
 fn size(value: &str) -> Option<f64> {
     amounts::read(value)?.parse().ok()
+}
+
+/// Returns whether a value is only a placeholder such as `[REDACTED]` or `redacted-by-litellm`.
+fn is_redacted(value: &str) -> bool {
+    let text = value.trim_start_matches(|it: char| !it.is_alphabetic());
+    let start = text.get(.."redacted".len());
+    !value.contains('{')
+        && !text.contains(' ')
+        && start.is_some_and(|it| it.eq_ignore_ascii_case("redacted"))
 }
 
 /// Returns whether a text starts as JSON or as a program prints arguments, and leaves a quote or a bracket open.

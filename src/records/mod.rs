@@ -44,6 +44,7 @@ mod spelling;
 mod stored;
 mod strays;
 mod subjects;
+mod text_lines;
 mod times;
 mod tombstones;
 mod uses;

@@ -169,12 +169,18 @@ impl<'a> ContextReader<'a> {
         report: &mut LogReport,
     ) -> (&SubjectKeys, RowValues) {
         let form = &self.options.form;
-        let others = other_names(form, row);
+        let has_others = self.strays.may_name_others(row);
+        let others = if has_others {
+            other_names(form, row)
+        } else {
+            Vec::new()
+        };
         let index = self.choose(row, &others, report);
         let subjects = &self.subjects[usize::from(row.kind == RecordKind::Action)];
         let (keys, mut values) = (&subjects[index], Vec::new());
         keys.check_subject(self.options, row, report);
-        if let Some(own) = &keys.subject
+        if has_others
+            && let Some(own) = &keys.subject
             && let Some((path, other)) = self.strays.find(
                 (self.options, self.state),
                 row,
@@ -250,7 +256,7 @@ impl Source {
             return Some(amount.unwrap_or_else(|logged| {
                 row.marks = row.marks.with(RecordMark::DoubtfulAmount, true);
                 report.note(Problem::Amount, "", || {
-                    format!("the amount {logged} cannot be read with certainty; export a plain number in the grant's unit, without a currency or a thousands separator")
+                    format!("the amount {logged} cannot be read with certainty; export a plain number in the grant's unit, without a currency, a thousands separator or other text")
                 });
                 INVALID.to_owned()
             }));
@@ -289,13 +295,14 @@ impl Source {
         report.note(problem, key.as_str(), || {
             // Traces of all libraries have their arguments copied to this name.
             let field = match &*path {
+                "" => "this row".to_owned(),
                 "althing.input" => "the tool's input".to_owned(),
                 _ => format!("the field {}", excerpt(&path)),
             };
             let path = excerpt(&path);
             let problem = match doubt {
-                Doubt::CutOff => "is cut off or broken; raise the logger's length limit, or pass --lenient to record the call as out of scope".to_owned(),
-                Doubt::InText => "has it in text, or in a list of names and values; export the arguments as a JSON object".to_owned(),
+                Doubt::CutOff => "is cut off, broken or redacted; log the arguments whole, and hide them with --input".to_owned(),
+                Doubt::InText => "has it in text, or in a list of names and values; log the call and its arguments as JSON objects".to_owned(),
                 Doubt::Similar if is_likely => format!("is not compared with it; pass --context-field {key}={path} if the limit applies to it, and otherwise --drop {path}"),
                 Doubt::Named | Doubt::Similar => format!("is not compared with it; pass --context-field {key}={path}"),
             };

@@ -10,7 +10,7 @@ use super::log_line::{LoggedMember, unquoted};
 use super::paths::{children, step};
 use super::row::Row;
 use super::subjects::{known_subject, similar_subject};
-use super::{LogMember, LogOptions, RecordKind};
+use super::{LogMember, LogOptions, RecordKind, text_lines};
 use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
 use crate::values::id::Subject;
@@ -18,12 +18,6 @@ use crate::values::id::Subject;
 /// How deep in a row a name is looked for, and how long it can be.
 const MAX_DEPTH: usize = 4;
 const MAX_NAME_BYTES: usize = 256;
-
-/// Where loggers put a line of text.
-const MESSAGES: [&str; 3] = ["message", "msg", "log"];
-
-/// The most names that are taken from one line of text.
-const MAX_ASSIGNED: usize = 64;
 
 /// The most values whose meaning is remembered.
 const MAX_REMEMBERED: usize = 4_096;
@@ -51,14 +45,7 @@ impl StrayNames {
         if row.is_preset || is_named || !row.kind.is_judged() {
             return None;
         }
-        let words: &[&str] = if is_action {
-            &["agent"]
-        } else {
-            &["model", "engine", "deployment"]
-        };
-        if !self.has_other_mention(row, words) {
-            return None;
-        }
+        let words = words_for(row.kind);
         let is_allowed = |subject: &Subject| {
             let at = row.time.unwrap_or(state.now);
             grant_kinds(row.kind).iter().any(|kind| {
@@ -93,27 +80,22 @@ impl StrayNames {
             }
         };
         visit_names(&row.fields, words, "", false, &mut see);
-        // A container's wrapper makes a line of text the output, beside fields of its own.
-        let is_added = |field: &LoggedMember<'_>| field.name.starts_with("althing.");
-        let is_text = match &row.fields[..] {
-            [only] => !is_result(only),
-            fields => fields.iter().filter(|field| !is_added(field)).count() <= 1,
-        };
-        let messages = row
-            .fields
-            .iter()
-            .filter(|field| MESSAGES.contains(&&*field.name));
-        let whole = is_text.then_some(row.text);
-        for text in whole.into_iter().chain(messages.map(|field| field.value)) {
-            for name in assigned_names(text, words) {
+        for (_, text) in text_lines::texts(row) {
+            let is_wanted = |key: &str| words.iter().any(|word| key.contains(word));
+            let names = text_lines::assigned(&text, is_wanted).map(text_lines::value_of);
+            for name in names.filter(|name| name.len() <= MAX_NAME_BYTES) {
                 see("", "", &format!("\"{name}\""));
             }
         }
         found
     }
 
-    /// Searching the fields is slow, and most rows have one of the words only as the name of their own model or agent.
-    fn has_other_mention(&mut self, row: &Row<'_>, words: &[&str]) -> bool {
+    /// Returns whether a row may name more than its own model or agent. Searching the fields is slow, and most rows don't.
+    pub(super) fn may_name_others(&mut self, row: &Row<'_>) -> bool {
+        if row.is_preset || row.is_span || row.fields.iter().any(|field| field.name == "subject") {
+            return true;
+        }
+        let words = words_for(row.kind);
         let is_own = |field: &&LoggedMember<'_>| {
             words.contains(&&*field.name)
                 && row.get(LogMember::Model) == Some(field.value)
@@ -134,30 +116,16 @@ impl StrayNames {
     }
 }
 
+const fn words_for(kind: RecordKind) -> &'static [&'static str] {
+    match kind {
+        RecordKind::Action => &["agent"],
+        _ => &["model", "engine", "deployment"],
+    }
+}
+
 /// What a router or an evaluator returns may name any model, and the LiteLLM callback has checked its `other_models`.
 fn is_result(field: &LoggedMember<'_>) -> bool {
     matches!(&*field.name, "output" | "result" | "other_models")
-}
-
-/// Finds the values after names such as `model=` or `'model_id':` in text that is not JSON, or is broken.
-fn assigned_names<'a>(text: &'a str, words: &[&str]) -> Vec<&'a str> {
-    let is_quote = |letter: char| "\\\"' ".contains(letter);
-    let found = text.match_indices(['=', ':']).filter_map(|(at, _)| {
-        let before = text[..at].trim_end_matches(is_quote);
-        let key = before
-            .rsplit(|letter: char| !letter.is_ascii_alphanumeric() && !"._-".contains(letter))
-            .next()?;
-        let key = key.to_ascii_lowercase();
-        words.iter().any(|word| key.contains(word)).then_some(())?;
-        let after = text[at + 1..].trim_start_matches(is_quote);
-        let end =
-            |letter: char| is_quote(letter) || letter.is_control() || ",;&})]".contains(letter);
-        after
-            .split(end)
-            .next()
-            .filter(|name| name.len() <= MAX_NAME_BYTES)
-    });
-    found.take(MAX_ASSIGNED).collect()
 }
 
 /// Shows the parent's path, the name and the JSON of each string in or below a field whose name has one of `words`.

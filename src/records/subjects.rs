@@ -36,8 +36,7 @@ const WEIGHT_FILES: [&str; 12] = [
     "tflite",
 ];
 
-/// Returns the other names that a row has for its model or agent, as JSON. This runs for every row, so
-/// fields are ruled out by the start or length of their name first.
+/// Returns the other names that a row has for its model or agent, as JSON.
 pub(super) fn other_names<'a>(form: &LogForm, row: &Row<'a>) -> Vec<Cow<'a, str>> {
     let mut names = row.listed_agents.clone();
     let word = match row.kind {

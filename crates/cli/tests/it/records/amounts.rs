@@ -206,6 +206,9 @@ fn arguments_that_are_cut_off_are_refused_however_they_were_printed() {
         (json!("```json\n{\"memo\": \"a long te"), "refused"),
         (json!(["{\"memo\": \"a long te"]), "refused"),
         (json!("{\"a\": 1}{\"b\": 2}"), "refused"),
+        (json!("redacted-by-litellm"), "refused"),
+        (json!("__REDACTED__"), "refused"),
+        (json!("Redacted files from March"), RUN[1]),
         (json!("Pay(memo='it\\'s (all')"), RUN[1]),
         (json!("({'memo': \"it's all\"},)"), RUN[1]),
         (json!("[urgent] it's for Anna :("), RUN[1]),
@@ -219,5 +222,34 @@ fn arguments_that_are_cut_off_are_refused_however_they_were_printed() {
                 "{row}"
             );
         }
+    }
+}
+
+#[test]
+fn an_amount_in_a_line_of_text_is_not_granted_above_the_limit() {
+    let place = place();
+    for (line, is_granted) in [
+        ("level=info amount=9000 took=3", false),
+        ("amount=9,000", false),
+        ("total_amount: EUR 9000", false),
+        ("\x1b[36mamount\x1b[0m=\x1b[35m9000\x1b[0m", false),
+        (r#"WARNING:app:{"amount": 9000}"#, false),
+        (r#"{"amount":5,"message":"paid amount=9000"}"#, false),
+        (
+            r#"{"log":"amount=9000\n","stream":"stdout","time":"2020-05-04T08:00:30Z"}"#,
+            false,
+        ),
+        ("amount=12.50, took=9000", true),
+        (r#"{"amount":5,"message":"paid amount=5"}"#, true),
+    ] {
+        let record = "record action --subject booker --context tool=refill";
+        place
+            .run_with(record, format!("{line}\n").as_bytes())
+            .exits(0);
+        assert_eq!(
+            take_verdicts(&place) == ["agent:booker granted"],
+            is_granted,
+            "{line}"
+        );
     }
 }

@@ -555,6 +555,11 @@ fn text_that_names_a_stopped_model_is_not_granted() {
             r#"{"log":"INFO model=\"large\"\n","stream":"stdout","time":"2020-05-04T08:00:30Z"}"#,
             false,
         ),
+        ("\x1b[36mmodel\x1b[0m=\x1b[1;35mlarge\x1b[0m", false),
+        (
+            r#"{"level":6,"MESSAGE":"\u001b[36mmodel\u001b[0m=\u001b[35mlarge"}"#,
+            false,
+        ),
         ("model=small size=large", true),
     ] {
         place
