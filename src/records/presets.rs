@@ -89,7 +89,7 @@ pub(super) const ANSWERING_MODEL_PATHS: [&str; 4] = [
 pub(super) const AGENT_PATHS: [&str; 2] = ["agent_name", "agent_id"];
 
 /// Where chat APIs list tool calls.
-pub(super) const TOOL_LISTS: [&str; 9] = [
+pub(super) const TOOL_LISTS: [&str; 11] = [
     "tool_calls.*.function.name",
     "tool_calls.*.name",
     "message.tool_calls.*.function.name",
@@ -99,10 +99,12 @@ pub(super) const TOOL_LISTS: [&str; 9] = [
     "response.content.*.name",
     "result.message.content.*.name",
     "output.tool_calls.*.function.name",
+    "kwargs.tool_calls.*.name",
+    "data.tool_calls.*.name",
 ];
 
 /// Places that hold tool calls only in rows with this word, because a result can have the same shape.
-pub(super) const MARKED_TOOL_LISTS: [(&str, &str); 13] = [
+pub(super) const MARKED_TOOL_LISTS: [(&str, &str); 14] = [
     ("tool_use", "content.*.name"),
     ("tool_use", "message.content.*.name"),
     ("tool_use", "response.content.*.name"),
@@ -114,6 +116,7 @@ pub(super) const MARKED_TOOL_LISTS: [(&str, &str); 13] = [
         "candidates.*.content.parts.*.functionCall.name",
     ),
     ("toolUse", "output.message.content.*.toolUse.name"),
+    ("toolUse", "content.*.toolUse.name"),
     // The AI SDK's own `toolCalls` are only those of the last step.
     ("toolName", "steps.*.content.*.toolName"),
     ("toolName", "steps.*.toolCalls.*.toolName"),

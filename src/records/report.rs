@@ -22,6 +22,8 @@ pub(super) enum Problem {
     Time,
     Conflict,
     Amount,
+    /// A tool call has no amount. It matters only if none has.
+    NoAmount,
     /// A tool call's agent may be named in a part of its trace that is missing.
     Orphan,
     NoSubject,
@@ -42,7 +44,7 @@ impl Problem {
         match self {
             Self::Malformed => "record.malformed",
             Self::TooDeep => "record.too-deep",
-            Self::MissingField | Self::UnusedOption => "record.missing-field",
+            Self::MissingField | Self::UnusedOption | Self::NoAmount => "record.missing-field",
             Self::Stray => "record.stray-row",
             Self::Time => "record.time",
             Self::Conflict => "record.conflict",
@@ -96,6 +98,7 @@ pub struct LogReport {
     pub(super) rows: u64,
     pub(super) skipped: u64,
     pub(super) repeated: u64,
+    pub(super) has_amount: bool,
     pub(super) last_record: Option<Head>,
     /// Only a dry run fills this.
     pub(super) verdicts: BTreeMap<(RecordKind, String, CheckReason), u64>,
@@ -149,6 +152,7 @@ impl LogReport {
             let applies = match problem {
                 Problem::UnusedOption => warning.rows >= self.counts.recorded + self.repeated,
                 Problem::Stray => self.counts.undated < self.counts.recorded,
+                Problem::NoAmount => !self.has_amount,
                 _ => true,
             };
             applies.then_some(warning)
@@ -175,6 +179,7 @@ impl LogReport {
                     is_complete && warning.rows >= self.counts.recorded
                 }
                 Problem::Readable
+                | Problem::NoAmount
                 | Problem::Forgotten
                 | Problem::Unavailable
                 | Problem::OtherSubject
@@ -199,6 +204,7 @@ impl LogReport {
         self.rows += next.rows;
         self.skipped += next.skipped;
         self.repeated += next.repeated;
+        self.has_amount |= next.has_amount;
         self.last_record = next.last_record.or(self.last_record);
         for (key, count) in next.verdicts {
             *self.verdicts.entry(key).or_default() += count;

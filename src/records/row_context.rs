@@ -202,8 +202,14 @@ impl<'a> ContextReader<'a> {
             let elsewhere = may_be_elsewhere
                 .then(|| source.read_elsewhere(self.options, key, value.as_deref(), row, report));
             let Some(value) = elsewhere.flatten().or(value) else {
+                if may_be_elsewhere && row.kind == RecordKind::Action && self.options.is_imported {
+                    report.note(Problem::NoAmount, key.as_str(), || {
+                        format!("a grant limits {key}, but none was found so far, and a call without one satisfies the limit; if it is logged, name its field with --context-field {key}=FIELD")
+                    });
+                }
                 continue;
             };
+            report.has_amount |= source.is_limit;
             match form.context.get(key) {
                 Some(given) if source.agrees(key, given, &value) => continue,
                 Some(given) => {

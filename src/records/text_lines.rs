@@ -17,10 +17,28 @@ const MESSAGES: [&str; 8] = [
     "line",
 ];
 
+/// How web servers, URLs, HTML and JSON write the marks around a value.
+const ESCAPES: [(&str, &str); 14] = [
+    ("\\x22", "\""),
+    ("\\x27", "'"),
+    ("\\x5C", "\\"),
+    ("\\u0022", "\""),
+    ("\\u0027", "'"),
+    ("\\u003d", "="),
+    ("%20", " "),
+    ("%22", "\""),
+    ("%2C", ","),
+    ("%3A", ":"),
+    ("%3D", "="),
+    ("%7D", "}"),
+    ("&quot;", "\""),
+    ("&#34;", "\""),
+];
+
 /// The most assignments that are taken from one text.
 const MAX_ASSIGNMENTS: usize = 64;
 
-/// Returns a row's lines of text without colour codes, each with the name of its field. That is empty for the whole row.
+/// Returns a row's lines of text without colour codes or escaped punctuation, each with the name of its field. That is empty for the whole row.
 pub(super) fn texts<'a>(row: &'a Row<'_>) -> impl Iterator<Item = (&'a str, Cow<'a, str>)> {
     // A container's wrapper makes a line of text the output, beside fields of its own.
     let is_added = |field: &LoggedMember<'_>| field.name.starts_with("althing.");
@@ -34,13 +52,25 @@ pub(super) fn texts<'a>(row: &'a Row<'_>) -> impl Iterator<Item = (&'a str, Cow<
     });
     let messages = messages.map(|field| (&*field.name, field.value));
     let texts = messages.chain(is_text.then_some(("", row.text)));
-    texts.map(|(name, text)| (name, without_colour(text)))
+    texts.map(|(name, text)| (name, unescaped(without_colour(text))))
 }
 
-/// Removes a terminal's colour codes, also if JSON has escaped them.
+fn unescaped(text: Cow<'_, str>) -> Cow<'_, str> {
+    ESCAPES.iter().fold(text, |text, (escape, plain)| {
+        if text.contains(escape) {
+            text.replace(escape, plain).into()
+        } else {
+            text
+        }
+    })
+}
+
+/// Removes a terminal's colour codes, also if JSON, a web server or syslog has escaped them.
 fn without_colour(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
-    for start in ["\u{1b}[", "\\u001b[", "\\u001B["] {
+    for start in [
+        "\u{1b}[", "\\u001b[", "\\u001B[", "\\x1b[", "\\x1B[", "#033[",
+    ] {
         if text.contains(start) {
             let mut parts = text.split(start);
             let first = parts.next();

@@ -147,7 +147,8 @@ impl Span {
             person: first(&row, PERSONS),
             start: first(&row, STARTS).or_else(|| first(&row, &["timestamp"])),
             request: first(&row, REQUESTS).or_else(|| first(&row, IDS)),
-            input: first(&row, INPUTS),
+            input: first(&row, INPUTS)
+                .or_else(|| input_event(&row).filter(|_| operation == Operation::Tool)),
             row,
         }
     }
@@ -155,6 +156,21 @@ impl Span {
     pub(crate) const fn is_call(&self) -> bool {
         matches!(self.operation, Operation::Model | Operation::Tool)
     }
+}
+
+/// Returns the arguments that Strands logs as an event. Without a choice for the result, that event may be the result.
+fn input_event(span: &Value) -> Option<Value> {
+    let named = |name: &str| {
+        list(&span["events"])
+            .iter()
+            .find(|event| event["name"] == name)
+    };
+    let event = named("gen_ai.choice").and(named("gen_ai.tool.message"))?;
+    let attributes = attributes_of(event);
+    lookup(
+        attributes.as_ref().unwrap_or(&event["attributes"]),
+        "content",
+    )
 }
 
 /// Returns the parent among Jaeger's references. A link within the trace counts only if there is no other.

@@ -231,6 +231,7 @@ fn an_amount_in_a_line_of_text_is_not_granted_above_the_limit() {
     for (line, is_granted) in [
         ("level=info amount=9000 took=3", false),
         ("amount=9,000", false),
+        (r#"200 "{\x22amount\x22:9000}""#, false),
         ("total_amount: EUR 9000", false),
         ("\x1b[36mamount\x1b[0m=\x1b[35m9000\x1b[0m", false),
         (r#"WARNING:app:{"amount": 9000}"#, false),
@@ -250,6 +251,21 @@ fn an_amount_in_a_line_of_text_is_not_granted_above_the_limit() {
             take_verdicts(&place) == ["agent:booker granted"],
             is_granted,
             "{line}"
+        );
+    }
+}
+
+#[test]
+fn an_import_without_any_amount_warns_that_the_limit_was_not_applied() {
+    let place = place();
+    for (cells, is_warned_of) in [(["", ""], true), (["", "5"], false)] {
+        let rows = cells.map(|cell| format!("refund,9000,{cell}\n")).concat();
+        let log = place.file("log.csv", format!("tool,sum,amount\n{rows}"));
+        let ran = place.ok(&format!("record action --subject booker --again {log}"));
+        assert_eq!(
+            ran.stderr.contains("none was found"),
+            is_warned_of,
+            "{ran:?}"
         );
     }
 }

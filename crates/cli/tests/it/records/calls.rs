@@ -373,6 +373,14 @@ fn no_tool_agent_or_amount_hides_another_in_its_row() {
         ),
         (json!({"toolCalls": [{"toolName": "refill"}]}), RUN[1]),
         (
+            json!({"kwargs": {"tool_calls": [{"name": "refill"}]}}),
+            RUN[1],
+        ),
+        (
+            json!({"content": [{"toolUse": {"name": "refill"}}]}),
+            RUN[1],
+        ),
+        (
             json!({"tool_calls": [{"function": {"name": "refill"}}, {"custom": {"name": "wire"}}]}),
             "refused",
         ),
@@ -560,6 +568,8 @@ fn text_that_names_a_stopped_model_is_not_granted() {
             r#"{"level":6,"MESSAGE":"\u001b[36mmodel\u001b[0m=\u001b[35mlarge"}"#,
             false,
         ),
+        (r#"200 "{\x22model\x22:\x22large\x22}""#, false),
+        ("GET /?q=%7B%22model%22%3A%22large%22%7D", false),
         ("model=small size=large", true),
     ] {
         place

@@ -188,9 +188,10 @@ fn an_amount_in_an_unknown_part_of_a_span_is_not_ignored() {
     let place = place();
     let (refund, large) = (("gen_ai.tool.name", "refund"), r#"{"amount":9000}"#);
     let with = |name| span(1, None, &[refund, (name, large)]);
-    let with_event = |name: &str| {
+    let with_events = |names: &[&str]| {
         let mut span = span(1, None, &[refund]);
-        span["events"] = json!([{"name": name, "attributes": attributes(&[("content", large)])}]);
+        let event = |name| json!({"name": name, "attributes": attributes(&[("content", large)])});
+        span["events"] = names.iter().map(event).collect();
         span
     };
     let granted = "agent:booker refund granted";
@@ -198,10 +199,14 @@ fn an_amount_in_an_unknown_part_of_a_span_is_not_ignored() {
         (with("tool_arguments"), RUN[3]),
         (with("gcp.vertex.agent.tool_call_args"), RUN[3]),
         (with("acme.payload"), "refused"),
-        (with_event("gen_ai.tool.message"), "refused"),
+        (with_events(&["gen_ai.tool.message"]), "refused"),
+        (
+            with_events(&["gen_ai.tool.message", "gen_ai.choice"]),
+            RUN[3],
+        ),
         (with("tool_response"), granted),
         (with("tool.parameters"), granted),
-        (with_event("gen_ai.choice"), granted),
+        (with_events(&["gen_ai.choice"]), granted),
     ] {
         let log = export(&[(&[], &[&span])]);
         assert_eq!(
