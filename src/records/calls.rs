@@ -232,6 +232,7 @@ impl CallReader<'_> {
             matches!(role, Tool | Model) || **role == Time && path.contains('*')
         });
         // Reversed, tools come before times and models.
+        let named = named.filter(|_| call.kind == self.options.form.kind);
         if let Some(list) = named.rev().find_map(|(role, path)| as_list(*role, path)) {
             return Some(list);
         }

@@ -205,6 +205,7 @@ const SPAN: Layout = Layout {
         "info.response_preview",
         "data.spans.0.attributes.mlflow.spanOutputs",
         // Langfuse
+        "attributes.langfuse.observation.output",
         "type",
         "output",
         "usage_details",

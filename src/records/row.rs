@@ -216,7 +216,7 @@ impl<'a> Row<'a> {
     }
 
     fn apply_call(&mut self, call: Call<'_>, report: &mut LogReport) {
-        let is_actor_named = self.options.form.members.contains_key(&Model);
+        let is_actor_named = self.is_named(Model);
         if call.is_span {
             if self.get(Model).is_none() && self.fields.iter().any(|field| field.name == ORPHAN) {
                 // The log's subject may not be the agent that the parent names.
@@ -251,6 +251,12 @@ impl<'a> Row<'a> {
                 self.values[Model as usize] = Some(own.clone());
             }
         }
+    }
+
+    /// Returns whether an option names a role's field. In a trace, `--model` is only about the log's own kind of call.
+    pub(super) fn is_named(&self, role: LogMember) -> bool {
+        let form = &self.options.form;
+        form.members.contains_key(&role) && (role != Model || self.kind == form.kind)
     }
 
     pub(super) fn get(&self, role: LogMember) -> Option<&str> {
@@ -289,12 +295,10 @@ impl<'a> Row<'a> {
 
     fn apply_options(&mut self, report: &mut LogReport) {
         let options = self.options;
-        for (role, path) in options
-            .form
-            .members
-            .iter()
-            .filter(|(role, _)| **role != Input)
-        {
+        for (role, path) in &options.form.members {
+            if *role == Input || !self.is_named(*role) {
+                continue;
+            }
             let values = self.require(path, Problem::MissingField, report);
             if *role == Person && values.iter().any(|other| *other != values[0]) {
                 report.note(Problem::Readable, path, || {
@@ -337,8 +341,7 @@ impl<'a> Row<'a> {
             let is_claimed = self.filter.remove[..named]
                 .iter()
                 .any(|named| step(path, named).is_some());
-            let is_open =
-                self.get(*role).is_none() && !self.options.form.members.contains_key(role);
+            let is_open = self.get(*role).is_none() && !self.is_named(*role);
             if *role == Person && is_open && is_claimed && self.hidden_person.is_none() {
                 self.hidden_person = first(&self.fields, path).map(person_in);
             }
@@ -397,8 +400,7 @@ impl<'a> Row<'a> {
             } else {
                 rank
             };
-            let is_open =
-                rank < ranks[role as usize] && !self.options.form.members.contains_key(&role);
+            let is_open = rank < ranks[role as usize] && !self.is_named(role);
             // A number under `time` may be a duration.
             if is_open && self.accept(role, Cow::Borrowed(*value), rank != 2) {
                 (ranks[role as usize], self.taken[role as usize]) = (rank, index);
@@ -419,10 +421,7 @@ impl<'a> Row<'a> {
 
     /// Fills an open role from a field that stays in the output. `hint` is a quick test for the paths.
     fn look_further(&mut self, role: LogMember, hint: &str, paths: &[&str]) {
-        if self.get(role).is_none()
-            && self.text.contains(hint)
-            && !self.options.form.members.contains_key(&role)
-        {
+        if self.get(role).is_none() && self.text.contains(hint) && !self.is_named(role) {
             let mut values = paths.iter().filter_map(|path| first(&self.fields, path));
             self.values[role as usize] = values.find(|value| value.starts_with('"'));
         }

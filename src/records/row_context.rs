@@ -171,7 +171,7 @@ impl<'a> ContextReader<'a> {
         let form = &self.options.form;
         let has_others = self.strays.may_name_others(row);
         let others = if has_others {
-            other_names(form, row)
+            other_names(row)
         } else {
             Vec::new()
         };
@@ -408,7 +408,11 @@ impl SubjectKeys {
                 source.paths.push(name.to_owned());
             }
             if key.is_limit() || !is_given {
-                source.arguments = vec![name.to_owned(), format!("kwargs.{name}")];
+                source.arguments = vec![
+                    name.to_owned(),
+                    format!("kwargs.{name}"),
+                    format!("inputs.{name}"),
+                ];
                 source
                     .paths
                     .extend(CONTAINERS.map(|container| format!("{container}.{name}")));

@@ -41,7 +41,7 @@ impl StrayNames {
         judged: &[Cow<'_, str>],
     ) -> Option<(String, Subject)> {
         let (form, is_action) = (&options.form, row.kind == RecordKind::Action);
-        let is_named = row.is_split_by_model || form.members.contains_key(&LogMember::Model);
+        let is_named = row.is_split_by_model || row.is_named(LogMember::Model);
         if row.is_preset || is_named || !row.kind.is_judged() {
             return None;
         }

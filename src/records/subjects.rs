@@ -37,7 +37,7 @@ const WEIGHT_FILES: [&str; 12] = [
 ];
 
 /// Returns the other names that a row has for its model or agent, as JSON.
-pub(super) fn other_names<'a>(form: &LogForm, row: &Row<'a>) -> Vec<Cow<'a, str>> {
+pub(super) fn other_names<'a>(row: &Row<'a>) -> Vec<Cow<'a, str>> {
     let mut names = row.listed_agents.clone();
     let word = match row.kind {
         // Even beside --model, which may only stand in for the agent of a missing parent.
@@ -47,7 +47,7 @@ pub(super) fn other_names<'a>(form: &LogForm, row: &Row<'a>) -> Vec<Cow<'a, str>
             names.retain(|name| Some(&**name) != row.get(LogMember::Model));
             return names;
         }
-        _ if row.is_split_by_model || form.members.contains_key(&LogMember::Model) => return names,
+        _ if row.is_split_by_model || row.is_named(LogMember::Model) => return names,
         RecordKind::Prediction if row.is_preset => {
             let paths = ANSWERING_MODEL_PATHS.iter();
             return paths.flat_map(|path| select(&row.fields, path)).collect();

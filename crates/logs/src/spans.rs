@@ -53,13 +53,20 @@ const AGENTS: &[&str] = &[
     "attributes.agent.name",
     "attributes.agent_name",
     "attributes.gen_ai.agent.id",
+    // Tracers show a LangChain agent as a plain chain.
+    "attributes.metadata.lc_agent_name",
+    "attributes.langfuse.observation.metadata.lc_agent_name",
+    "attributes.traceloop.association.properties.lc_agent_name",
+    "metadata.lc_agent_name",
 ];
-/// The group may know an agent by its id or by its process, and not by the name that it shows.
+/// The group may know an agent by its process, and not by the name that it shows.
 const AGENT_ALIASES: &[&str] = &[
-    "attributes.gen_ai.agent.id",
     "resource.attributes.gen_ai.agent.name",
     "resource.attributes.gen_ai.agent.id",
 ];
+/// The ends of other attributes that may name an agent, in lower case and without separators.
+const AGENT_ENDINGS: [&str; 4] = ["agent", "agentname", "agentid", "agentrole"];
+const MAX_ALIAS_BYTES: usize = 256;
 /// The attributes of an export's resource that its spans get.
 const RESOURCE_ATTRIBUTES: &str = "gen_ai.agent.name gen_ai.agent.id service.name";
 const TOOLS: &[&str] = &[
@@ -77,6 +84,8 @@ const PERSONS: &[&str] = &[
     "attributes.enduser.id",
     "attributes.user.email",
     "attributes.langfuse.user.id",
+    "attributes.metadata.user_id",
+    "attributes.traceloop.association.properties.user_id",
     "userId",
     "user_id",
 ];
@@ -142,7 +151,7 @@ impl Span {
             parent: parent.map(|id| format!("{trace} {id}")),
             model: text(&row, MODELS),
             agent: named(AGENTS, Operation::Agent),
-            aliases: Vec::from_iter(AGENT_ALIASES.iter().filter_map(|path| text(&row, &[path]))),
+            aliases: aliases_of(&row, operation),
             tool: named(TOOLS, Operation::Tool).filter(|_| operation != Operation::Model),
             person: first(&row, PERSONS),
             start: first(&row, STARTS).or_else(|| first(&row, &["timestamp"])),
@@ -156,6 +165,31 @@ impl Span {
     pub(crate) const fn is_call(&self) -> bool {
         matches!(self.operation, Operation::Model | Operation::Tool)
     }
+}
+
+/// Returns the names by which the group may know the agent of a span and its descendants. Only known ones count.
+fn aliases_of(span: &Value, operation: Operation) -> Vec<String> {
+    let metadata =
+        match lookup(&span["attributes"], "metadata").or_else(|| lookup(span, "metadata")) {
+            Some(Value::String(json)) => serde_json::from_str(&json).ok(),
+            other => other,
+        };
+    let names_agent = |key: &str| {
+        let letters = key.chars().filter(char::is_ascii_alphabetic);
+        let folded = letters.collect::<String>().to_ascii_lowercase();
+        // What Langfuse says of the trace is about its outermost agent.
+        AGENT_ENDINGS.iter().any(|end| folded.ends_with(end)) && !key.starts_with("langfuse.trace.")
+    };
+    let objects = [Some(&span["attributes"]), metadata.as_ref()].into_iter();
+    let attributes = objects.filter_map(|object| object?.as_object()).flatten();
+    let stated = attributes.filter(|(key, _)| names_agent(key));
+    let stated = stated.filter_map(|(_, value)| name_in(value.clone()));
+    // A graph or a traced function is often named after its agent.
+    let own = text(span, NAMES)
+        .filter(|name| operation == Operation::Other && !name.contains([' ', '/']));
+    let aliases = AGENT_ALIASES.iter().filter_map(|path| text(span, &[path]));
+    let all = stated.chain(own).chain(aliases);
+    all.filter(|name| name.len() <= MAX_ALIAS_BYTES).collect()
 }
 
 /// Returns the arguments that Strands logs as an event. Without a choice for the result, that event may be the result.
@@ -189,6 +223,10 @@ fn operation_of(span: &Value) -> Operation {
     match stated.as_str() {
         "chat" | "text_completion" | "generate_content" | "embeddings" | "embedding" | "llm"
         | "chat_model" | "generation" | "reranker" => Operation::Model,
+        // Google's ADK sums up parallel calls in a further span.
+        "execute_tool" if text(span, TOOLS).is_some_and(|tool| tool == "(merged tools)") => {
+            Operation::Other
+        }
         "execute_tool" | "tool" => Operation::Tool,
         "invoke_agent" | "agent" => Operation::Agent,
         // These often repeat the model of the calls below them.
@@ -326,14 +364,18 @@ fn lookup(value: &Value, path: &str) -> Option<Value> {
 
 /// As [`first`], for names. MLflow stores them as JSON inside a string.
 fn text(value: &Value, paths: &[&str]) -> Option<String> {
-    paths.iter().find_map(|path| match lookup(value, path)? {
+    paths.iter().find_map(|path| name_in(lookup(value, path)?))
+}
+
+fn name_in(value: Value) -> Option<String> {
+    match value {
         Value::String(name) if name.starts_with('"') => {
             Some(serde_json::from_str(&name).unwrap_or(name))
         }
         Value::String(name) => Some(name),
         Value::Number(number) => Some(number.to_string()),
         _ => None,
-    })
+    }
 }
 
 /// Returns attributes as an object, if they are OTLP's or Jaeger's list of pairs or Zipkin's tags.

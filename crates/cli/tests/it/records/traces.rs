@@ -301,3 +301,56 @@ fn a_skipped_call_never_counts_as_already_recorded() {
     assert_eq!(second["ignored"], first["ignored"]);
     assert!(place.ok(&again).stderr.contains("althing record action"));
 }
+
+#[test]
+fn a_tool_call_has_the_agent_that_its_metadata_or_a_chain_names() {
+    let place = place();
+    place.pass("authorize-agent rogue");
+    place.pass("revoke-agent rogue");
+    let (refill, revoked) = (("gen_ai.tool.name", "refill"), "agent:rogue refill revoked");
+    let (own, whole) = (
+        "langfuse.observation.metadata.lc_agent_name",
+        "langfuse.trace.metadata.lc_agent_name",
+    );
+    for (chain, attribute, expected) in [
+        (
+            "tools",
+            ("metadata", r#"{"lc_agent_name":"rogue"}"#),
+            revoked,
+        ),
+        ("tools", ("metadata", r#"{"agentId":"rogue"}"#), revoked),
+        ("tools", (own, "\"rogue\""), revoked),
+        ("tools", ("acme.agent", "rogue"), revoked),
+        ("rogue", ("color", "green"), revoked),
+        ("rogue", (own, "booker"), RUN[1]),
+        ("tools", (whole, "rogue"), RUN[1]),
+        ("tools", ("http.user_agent", "curl"), RUN[1]),
+    ] {
+        let mut parent = span(1, None, &[("openinference.span.kind", "CHAIN")]);
+        parent["name"] = json!(chain);
+        let log = export(&[(&[], &[&span(2, Some(1), &[refill, attribute]), &parent])]);
+        assert_eq!(
+            judge(&place, "action --subject booker", &log),
+            expected,
+            "{log}"
+        );
+    }
+}
+
+#[test]
+fn naming_the_field_of_the_agent_leaves_the_model_calls_their_own_names() {
+    let place = place();
+    let tool = span(2, None, &[("gen_ai.tool.name", "refill")]);
+    let log = export(&[(
+        &[("service.name", "booker")],
+        &[&otlp_span(1, "large"), &tool],
+    )]);
+    assert_eq!(
+        judge(
+            &place,
+            "action --model resource.attributes.service.name",
+            &log
+        ),
+        [RUN[2], RUN[1]].join(", ")
+    );
+}
