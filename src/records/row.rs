@@ -279,6 +279,7 @@ impl<'a> Row<'a> {
                 let names: Vec<_> = self
                     .fields
                     .iter()
+                    .filter(|field| !SPAN_FIELDS.contains(&&*field.name))
                     .take(20)
                     .map(|field| excerpt(&field.name))
                     .collect();

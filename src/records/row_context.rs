@@ -10,6 +10,7 @@ use super::judgement::{grant_kinds, question};
 use super::log_line::unquoted;
 use super::missed_amounts::{Doubt, Limited, MissedAmount};
 use super::paths::select;
+use super::presets::CHAINS;
 use super::report::{Problem, excerpt};
 use super::row::Row;
 use super::strays::StrayNames;
@@ -112,10 +113,16 @@ impl<'a> ContextReader<'a> {
 
     /// Returns the index of the keys that a row is judged by. Of several subjects, such as the
     /// requested model and a fallback that answered, the one with the worst verdict counts.
-    fn choose(&mut self, row: &Row<'_>, others: &[Cow<'_, str>], report: &mut LogReport) -> usize {
+    fn choose(
+        &mut self,
+        row: &mut Row<'_>,
+        others: &[Cow<'_, str>],
+        report: &mut LogReport,
+    ) -> usize {
         let (form, name) = (&self.options.form, row.get(LogMember::Model));
         let own = self.index_of(row.kind, name.unwrap_or_default());
-        if others.is_empty() {
+        let chain = self.nearest_known_chain(row);
+        if others.is_empty() && chain.is_none() {
             return own;
         }
         let (mut indexes, mut near) = (Vec::new(), Vec::new());
@@ -138,28 +145,37 @@ impl<'a> ContextReader<'a> {
         }
         // Coming last, a near match can only make the verdict worse.
         indexes.extend(near);
-        let rank = |index: &usize| {
-            let (authorizer, keys) = (self.authorizer?, &subjects[*index]);
-            let subject = keys.subject.as_ref().filter(|_| keys.similar.is_none())?;
-            let at = row.time.unwrap_or(authorizer.now());
-            let answer = authorizer.authorize_at(question(row.kind, subject, &form.context), at);
-            let reason = answer.ok()?.verdict().reason;
-            // The row's own context may still bring a call within a grant's scope.
-            [CheckReason::OutOfScope, CheckReason::Granted]
-                .iter()
-                .position(|allowing| *allowing == reason)
+        let name = is_named.then(|| excerpt(&unquoted(name.unwrap_or_default())));
+        let mut rank = |index: &usize| subjects[*index].rank(self.options, self.authorizer?, row);
+        if let Some(chain) = chain {
+            // The scope of an outer agent is not that of an inner one, but a mere name must not get around a stop.
+            indexes.retain(|index| {
+                subjects[*index].is_known && self.authorizer.is_some() && rank(index).is_none()
+            });
+            indexes.insert(0, chain);
+        }
+        let chosen = match indexes[..] {
+            [only] => only,
+            _ => indexes.into_iter().min_by_key(rank).unwrap_or(own),
         };
-        let chosen = indexes.into_iter().min_by_key(rank).unwrap_or(own);
-        if let Some(subject) = &subjects[chosen].subject
-            && is_named
+        if let (Some(subject), Some(name)) = (&subjects[chosen].subject, name)
             && subjects[chosen].subject != keys.subject
         {
             report.note(Problem::OtherSubject, subject.as_str(), || {
-                let name = excerpt(&unquoted(name.unwrap_or_default()));
                 format!("rows that name both {name} and {subject} are judged as {subject}")
             });
         }
         chosen
+    }
+
+    /// Returns the index of the keys for the nearest enclosing span that is named like a known agent.
+    fn nearest_known_chain(&mut self, row: &Row<'_>) -> Option<usize> {
+        (row.is_span && row.kind == RecordKind::Action).then_some(())?;
+        let (form, state) = (&self.options.form, self.state);
+        let mut names = select(&row.fields, &format!("{CHAINS}.*")).into_iter();
+        let name =
+            names.find(|name| known_subject(form, state, row.kind, &unquoted(name)).is_some())?;
+        Some(self.index_of(row.kind, &name))
     }
 
     /// Reads a row's context and marks the row if it contradicts that of the whole log.
@@ -177,7 +193,7 @@ impl<'a> ContextReader<'a> {
         };
         let index = self.choose(row, &others, report);
         let subjects = &self.subjects[usize::from(row.kind == RecordKind::Action)];
-        let (keys, mut values) = (&subjects[index], Vec::new());
+        let keys = &subjects[index];
         keys.check_subject(self.options, row, report);
         if has_others
             && let Some(own) = &keys.subject
@@ -196,31 +212,7 @@ impl<'a> ContextReader<'a> {
                 format!("the field {path} names {other} rather than {own}; pass --model {path} if that was called, and otherwise --drop {path}")
             });
         }
-        for (key, source) in &keys.sources {
-            let may_be_elsewhere = source.is_limit && form.context.get(key).is_none();
-            let value = source.read(row, report);
-            let elsewhere = may_be_elsewhere
-                .then(|| source.read_elsewhere(self.options, key, value.as_deref(), row, report));
-            let Some(value) = elsewhere.flatten().or(value) else {
-                if may_be_elsewhere && row.kind == RecordKind::Action && self.options.is_imported {
-                    report.note(Problem::NoAmount, key.as_str(), || {
-                        format!("a grant limits {key}, but none was found so far, and a call without one satisfies the limit; if it is logged, name its field with --context-field {key}=FIELD")
-                    });
-                }
-                continue;
-            };
-            report.has_amount |= source.is_limit;
-            match form.context.get(key) {
-                Some(given) if source.agrees(key, given, &value) => continue,
-                Some(given) => {
-                    row.conflict(key.as_str(), report, || {
-                        format!("the logged {key} {} conflicts with --context {key}={given}; omit that option to judge each row by its own value", excerpt(&value))
-                    });
-                }
-                None => {}
-            }
-            values.push((key.clone(), value));
-        }
+        let values = keys.values(self.options, row, report);
         if keys.needs_tool
             && row.kind == RecordKind::Action
             && !self.options.is_tool_given()
@@ -450,6 +442,58 @@ impl SubjectKeys {
         }
     }
 
+    /// Reads the values that matter for this subject, and marks the row if one is doubtful.
+    fn values(&self, options: &LogOptions, row: &mut Row<'_>, report: &mut LogReport) -> RowValues {
+        let (form, mut values) = (&options.form, Vec::new());
+        for (key, source) in &self.sources {
+            let may_be_elsewhere = source.is_limit && form.context.get(key).is_none();
+            let value = source.read(row, report);
+            let elsewhere = may_be_elsewhere
+                .then(|| source.read_elsewhere(options, key, value.as_deref(), row, report));
+            let Some(value) = elsewhere.flatten().or(value) else {
+                if may_be_elsewhere && row.kind == RecordKind::Action && options.is_imported {
+                    report.note(Problem::NoAmount, key.as_str(), || {
+                        format!("this agent's grant limits {key}, but none was found in its calls so far, and a call without one satisfies the limit; if it is logged, name its field with --context-field {key}=FIELD")
+                    });
+                }
+                continue;
+            };
+            report.has_amount |= source.is_limit;
+            match form.context.get(key) {
+                Some(given) if source.agrees(key, given, &value) => continue,
+                Some(given) => {
+                    row.conflict(key.as_str(), report, || {
+                        format!("the logged {key} {} conflicts with --context {key}={given}; omit that option to judge each row by its own value", excerpt(&value))
+                    });
+                }
+                None => {}
+            }
+            values.push((key.clone(), value));
+        }
+        values
+    }
+
+    /// Orders subjects by their verdict on a row: `None` if this one may not run at all, then whether it is granted.
+    fn rank(
+        &self,
+        options: &LogOptions,
+        authorizer: &Authorizer,
+        row: &mut Row<'_>,
+    ) -> Option<bool> {
+        let subject = self.subject.as_ref().filter(|_| self.similar.is_none())?;
+        let marks = row.marks;
+        let values = self.values(options, row, &mut LogReport::default());
+        row.marks = marks;
+        let (context, _) = self.merge(&options.form.context, &values, false);
+        let at = row.time.unwrap_or(authorizer.now());
+        let answer = authorizer.authorize_at(question(row.kind, subject, &context), at);
+        match answer.ok()?.verdict().reason {
+            CheckReason::Granted => Some(true),
+            CheckReason::OutOfScope => Some(false),
+            _ => None,
+        }
+    }
+
     fn check_subject(&self, options: &LogOptions, row: &mut Row<'_>, report: &mut LogReport) {
         let (form, name) = (&options.form, row.get(LogMember::Model));
         let logged = || excerpt(&unquoted(name.unwrap_or_default()));
@@ -462,7 +506,7 @@ impl SubjectKeys {
             }
             (Some(given), Some(own), _) if given != own => {
                 report.note(Problem::OtherSubject, own.as_str(), || {
-                    let name = name.map_or_else(|| "it".to_owned(), |_| logged());
+                    let name = name.map_or_else(|| "another subject".to_owned(), |_| logged());
                     format!("rows that name {name} are judged as {own}, not as {given}")
                 })
             }

@@ -53,7 +53,9 @@ const AGENTS: &[&str] = &[
     "attributes.agent.name",
     "attributes.agent_name",
     "attributes.gen_ai.agent.id",
-    // Tracers show a LangChain agent as a plain chain.
+];
+/// Tracers show a LangChain agent as a plain chain. Its descendants have its name here, even inside another agent's graph.
+const LANGCHAIN_AGENTS: &[&str] = &[
     "attributes.metadata.lc_agent_name",
     "attributes.langfuse.observation.metadata.lc_agent_name",
     "attributes.traceloop.association.properties.lc_agent_name",
@@ -121,6 +123,8 @@ pub(crate) struct Span {
     pub(crate) model: Option<String>,
     pub(crate) agent: Option<String>,
     pub(crate) aliases: Vec<String>,
+    /// The name of a graph or a traced function, which may be that of an agent.
+    pub(crate) chain: Option<String>,
     pub(crate) tool: Option<String>,
     pub(crate) person: Option<Value>,
     pub(crate) start: Option<Value>,
@@ -138,20 +142,27 @@ impl Span {
         let (operation, trace) = (operation_of(&row), text(&row, TRACES).unwrap_or_default());
         let name = || {
             let name = text(&row, NAMES)?;
-            let bare = ["invoke_agent ", "execute_tool "]
+            let bare = ["invoke_agent ", "execute_tool ", "execute_task "]
                 .iter()
                 .find_map(|start| name.strip_prefix(start));
             Some(bare.unwrap_or(&name).to_owned())
         };
         let named = |paths, own| text(&row, paths).or_else(|| (operation == own).then(name)?);
+        let is_name = |name: &String| name.len() <= MAX_ALIAS_BYTES && !name.contains('/');
+        let chain = (operation == Operation::Other)
+            .then(name)
+            .flatten()
+            .filter(is_name);
+        let is_agent = |name: &String| text(&row, LANGCHAIN_AGENTS).as_ref() == Some(name);
         let parent = text(&row, PARENTS).or_else(|| referenced_parent(&row));
         Self {
             operation,
             id: text(&row, IDS).map(|id| format!("{trace} {id}")),
             parent: parent.map(|id| format!("{trace} {id}")),
             model: text(&row, MODELS),
-            agent: named(AGENTS, Operation::Agent),
-            aliases: aliases_of(&row, operation),
+            agent: named(AGENTS, Operation::Agent).or_else(|| chain.clone().filter(is_agent)),
+            aliases: aliases_of(&row),
+            chain,
             tool: named(TOOLS, Operation::Tool).filter(|_| operation != Operation::Model),
             person: first(&row, PERSONS),
             start: first(&row, STARTS).or_else(|| first(&row, &["timestamp"])),
@@ -168,7 +179,7 @@ impl Span {
 }
 
 /// Returns the names by which the group may know the agent of a span and its descendants. Only known ones count.
-fn aliases_of(span: &Value, operation: Operation) -> Vec<String> {
+fn aliases_of(span: &Value) -> Vec<String> {
     let metadata =
         match lookup(&span["attributes"], "metadata").or_else(|| lookup(span, "metadata")) {
             Some(Value::String(json)) => serde_json::from_str(&json).ok(),
@@ -184,11 +195,8 @@ fn aliases_of(span: &Value, operation: Operation) -> Vec<String> {
     let attributes = objects.filter_map(|object| object?.as_object()).flatten();
     let stated = attributes.filter(|(key, _)| names_agent(key));
     let stated = stated.filter_map(|(_, value)| name_in(value.clone()));
-    // A graph or a traced function is often named after its agent.
-    let own = text(span, NAMES)
-        .filter(|name| operation == Operation::Other && !name.contains([' ', '/']));
     let aliases = AGENT_ALIASES.iter().filter_map(|path| text(span, &[path]));
-    let all = stated.chain(own).chain(aliases);
+    let all = stated.chain(aliases);
     all.filter(|name| name.len() <= MAX_ALIAS_BYTES).collect()
 }
 

@@ -35,6 +35,8 @@ struct Lineage {
     parent: Option<String>,
     agent: Option<String>,
     aliases: Vec<String>,
+    /// The chains between a span and its agent, the nearest first.
+    chains: Vec<String>,
     person: Option<Value>,
 }
 
@@ -86,6 +88,7 @@ impl Traces {
             parent: span.parent,
             agent: span.agent,
             aliases: span.aliases,
+            chains: Vec::from_iter(span.chain),
             person: span.person,
         };
         self.remember(span.id.map(|id| (id, lineage.clone())));
@@ -148,14 +151,16 @@ impl Traces {
             } else {
                 ""
             };
-            let aliases = if operation == Operation::Tool && !lineage.aliases.is_empty() {
-                format!("\"althing.aliases\":{},", json!(lineage.aliases))
-            } else {
-                String::new()
-            };
+            let lists = [("aliases", &lineage.aliases), ("chains", &lineage.chains)];
+            let lists = lists
+                .into_iter()
+                .filter(|(_, names)| operation == Operation::Tool && !names.is_empty());
+            let lists: String = lists
+                .map(|(list, names)| format!("\"althing.{list}\":{},", json!(names)))
+                .collect();
             let [kind, actor, person] = [json!(kind), json!(actor), json!(lineage.person)];
             row = format!(
-                "{{\"althing.call\":{kind},\"althing.actor\":{actor},\"althing.person\":{person},{orphan}{aliases}{row}"
+                "{{\"althing.call\":{kind},\"althing.actor\":{actor},\"althing.person\":{person},{orphan}{lists}{row}"
             );
         }
         Some(row)
@@ -177,6 +182,7 @@ impl Traces {
                 own.agent.clone_from(&ancestor.agent);
                 own.aliases.extend(ancestor.aliases.iter().cloned());
                 own.aliases.dedup();
+                own.chains.extend(ancestor.chains.iter().cloned());
             }
             own.person = own.person.take().or_else(|| ancestor.person.clone());
             own.parent.clone_from(&ancestor.parent);

@@ -741,3 +741,15 @@ fn a_call_that_would_go_unjudged_refuses_its_row() {
         assert_eq!(judge(&place, &line, &row), expected, "{options} {row}");
     }
 }
+
+#[test]
+fn of_two_models_the_one_whose_scope_the_row_leaves_counts() {
+    let place = Place::founded();
+    place.pass("authorize-model small --scope environment=prod");
+    place.pass("authorize-model spare --scope environment=test");
+    let row = json!({"model": "small", "response_model": "spare", "environment": "prod"});
+    assert_eq!(
+        judge(&place, "prediction", &row),
+        "model:spare out-of-scope"
+    );
+}

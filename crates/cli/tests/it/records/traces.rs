@@ -322,7 +322,7 @@ fn a_tool_call_has_the_agent_that_its_metadata_or_a_chain_names() {
         ("tools", (own, "\"rogue\""), revoked),
         ("tools", ("acme.agent", "rogue"), revoked),
         ("rogue", ("color", "green"), revoked),
-        ("rogue", (own, "booker"), RUN[1]),
+        ("rogue", (own, "booker"), revoked),
         ("tools", (whole, "rogue"), RUN[1]),
         ("tools", ("http.user_agent", "curl"), RUN[1]),
     ] {
@@ -353,4 +353,33 @@ fn naming_the_field_of_the_agent_leaves_the_model_calls_their_own_names() {
         ),
         [RUN[2], RUN[1]].join(", ")
     );
+}
+
+#[test]
+fn an_inner_graph_is_judged_by_its_own_grant_unless_the_outer_agent_is_stopped() {
+    let place = place();
+    place.pass("authorize-agent rogue");
+    place.pass("revoke-agent rogue");
+    place.pass("authorize-agent payer --scope tool=wire");
+    for (outer, inner, tool, expected) in [
+        ("booker", "rogue", "refill", "agent:rogue refill revoked"),
+        ("booker", "payer", "wire", "agent:payer wire granted"),
+        (
+            "booker",
+            "payer",
+            "refill",
+            "agent:payer refill out-of-scope",
+        ),
+        ("booker", "tools", "refill", RUN[1]),
+        ("rogue", "payer", "wire", "agent:rogue wire revoked"),
+        ("ghost", "tools", "wire", "wire no-grant"),
+    ] {
+        let metadata = json!({"lc_agent_name": outer}).to_string();
+        let label = ("metadata", metadata.as_str());
+        let mut chains = [span(1, None, &[label]), span(2, Some(1), &[label])];
+        (chains[0]["name"], chains[1]["name"]) = (json!(outer), json!(inner));
+        let call = span(3, Some(2), &[("gen_ai.tool.name", tool), label]);
+        let log = export(&[(&[], &[&call, &chains[1], &chains[0]])]);
+        assert_eq!(judge(&place, "action", &log), expected, "{outer} {inner}");
+    }
 }
