@@ -43,6 +43,7 @@ mod settings;
 mod spelling;
 mod stored;
 mod strays;
+mod subject_keys;
 mod subjects;
 mod text_lines;
 mod times;

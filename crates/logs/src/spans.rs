@@ -123,6 +123,8 @@ pub(crate) struct Span {
     pub(crate) model: Option<String>,
     pub(crate) agent: Option<String>,
     pub(crate) aliases: Vec<String>,
+    /// The LangChain agent that the span is part of.
+    pub(crate) within: Option<String>,
     /// The name of a graph or a traced function, which may be that of an agent.
     pub(crate) chain: Option<String>,
     pub(crate) tool: Option<String>,
@@ -153,7 +155,8 @@ impl Span {
             .then(name)
             .flatten()
             .filter(is_name);
-        let is_agent = |name: &String| text(&row, LANGCHAIN_AGENTS).as_ref() == Some(name);
+        let within = text(&row, LANGCHAIN_AGENTS);
+        let is_agent = |name: &String| within.as_ref() == Some(name);
         let parent = text(&row, PARENTS).or_else(|| referenced_parent(&row));
         Self {
             operation,
@@ -162,6 +165,7 @@ impl Span {
             model: text(&row, MODELS),
             agent: named(AGENTS, Operation::Agent).or_else(|| chain.clone().filter(is_agent)),
             aliases: aliases_of(&row),
+            within,
             chain,
             tool: named(TOOLS, Operation::Tool).filter(|_| operation != Operation::Model),
             person: first(&row, PERSONS),

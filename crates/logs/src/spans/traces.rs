@@ -35,6 +35,7 @@ struct Lineage {
     parent: Option<String>,
     agent: Option<String>,
     aliases: Vec<String>,
+    within: Option<String>,
     /// The chains between a span and its agent, the nearest first.
     chains: Vec<String>,
     person: Option<Value>,
@@ -88,6 +89,7 @@ impl Traces {
             parent: span.parent,
             agent: span.agent,
             aliases: span.aliases,
+            within: span.within,
             chains: Vec::from_iter(span.chain),
             person: span.person,
         };
@@ -178,7 +180,14 @@ impl Traces {
             let Some(ancestor) = self.spans.iter().find_map(|spans| spans.get(parent)) else {
                 return false;
             };
-            if own.agent.is_none() {
+            if own.agent.is_none() && own.within.is_some() && own.within != ancestor.within {
+                // The last span was the LangChain agent's own, under another name. Or this one is a traced
+                // function within that agent, so a stop of it must count too.
+                own.agent.clone_from(&own.within);
+                own.chains.extend(own.within.clone());
+                own.aliases.extend(ancestor.chains.iter().cloned());
+            } else if own.agent.is_none() {
+                own.within.clone_from(&ancestor.within);
                 own.agent.clone_from(&ancestor.agent);
                 own.aliases.extend(ancestor.aliases.iter().cloned());
                 own.aliases.dedup();
@@ -187,6 +196,7 @@ impl Traces {
             own.person = own.person.take().or_else(|| ancestor.person.clone());
             own.parent.clone_from(&ancestor.parent);
         }
+        own.agent = own.agent.take().or(own.within.take());
         true
     }
 }

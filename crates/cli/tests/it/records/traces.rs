@@ -363,6 +363,7 @@ fn an_inner_graph_is_judged_by_its_own_grant_unless_the_outer_agent_is_stopped()
     place.pass("authorize-agent payer --scope tool=wire");
     for (outer, inner, tool, expected) in [
         ("booker", "rogue", "refill", "agent:rogue refill revoked"),
+        ("booker", "Rogue-v2", "refill", "agent:rogue refill revoked"),
         ("booker", "payer", "wire", "agent:payer wire granted"),
         (
             "booker",
@@ -381,5 +382,22 @@ fn an_inner_graph_is_judged_by_its_own_grant_unless_the_outer_agent_is_stopped()
         let call = span(3, Some(2), &[("gen_ai.tool.name", tool), label]);
         let log = export(&[(&[], &[&call, &chains[1], &chains[0]])]);
         assert_eq!(judge(&place, "action", &log), expected, "{outer} {inner}");
+        let ran = place.ok("record action log");
+        let judged = format!("judged as urn:{}", expected.split(' ').next().unwrap());
+        let mut warnings = ran.stderr.lines().filter(|it| it.contains("judged as"));
+        assert!(warnings.all(|it| it.contains(&judged)), "{ran:?}");
+        take_verdicts(&place);
+    }
+    for (inner, expected) in [
+        ("booker", "agent:booker wire out-of-scope"),
+        ("ghost", "wire no-grant"),
+    ] {
+        let metadata = json!({"lc_agent_name": inner}).to_string();
+        let label = ("metadata", metadata.as_str());
+        let mut chains = [span(1, None, &[]), span(2, Some(1), &[label])];
+        (chains[0]["name"], chains[1]["name"]) = (json!("payer"), json!("work"));
+        let call = span(3, Some(2), &[("gen_ai.tool.name", "wire"), label]);
+        let log = export(&[(&[], &[&call, &chains[1], &chains[0]])]);
+        assert_eq!(judge(&place, "action", &log), expected, "{inner}");
     }
 }
