@@ -56,15 +56,12 @@ pub(super) const CALL: &str = "althing.call";
 pub(super) const ACTOR: &str = "althing.actor";
 /// Other names of a tool call's agent.
 pub(super) const ALIASES: &str = "althing.aliases";
-/// The names of the spans between a tool call and its agent, the nearest first.
-pub(super) const CHAINS: &str = "althing.chains";
 /// Present if a tool call has no agent and one of its ancestors is not in the log.
 pub(super) const ORPHAN: &str = "althing.orphan";
-pub(super) const SPAN_FIELDS: [&str; 10] = [
+pub(super) const SPAN_FIELDS: [&str; 9] = [
     CALL,
     ACTOR,
     ALIASES,
-    CHAINS,
     ORPHAN,
     "althing.start",
     "althing.tool",

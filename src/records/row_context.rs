@@ -6,8 +6,6 @@ use indexmap::IndexMap;
 
 use super::judgement::{grant_kinds, question};
 use super::log_line::unquoted;
-use super::paths::select;
-use super::presets::CHAINS;
 use super::report::{Problem, excerpt};
 use super::row::Row;
 use super::strays::StrayNames;
@@ -69,13 +67,19 @@ impl<'a> ContextReader<'a> {
     ) -> usize {
         let (form, name) = (&self.options.form, row.get(LogMember::Model));
         let own = self.index_of(row.kind, name.unwrap_or_default());
-        let (mut indexes, mut near) = (Vec::new(), Vec::new());
-        let chain = self.nearest_known_chain(row, &mut near);
-        if others.is_empty() && chain.is_none() && near.is_empty() {
+        if others.is_empty() {
             return own;
         }
-        indexes
-            .extend((others.iter()).filter_map(|name| self.known_index(row.kind, name, &mut near)));
+        let (mut indexes, mut near) = (Vec::new(), Vec::new());
+        for name in others {
+            let index = self.index_of(row.kind, name);
+            let keys = &self.subjects[usize::from(row.kind == RecordKind::Action)][index];
+            if keys.is_known {
+                indexes.push(index);
+            } else if let Some(meant) = keys.meant.clone() {
+                near.push((self.index_of(row.kind, meant.as_str()), name));
+            }
+        }
         let subjects = &self.subjects[usize::from(row.kind == RecordKind::Action)];
         // An unknown name is a model without a grant, unless the log's subject stands for it.
         let is_named = name.is_some_and(|name| !name.starts_with('{'));
@@ -84,19 +88,29 @@ impl<'a> ContextReader<'a> {
         if keys.is_known || keys.similar.is_some() || has_no_grant || indexes.is_empty() {
             indexes.insert(0, own);
         }
-        // Coming last, a near match can only make the verdict worse.
-        indexes.extend(near);
+        // An API answers under a dated name. Coming last, such a match can only make the verdict worse.
+        if row.kind == RecordKind::Prediction {
+            indexes.extend(near.drain(..).map(|(index, _)| index));
+        }
         let name = is_named.then(|| excerpt(&unquoted(name.unwrap_or_default())));
         let mut rank = |index: &usize| self.rank(&subjects[*index], row);
-        if let Some(chain) = chain {
-            // The scope of an outer agent is not that of an inner one, but a mere name must not get around a stop.
-            indexes.retain(|index| subjects[*index].is_known && rank(index).is_none());
-            indexes.insert(0, chain);
-        }
         let chosen = match indexes[..] {
             [only] => only,
-            _ => indexes.into_iter().min_by_key(rank).unwrap_or(own),
+            _ => indexes.into_iter().min_by_key(&mut rank).unwrap_or(own),
         };
+        let worse = near
+            .into_iter()
+            .find(|(index, _)| rank(index) < rank(&chosen));
+        if let Some((meant, name)) =
+            worse.and_then(|(index, name)| Some((subjects[index].subject.as_ref()?, name)))
+        {
+            row.conflict("subject", report, || {
+                format!(
+                    "the logged name {} may mean {meant}; map it to its agent with --subjects",
+                    excerpt(&unquoted(name))
+                )
+            });
+        }
         if let (Some(subject), Some(name)) = (&subjects[chosen].subject, name)
             && subjects[chosen].subject != keys.subject
             // A mere check does not know of local blocks, so it may choose another.
@@ -131,33 +145,6 @@ impl<'a> ContextReader<'a> {
         let at = row.time.unwrap_or(authorizer.now());
         let answer = authorizer.authorize_at(question(row.kind, subject, &context), at);
         rank(answer.ok()?.verdict().reason)
-    }
-
-    /// Returns the index of the keys for the nearest enclosing span that is named like a known agent, and
-    /// adds the agents that nearer ones may mean to `near`.
-    fn nearest_known_chain(&mut self, row: &Row<'_>, near: &mut Vec<usize>) -> Option<usize> {
-        (row.is_span && row.kind == RecordKind::Action).then_some(())?;
-        let names = select(&row.fields, &format!("{CHAINS}.*"));
-        names
-            .iter()
-            .find_map(|name| self.known_index(row.kind, name, near))
-    }
-
-    /// Returns the index of the keys for a known name. For another, it adds the subject that is probably meant to `near`.
-    fn known_index(
-        &mut self,
-        kind: RecordKind,
-        name: &str,
-        near: &mut Vec<usize>,
-    ) -> Option<usize> {
-        let index = self.index_of(kind, name);
-        let keys = &self.subjects[usize::from(kind == RecordKind::Action)][index];
-        if keys.is_known {
-            return Some(index);
-        }
-        let meant = keys.meant.clone()?;
-        near.push(self.index_of(kind, meant.as_str()));
-        None
     }
 
     /// Reads a row's context and marks the row if it contradicts that of the whole log.

@@ -125,8 +125,6 @@ pub(crate) struct Span {
     pub(crate) aliases: Vec<String>,
     /// The LangChain agent that the span is part of.
     pub(crate) within: Option<String>,
-    /// The name of a graph or a traced function, which may be that of an agent.
-    pub(crate) chain: Option<String>,
     pub(crate) tool: Option<String>,
     pub(crate) person: Option<Value>,
     pub(crate) start: Option<Value>,
@@ -150,6 +148,7 @@ impl Span {
             Some(bare.unwrap_or(&name).to_owned())
         };
         let named = |paths, own| text(&row, paths).or_else(|| (operation == own).then(name)?);
+        // A graph or a traced function is often named after its agent.
         let is_name = |name: &String| name.len() <= MAX_ALIAS_BYTES && !name.contains('/');
         let chain = (operation == Operation::Other)
             .then(name)
@@ -164,9 +163,8 @@ impl Span {
             parent: parent.map(|id| format!("{trace} {id}")),
             model: text(&row, MODELS),
             agent: named(AGENTS, Operation::Agent).or_else(|| chain.clone().filter(is_agent)),
-            aliases: aliases_of(&row),
+            aliases: aliases_of(&row).into_iter().chain(chain).collect(),
             within,
-            chain,
             tool: named(TOOLS, Operation::Tool).filter(|_| operation != Operation::Model),
             person: first(&row, PERSONS),
             start: first(&row, STARTS).or_else(|| first(&row, &["timestamp"])),

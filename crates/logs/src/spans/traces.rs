@@ -36,8 +36,6 @@ struct Lineage {
     agent: Option<String>,
     aliases: Vec<String>,
     within: Option<String>,
-    /// The chains between a span and its agent, the nearest first.
-    chains: Vec<String>,
     person: Option<Value>,
 }
 
@@ -90,7 +88,6 @@ impl Traces {
             agent: span.agent,
             aliases: span.aliases,
             within: span.within,
-            chains: Vec::from_iter(span.chain),
             person: span.person,
         };
         self.remember(span.id.map(|id| (id, lineage.clone())));
@@ -153,16 +150,14 @@ impl Traces {
             } else {
                 ""
             };
-            let lists = [("aliases", &lineage.aliases), ("chains", &lineage.chains)];
-            let lists = lists
-                .into_iter()
-                .filter(|(_, names)| operation == Operation::Tool && !names.is_empty());
-            let lists: String = lists
-                .map(|(list, names)| format!("\"althing.{list}\":{},", json!(names)))
-                .collect();
+            let aliases = if operation == Operation::Tool && !lineage.aliases.is_empty() {
+                format!("\"althing.aliases\":{},", json!(lineage.aliases))
+            } else {
+                String::new()
+            };
             let [kind, actor, person] = [json!(kind), json!(actor), json!(lineage.person)];
             row = format!(
-                "{{\"althing.call\":{kind},\"althing.actor\":{actor},\"althing.person\":{person},{orphan}{lists}{row}"
+                "{{\"althing.call\":{kind},\"althing.actor\":{actor},\"althing.person\":{person},{orphan}{aliases}{row}"
             );
         }
         Some(row)
@@ -182,16 +177,14 @@ impl Traces {
             };
             if own.agent.is_none() && own.within.is_some() && own.within != ancestor.within {
                 // The last span was the LangChain agent's own, under another name. Or this one is a traced
-                // function within that agent, so a stop of it must count too.
+                // function within that agent, so its name counts too.
                 own.agent.clone_from(&own.within);
-                own.chains.extend(own.within.clone());
-                own.aliases.extend(ancestor.chains.iter().cloned());
+                own.aliases.extend(ancestor.aliases.iter().cloned());
             } else if own.agent.is_none() {
                 own.within.clone_from(&ancestor.within);
                 own.agent.clone_from(&ancestor.agent);
                 own.aliases.extend(ancestor.aliases.iter().cloned());
                 own.aliases.dedup();
-                own.chains.extend(ancestor.chains.iter().cloned());
             }
             own.person = own.person.take().or_else(|| ancestor.person.clone());
             own.parent.clone_from(&ancestor.parent);

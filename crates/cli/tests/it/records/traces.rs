@@ -356,15 +356,15 @@ fn naming_the_field_of_the_agent_leaves_the_model_calls_their_own_names() {
 }
 
 #[test]
-fn an_inner_graph_is_judged_by_its_own_grant_unless_the_outer_agent_is_stopped() {
+fn of_an_agent_and_a_graph_within_it_the_worse_verdict_counts() {
     let place = place();
     place.pass("authorize-agent rogue");
     place.pass("revoke-agent rogue");
     place.pass("authorize-agent payer --scope tool=wire");
     for (outer, inner, tool, expected) in [
         ("booker", "rogue", "refill", "agent:rogue refill revoked"),
-        ("booker", "Rogue-v2", "refill", "agent:rogue refill revoked"),
-        ("booker", "payer", "wire", "agent:payer wire granted"),
+        ("booker", "Rogue-v2", "refill", "refused"),
+        ("booker", "payer", "wire", "agent:booker wire out-of-scope"),
         (
             "booker",
             "payer",
@@ -382,7 +382,7 @@ fn an_inner_graph_is_judged_by_its_own_grant_unless_the_outer_agent_is_stopped()
         let call = span(3, Some(2), &[("gen_ai.tool.name", tool), label]);
         let log = export(&[(&[], &[&call, &chains[1], &chains[0]])]);
         assert_eq!(judge(&place, "action", &log), expected, "{outer} {inner}");
-        let ran = place.ok("record action log");
+        let ran = place.run("record action log");
         let judged = format!("judged as urn:{}", expected.split(' ').next().unwrap());
         let mut warnings = ran.stderr.lines().filter(|it| it.contains("judged as"));
         assert!(warnings.all(|it| it.contains(&judged)), "{ran:?}");
