@@ -54,12 +54,12 @@ const AGENTS: &[&str] = &[
     "attributes.agent_name",
     "attributes.gen_ai.agent.id",
 ];
-/// Tracers show a LangChain agent as a plain chain. Its descendants have its name here, even inside another agent's graph.
-const LANGCHAIN_AGENTS: &[&str] = &[
-    "attributes.metadata.lc_agent_name",
-    "attributes.langfuse.observation.metadata.lc_agent_name",
-    "attributes.traceloop.association.properties.lc_agent_name",
-    "metadata.lc_agent_name",
+/// Where tracers put the metadata of a LangChain run.
+const METADATA: [&str; 4] = [
+    "attributes.metadata.",
+    "attributes.langfuse.observation.metadata.",
+    "attributes.traceloop.association.properties.",
+    "metadata.",
 ];
 /// The group may know an agent by its process, and not by the name that it shows.
 const AGENT_ALIASES: &[&str] = &[
@@ -68,6 +68,8 @@ const AGENT_ALIASES: &[&str] = &[
 ];
 /// The ends of other attributes that may name an agent, in lower case and without separators.
 const AGENT_ENDINGS: [&str; 4] = ["agent", "agentname", "agentid", "agentrole"];
+/// Before `agent`, these words mean another one.
+const OTHER_AGENTS: &str = "from to previous next parent source target user";
 const MAX_ALIAS_BYTES: usize = 256;
 /// The attributes of an export's resource that its spans get.
 const RESOURCE_ATTRIBUTES: &str = "gen_ai.agent.name gen_ai.agent.id service.name";
@@ -154,7 +156,8 @@ impl Span {
             .then(name)
             .flatten()
             .filter(is_name);
-        let within = text(&row, LANGCHAIN_AGENTS);
+        // Tracers show a LangChain agent as a plain chain. Its descendants inherit this, even inside another graph.
+        let within = metadata(&row, "lc_agent_name");
         let is_agent = |name: &String| within.as_ref() == Some(name);
         let parent = text(&row, PARENTS).or_else(|| referenced_parent(&row));
         Self {
@@ -190,8 +193,11 @@ fn aliases_of(span: &Value) -> Vec<String> {
     let names_agent = |key: &str| {
         let letters = key.chars().filter(char::is_ascii_alphabetic);
         let folded = letters.collect::<String>().to_ascii_lowercase();
+        let is_other = |word| folded.contains(&format!("{word}agent"));
         // What Langfuse says of the trace is about its outermost agent.
-        AGENT_ENDINGS.iter().any(|end| folded.ends_with(end)) && !key.starts_with("langfuse.trace.")
+        AGENT_ENDINGS.iter().any(|end| folded.ends_with(end))
+            && !OTHER_AGENTS.split(' ').any(is_other)
+            && !key.starts_with("langfuse.trace.")
     };
     let objects = [Some(&span["attributes"]), metadata.as_ref()].into_iter();
     let attributes = objects.filter_map(|object| object?.as_object()).flatten();
@@ -226,6 +232,12 @@ fn referenced_parent(span: &Value) -> Option<String> {
     text(parent, IDS)
 }
 
+fn metadata(span: &Value, key: &str) -> Option<String> {
+    METADATA
+        .iter()
+        .find_map(|start| text(span, &[&format!("{start}{key}")]))
+}
+
 fn operation_of(span: &Value) -> Operation {
     let stated = text(span, OPERATIONS)
         .unwrap_or_default()
@@ -238,6 +250,12 @@ fn operation_of(span: &Value) -> Operation {
             Operation::Other
         }
         "execute_tool" | "tool" => Operation::Tool,
+        // OpenInference and Langfuse call any LangChain run an agent if it has that word in its name.
+        "agent" if text(span, TOOLS).is_some_and(|tool| Some(tool) == text(span, NAMES)) => {
+            Operation::Tool
+        }
+        "agent" if metadata(span, "ls_model_type").is_some() => Operation::Model,
+        "agent" if metadata(span, "langgraph_node").is_some() => Operation::Other,
         "invoke_agent" | "agent" => Operation::Agent,
         // These often repeat the model of the calls below them.
         "create_agent" | "invoke_workflow" | "workflow" | "chain" | "task" | "retrieval"

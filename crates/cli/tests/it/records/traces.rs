@@ -324,7 +324,7 @@ fn a_tool_call_has_the_agent_that_its_metadata_or_a_chain_names() {
         ("rogue", ("color", "green"), revoked),
         ("rogue", (own, "booker"), revoked),
         ("tools", (whole, "rogue"), RUN[1]),
-        ("tools", ("http.user_agent", "curl"), RUN[1]),
+        ("tools", ("handoff.to_agent", "rogue"), RUN[1]),
     ] {
         let mut parent = span(1, None, &[("openinference.span.kind", "CHAIN")]);
         parent["name"] = json!(chain);
@@ -400,4 +400,35 @@ fn of_an_agent_and_a_graph_within_it_the_worse_verdict_counts() {
         let log = export(&[(&[], &[&call, &chains[1], &chains[0]])]);
         assert_eq!(judge(&place, "action", &log), expected, "{inner}");
     }
+}
+
+#[test]
+fn a_tool_model_or_node_with_agent_in_its_name_is_no_agent() {
+    let place = place();
+    let kind = ("openinference.span.kind", "AGENT");
+    let node = ("metadata", r#"{"langgraph_node":"agent"}"#);
+    let chat = (
+        "metadata",
+        r#"{"langgraph_node":"agent","ls_model_type":"chat"}"#,
+    );
+    let mut spans = [
+        ("booker", span(1, None, &[])),
+        ("agent", span(2, Some(1), &[kind, node])),
+        (
+            "agent_llm",
+            span(3, Some(2), &[kind, chat, ("llm.model_name", "large")]),
+        ),
+        (
+            "pay_agent",
+            span(4, Some(2), &[kind, node, ("tool.name", "pay_agent")]),
+        ),
+    ];
+    let spans = spans.each_mut().map(|(name, span)| {
+        span["name"] = json!(name);
+        &*span
+    });
+    assert_eq!(
+        judge(&place, "action", &export(&[(&[], &spans)])),
+        "model:large revoked, agent:booker pay_agent out-of-scope"
+    );
 }
