@@ -6,7 +6,7 @@
 #![allow(clippy::disallowed_types, reason = "the hashes are only looked up")]
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::ops::Range;
@@ -18,7 +18,7 @@ use super::LogMember::{About, Model, Person, Request, Tool};
 use super::book::{RecordBook, records_dir};
 use super::log_form::short;
 use super::log_line::unquoted;
-use super::persons::PersonKeys;
+use super::persons::{PersonKey, PersonKeys};
 use super::row::Row;
 use super::sealing::slot_of;
 use super::subject_keys::{INVALID, RowValues, SubjectKeys};
@@ -49,9 +49,51 @@ struct Known {
     hash: u64,
     /// The index of its context.
     context: u32,
-    /// The start of its pseudonym, or 0 if its person is not known.
-    person: u32,
+    person: Owner,
     recorded_at: Timestamp,
+}
+
+/// Whom a record is about. A pseudonym is kept by its start.
+#[derive(Clone, Copy)]
+enum Owner {
+    Nobody,
+    /// The record is not erasable, so nothing shows whether this person was forgotten.
+    Pseudonym(u32),
+    /// The person still has this key.
+    Remembered(u32),
+    Forgotten,
+    /// The key is gone without a tombstone, so only this record keeps the row from coming back.
+    Unknown,
+}
+
+/// Whom a row is about.
+struct RowPerson {
+    pseudonyms: Vec<u32>,
+    was_ever_forgotten: bool,
+    is_erased: bool,
+}
+
+impl RowPerson {
+    fn of(row: &Row<'_>, keys: &mut PersonKeys) -> Result<Option<Self>, RecordsError> {
+        let Some(person) = row.get(Person).map(unquoted) else {
+            return Ok(None);
+        };
+        Ok(Some(Self {
+            pseudonyms: keys.pseudonyms(&person)?.iter().map(start_of).collect(),
+            was_ever_forgotten: keys.is_forgotten_since(&person, Timestamp::EARLIEST),
+            is_erased: keys.is_forgotten_since(&person, row.time.unwrap_or(Timestamp::EARLIEST)),
+        }))
+    }
+
+    fn may_be(&self, owner: Owner) -> bool {
+        match owner {
+            Owner::Nobody => false,
+            Owner::Pseudonym(start) => self.is_erased || self.pseudonyms.contains(&start),
+            Owner::Remembered(start) => self.pseudonyms.contains(&start),
+            Owner::Forgotten => self.was_ever_forgotten,
+            Owner::Unknown => true,
+        }
+    }
 }
 
 #[derive(Hash)]
@@ -186,10 +228,12 @@ impl Repeats {
         keys: &PersonKeys,
     ) -> Result<(), RecordsError> {
         let files = LedgerFiles::of_dir(&records_dir(&self.ledger));
+        let erased_slots = keys.tombstones().iter().map(|stone| stone.slot);
+        let erased_slots = erased_slots.chain([PersonKey::NO_SLOT]).collect();
         for line in files.range(first, last).map_err(ReadLineError::Io)? {
             if let Some(record) = StoredRecord::unhashed(&line.map_err(ReadLineError::Io)?)
                 && micros.contains(&record.happened_at.as_micros())
-                && let Some(known) = self.summarize(&record, keys)?
+                && let Some(known) = self.summarize(&record, keys, &erased_slots)?
             {
                 self.known[list].push(known);
             }
@@ -203,6 +247,7 @@ impl Repeats {
         &mut self,
         record: &StoredRecord<'_>,
         keys: &PersonKeys,
+        erased_slots: &BTreeSet<u64>,
     ) -> Result<Option<Known>, RecordsError> {
         let micros = record.happened_at.as_micros();
         let names = [
@@ -232,14 +277,20 @@ impl Repeats {
         let known = self.contexts.get_index_of(context);
         let index = known.unwrap_or_else(|| self.contexts.insert_full(context.to_owned()).0);
         self.latest = self.latest.max(micros);
-        // Without a tombstone, only its record keeps the row of an erased person from coming back.
-        let slot = slot_of(record).map(|slot| keys.key_in(slot)).transpose()?;
-        let person = record.person.filter(|_| !matches!(slot, Some(None)));
-        let person = person.and_then(|person| unquoted(person).parse().ok());
+        let pseudonym = record
+            .person
+            .and_then(|person| unquoted(person).parse().ok());
+        let person = match (slot_of(record), pseudonym.as_ref().map(start_of)) {
+            (Some(slot), _) if erased_slots.contains(&slot) => Owner::Forgotten,
+            (Some(slot), _) if keys.key_in(slot)?.is_none() => Owner::Unknown,
+            (Some(_), Some(start)) => Owner::Remembered(start),
+            (None, Some(start)) => Owner::Pseudonym(start),
+            (_, None) => Owner::Nobody,
+        };
         Ok(Some(Known {
             hash,
             context: u32::try_from(index).unwrap_or(u32::MAX),
-            person: person.as_ref().map_or(0, start_of),
+            person,
             recorded_at: record.line.timestamp,
         }))
     }
@@ -285,7 +336,7 @@ impl Repeats {
             }
             // A rewritten log may have had a name blanked out, and its row must not come back under that.
             if persons.is_none() && !self.is_rewritten {
-                persons = Some(pseudonyms_of(row, keys)?);
+                persons = Some(RowPerson::of(row, keys)?);
             }
             let persons = persons.as_ref().and_then(Option::as_ref);
             let is_same = |known: &Known| {
@@ -294,7 +345,7 @@ impl Repeats {
                     was_read: &|key| subject_keys.was_read(key, known.recorded_at),
                     is_rewritten: self.is_rewritten,
                 };
-                (known.person == 0 || persons.is_none_or(|own| own.contains(&known.person)))
+                persons.is_none_or(|own| own.may_be(known.person))
                     && !comparison.differs(given, values)
             };
             let compared = equal.iter().take(MAX_COMPARED);
@@ -314,18 +365,6 @@ impl Repeats {
 fn start_of(pseudonym: &Digest) -> u32 {
     let start = pseudonym.as_bytes().first_chunk();
     start.map_or(0, |bytes| u32::from_be_bytes(*bytes))
-}
-
-/// Returns the starts of the pseudonyms that a record of this row could have; `None` if it could have any.
-fn pseudonyms_of(row: &Row<'_>, keys: &mut PersonKeys) -> Result<Option<Vec<u32>>, RecordsError> {
-    let person = row.get(Person).map(unquoted);
-    let time = row.time.unwrap_or(Timestamp::EARLIEST);
-    let Some(person) = person.filter(|person| !keys.is_forgotten_since(person, time)) else {
-        return Ok(None);
-    };
-    Ok(Some(
-        keys.pseudonyms(&person)?.iter().map(start_of).collect(),
-    ))
 }
 
 /// Compares a record's context with a row's. One request may call a tool twice in a second.

@@ -11,7 +11,14 @@ pub(super) fn canonical(name: &str) -> Cow<'_, str> {
     let name = name.trim();
     let is_number =
         |text: &&str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    match name.strip_suffix(".0").filter(is_number) {
+    let is_whole = |(_, fraction): &(&str, &str)| {
+        !fraction.is_empty() && fraction.bytes().all(|byte| byte == b'0')
+    };
+    let whole = name
+        .split_once('.')
+        .filter(is_whole)
+        .map(|(whole, _)| whole);
+    match whole.filter(is_number) {
         Some(number) => number.into(),
         None if is_email(name) => name.to_lowercase().nfc().collect(),
         None if name.is_ascii() => name.into(),
@@ -28,7 +35,7 @@ pub(super) fn variants(name: &str) -> IndexSet<String> {
         canonical.nfd().collect(),
     ]);
     if canonical.bytes().all(|byte| byte.is_ascii_digit()) {
-        all.insert(format!("{canonical}.0"));
+        all.extend([format!("{canonical}.0"), format!("{canonical}.00")]);
     }
     if canonical.len() == 36 {
         // Earlier versions of the Python package wrote a UUID as Python shows it.
@@ -49,7 +56,7 @@ pub(super) fn contains(output: &str, text: &str) -> bool {
     }
     let mut output = Cow::Borrowed(output);
     // Spaces around a search text are deliberate, and `1.0` is a score rather than an id.
-    let text = if text.trim() == text && text.len() > 4 {
+    let text = if text.trim() == text && text.len() > 4 && !text.ends_with("00") {
         canonical(text)
     } else {
         text.nfc().collect()

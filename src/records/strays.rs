@@ -19,6 +19,9 @@ use crate::values::id::Subject;
 const MAX_DEPTH: usize = 4;
 const MAX_NAME_BYTES: usize = 256;
 
+/// What the index of a pandas frame is called once an export has lost its name.
+const INDEXES: [&str; 2] = ["index", "column_1"];
+
 /// The most values whose meaning is remembered.
 const MAX_REMEMBERED: usize = 4_096;
 
@@ -80,6 +83,22 @@ impl StrayNames {
             }
         };
         visit_names(&row.fields, words, "", false, &mut see);
+        for index in row
+            .fields
+            .iter()
+            .filter(|field| INDEXES.contains(&&*field.name))
+        {
+            // Several levels are written as a list or a tuple.
+            let text = unquoted(index.value);
+            for name in text
+                .split(['[', ']', '(', ')', ',', '"', '\''])
+                .take(MAX_NAME_BYTES)
+            {
+                if name.contains(char::is_alphabetic) && name.len() <= MAX_NAME_BYTES {
+                    see("", &index.name, &serde_json::json!(name).to_string());
+                }
+            }
+        }
         for (_, text) in text_lines::texts(row) {
             let is_wanted = |key: &str| words.iter().any(|word| key.contains(word));
             let names = text_lines::assigned(&text, is_wanted).map(text_lines::value_of);
@@ -92,7 +111,9 @@ impl StrayNames {
 
     /// Returns whether a row may name more than its own model or agent. Searching the fields is slow, and most rows don't.
     pub(super) fn may_name_others(&mut self, row: &Row<'_>) -> bool {
-        if row.is_preset || row.is_span || row.fields.iter().any(|field| field.name == "subject") {
+        let may_be_name =
+            |field: &LoggedMember<'_>| field.name == "subject" || INDEXES.contains(&&*field.name);
+        if row.is_preset || row.is_span || row.fields.iter().any(may_be_name) {
             return true;
         }
         let words = words_for(row.kind);

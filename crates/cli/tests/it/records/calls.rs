@@ -292,6 +292,9 @@ fn no_second_name_or_spelling_hides_a_stopped_model() {
         (json!({"Span": {"llm.model_name": "large:v2"}}), "refused"),
         (json!({"models": ["small", "large"]}), "refused"),
         (json!({"engine": "large"}), "refused"),
+        (json!({"index": "large", "risk": 1}), "refused"),
+        (json!({"index": "('r1', 'large')", "risk": 1}), "refused"),
+        (json!({"index": 3, "risk": 1}), RUN[0]),
         (json!({"model": "small", "fallback_model": "spare"}), RUN[0]),
         (json!({"model": "alias", "other_models": ["spare"]}), RUN[0]),
         (

@@ -389,3 +389,25 @@ fn a_row_whose_person_is_dropped_or_hashed_is_still_erased_on_arrival() {
     assert_eq!(found(&place, "").len(), 6);
     assert_eq!(found(&place, "--text secret").len(), 2);
 }
+
+#[test]
+fn an_erased_or_nameless_record_of_a_batch_stands_for_no_other_person() {
+    let place = Place::founded();
+    let time = place.now();
+    let import = |name: &str, users: &[&str]| {
+        let rows = users
+            .iter()
+            .map(|user| format!("{time},batch,{user},secret\n"));
+        let log = place.file(
+            name,
+            format!("time,request,user,note\n{}", rows.collect::<String>()),
+        );
+        place.json(&format!("{RECORD} --erasable --lenient {log}"))["recorded"].clone()
+    };
+    assert_eq!(import("a.csv", &["4711", "bo", ""]), 3);
+    place.wait_days(1);
+    place.ok("records forget 4711");
+    assert_eq!(import("b.csv", &["cy", "dee"]), 2);
+    assert_eq!(import("c.csv", &["eve", "4711.00", "dee", "bo"]), 1);
+    assert_eq!(found(&place, "--text secret").len(), 5);
+}
