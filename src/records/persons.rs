@@ -270,8 +270,12 @@ impl PersonKeys {
     /// Returns whether the key in a slot was destroyed on purpose.
     pub(super) fn was_destroyed(&self, slot: u64) -> Result<bool, SecretError> {
         Ok(slot == PersonKey::NO_SLOT
-            || *self.content_of(slot)? == FORGOTTEN
+            || self.is_overwritten(slot)?
             || self.tombstones.iter().any(|stone| stone.slot == slot))
+    }
+
+    pub(super) fn is_overwritten(&self, slot: u64) -> Result<bool, SecretError> {
+        Ok(*self.content_of(slot)? == FORGOTTEN)
     }
 
     /// Returns whether a person was forgotten at or after a time.

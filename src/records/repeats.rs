@@ -61,8 +61,9 @@ enum Owner {
     Pseudonym(u32),
     /// The person still has this key.
     Remembered(u32),
+    /// The key is gone. If it was only lost, a second record makes up for that.
     Forgotten,
-    /// The key is gone without a tombstone, so only this record keeps the row from coming back.
+    /// The key was destroyed without a tombstone, so only this record keeps the row from coming back.
     Unknown,
 }
 
@@ -282,7 +283,8 @@ impl Repeats {
             .and_then(|person| unquoted(person).parse().ok());
         let person = match (slot_of(record), pseudonym.as_ref().map(start_of)) {
             (Some(slot), _) if erased_slots.contains(&slot) => Owner::Forgotten,
-            (Some(slot), _) if keys.key_in(slot)?.is_none() => Owner::Unknown,
+            (Some(slot), _) if keys.is_overwritten(slot)? => Owner::Unknown,
+            (Some(slot), _) if keys.key_in(slot)?.is_none() => Owner::Forgotten,
             (Some(_), Some(start)) => Owner::Remembered(start),
             (None, Some(start)) => Owner::Pseudonym(start),
             (_, None) => Owner::Nobody,

@@ -11,8 +11,9 @@ pub(super) fn canonical(name: &str) -> Cow<'_, str> {
     let name = name.trim();
     let is_number =
         |text: &&str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    // `12.000` may be twelve thousand.
     let is_whole = |(_, fraction): &(&str, &str)| {
-        !fraction.is_empty() && fraction.bytes().all(|byte| byte == b'0')
+        !matches!(fraction.len(), 0 | 3) && fraction.bytes().all(|byte| byte == b'0')
     };
     let whole = name
         .split_once('.')

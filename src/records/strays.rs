@@ -19,9 +19,6 @@ use crate::values::id::Subject;
 const MAX_DEPTH: usize = 4;
 const MAX_NAME_BYTES: usize = 256;
 
-/// What the index of a pandas frame is called once an export has lost its name.
-const INDEXES: [&str; 2] = ["index", "column_1"];
-
 /// The most values whose meaning is remembered.
 const MAX_REMEMBERED: usize = 4_096;
 
@@ -83,11 +80,7 @@ impl StrayNames {
             }
         };
         visit_names(&row.fields, words, "", false, &mut see);
-        for index in row
-            .fields
-            .iter()
-            .filter(|field| INDEXES.contains(&&*field.name))
-        {
+        for index in row.fields.iter().filter(|field| is_unnamed(&field.name)) {
             // Several levels are written as a list or a tuple.
             let text = unquoted(index.value);
             for name in text
@@ -112,7 +105,7 @@ impl StrayNames {
     /// Returns whether a row may name more than its own model or agent. Searching the fields is slow, and most rows don't.
     pub(super) fn may_name_others(&mut self, row: &Row<'_>) -> bool {
         let may_be_name =
-            |field: &LoggedMember<'_>| field.name == "subject" || INDEXES.contains(&&*field.name);
+            |field: &LoggedMember<'_>| field.name == "subject" || is_unnamed(&field.name);
         if row.is_preset || row.is_span || row.fields.iter().any(may_be_name) {
             return true;
         }
@@ -135,6 +128,12 @@ impl StrayNames {
         self.lowered.make_ascii_lowercase();
         words.iter().any(|word| self.lowered.contains(word))
     }
+}
+
+/// Returns whether a name is one that an export gives to an index or a column that has none.
+fn is_unnamed(name: &str) -> bool {
+    let stem = name.trim_end_matches(|letter: char| letter.is_ascii_digit());
+    name.is_empty() || matches!(stem, "index" | "level_" | "column_" | "Unnamed: ")
 }
 
 const fn words_for(kind: RecordKind) -> &'static [&'static str] {

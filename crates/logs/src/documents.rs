@@ -250,7 +250,13 @@ fn emit_row(index: &str, row: Object<'_>, output: &mut Output<'_>) -> Result {
         .filter(|_| index.parse::<u32>().is_err() || index.len() > 9);
     let mut row: Object<'_> = row;
     if let Some(index) = &kept {
-        row.entry("index".to_owned()).or_insert(index);
+        // As pandas names it when a column is already called `index`.
+        let name = if row.contains_key("index") {
+            "level_0"
+        } else {
+            "index"
+        };
+        row.entry(name.to_owned()).or_insert(index);
     }
     output.row(&serde_json::to_string(&row).map_err(LogError::unreadable)?)
 }

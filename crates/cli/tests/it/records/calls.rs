@@ -294,6 +294,12 @@ fn no_second_name_or_spelling_hides_a_stopped_model() {
         (json!({"engine": "large"}), "refused"),
         (json!({"index": "large", "risk": 1}), "refused"),
         (json!({"index": "('r1', 'large')", "risk": 1}), "refused"),
+        (json!({"level_0": "large", "risk": 1}), "refused"),
+        (json!({"Unnamed: 0": "large", "risk": 1}), "refused"),
+        (
+            json!({"index": {"small": 1, "large": 2}, "risk": {"small": 1, "large": 2}}),
+            "refused",
+        ),
         (json!({"index": 3, "risk": 1}), RUN[0]),
         (json!({"model": "small", "fallback_model": "spare"}), RUN[0]),
         (json!({"model": "alias", "other_models": ["spare"]}), RUN[0]),

@@ -410,4 +410,9 @@ fn an_erased_or_nameless_record_of_a_batch_stands_for_no_other_person() {
     assert_eq!(import("b.csv", &["cy", "dee"]), 2);
     assert_eq!(import("c.csv", &["eve", "4711.00", "dee", "bo"]), 1);
     assert_eq!(found(&place, "--text secret").len(), 5);
+
+    let backup = fs::read(place.path(KEYS)).unwrap();
+    assert_eq!(import("d.csv", &["flo"]), 1);
+    fs::write(place.path(KEYS), backup).unwrap();
+    assert_eq!(import("e.csv", &["gus", "4711.000"]), 2);
 }
