@@ -286,9 +286,21 @@ impl<'a> LogReader<'a> {
         };
         let (pseudonym, key) = match person {
             _ if is_forgotten => {
-                report.note(Problem::Forgotten, "", || {
-                    "this row is about a forgotten person and is not known to be newer than the erasure, so its content is erased at once".into()
-                });
+                let lost = owner.filter(|_| person.is_none() && is_about_erased);
+                let (field, message) = match lost
+                    .map(|slot| self.persons.was_destroyed(slot))
+                    .transpose()?
+                {
+                    Some(false) => (
+                        "key",
+                        "the key of this follow-up's request is missing, so its content is erased at once; restore the latest keys, then record it again, from a file with --again",
+                    ),
+                    _ => (
+                        "",
+                        "this row is about a forgotten person and is not known to be newer than the erasure, so its content is erased at once",
+                    ),
+                };
+                report.note(Problem::Forgotten, field, || message.into());
                 (None, Some(PersonKey::random(PersonKey::NO_SLOT)?))
             }
             Some(person) => {

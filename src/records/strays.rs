@@ -132,8 +132,20 @@ impl StrayNames {
 
 /// Returns whether a name is one that an export gives to an index or a column that has none.
 fn is_unnamed(name: &str) -> bool {
-    let stem = name.trim_end_matches(|letter: char| letter.is_ascii_digit());
-    name.is_empty() || matches!(stem, "index" | "level_" | "column_" | "Unnamed: ")
+    let is_numbered = || {
+        name.trim_end_matches('_')
+            .ends_with(|letter: char| letter.is_ascii_digit())
+    };
+    let stem = || name.trim_matches(|letter: char| !letter.is_ascii_alphabetic());
+    let stems = [
+        "",
+        "level",
+        "index_level",
+        "column",
+        "duplicated",
+        "Unnamed",
+    ];
+    matches!(name, "" | "index") || is_numbered() && stems.contains(&stem())
 }
 
 const fn words_for(kind: RecordKind) -> &'static [&'static str] {

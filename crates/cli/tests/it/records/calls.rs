@@ -300,6 +300,8 @@ fn no_second_name_or_spelling_hides_a_stopped_model() {
             json!({"index": {"small": 1, "large": 2}, "risk": {"small": 1, "large": 2}}),
             "refused",
         ),
+        (json!({"__index_level_0__": "large", "risk": 1}), "refused"),
+        (json!({"column0": "large", "risk": 1}), "refused"),
         (json!({"index": 3, "risk": 1}), RUN[0]),
         (json!({"model": "small", "fallback_model": "spare"}), RUN[0]),
         (json!({"model": "alias", "other_models": ["spare"]}), RUN[0]),

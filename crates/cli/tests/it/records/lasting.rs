@@ -416,3 +416,25 @@ fn an_erased_or_nameless_record_of_a_batch_stands_for_no_other_person() {
     fs::write(place.path(KEYS), backup).unwrap();
     assert_eq!(import("e.csv", &["gus", "4711.000"]), 2);
 }
+
+#[test]
+fn a_follow_up_to_a_request_whose_key_is_missing_does_not_claim_an_erasure() {
+    let place = Place::founded();
+    let record = |user: &str| {
+        let row = json!({"user": user, "request": user}).to_string();
+        place
+            .run_with(&format!("{RECORD} --erasable"), row.as_bytes())
+            .exits(0);
+    };
+    record("ana");
+    let backup = fs::read(place.path(KEYS)).unwrap();
+    record("bo");
+    fs::write(place.path(KEYS), backup).unwrap();
+    place.ok("records forget ana");
+    for (about, expected) in [("ana", "forgotten person"), ("bo", "is missing")] {
+        let row = json!({"about": about, "note": "secret"}).to_string();
+        let ran = place.run_with("record follow-up", row.as_bytes()).exits(0);
+        assert!(ran.stderr.contains(expected), "{ran:?}");
+    }
+    assert_eq!(found(&place, "--text secret").len(), 0);
+}
