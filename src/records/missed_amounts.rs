@@ -157,6 +157,11 @@ impl Search<'_> {
         };
         let is_larger = |rest: &str| {
             let value = text_lines::value_of(rest);
+            // As in `Decimal('900')`.
+            if value.ends_with('(') {
+                let inner = rest[value.len()..].trim_start_matches(['\\', '"', '\'']);
+                return size(text_lines::value_of(inner)).is_none_or(|size| size > harmless);
+            }
             // As in `9,000` and `EUR 900`.
             let next = rest[value.len()..].strip_prefix([',', ' ']);
             next.is_some_and(|next| next.starts_with(|it: char| it.is_ascii_digit()))

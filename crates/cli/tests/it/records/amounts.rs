@@ -231,6 +231,8 @@ fn an_amount_in_a_line_of_text_is_not_granted_above_the_limit() {
     for (line, is_granted) in [
         ("level=info amount=9000 took=3", false),
         ("amount=9,000", false),
+        ("amount=Decimal('9000.00')", false),
+        ("amount=Decimal('12.50')", true),
         (r#"200 "{\x22amount\x22:9000}""#, false),
         ("total_amount: EUR 9000", false),
         ("\x1b[36mamount\x1b[0m=\x1b[35m9000\x1b[0m", false),
