@@ -152,7 +152,8 @@ fn a_process_that_runs_through_a_stop_is_not_counted_as_stopped() {
 #[test]
 fn the_watchdog_stops_the_command_of_a_paused_wrapper() {
     let group = Group::granting("authorize-model triage");
-    let model = group.start("run triage --tolerance 0 --grace 600 -- sh -c 'trap \"echo term; exit\" TERM; (echo up; exec sleep 600) & wait'");
+    // The wrapper sends a signal of its own when it continues, perhaps before the shell has exited.
+    let model = group.start("run triage --tolerance 0 --grace 600 -- sh -c 'trap \"trap : TERM; echo term; exit\" TERM; (echo up; exec sleep 600) & wait'");
     assert_eq!(model.line(), "up");
     model.signal(Signal::STOP);
     assert_eq!(model.line(), "term");
