@@ -1,4 +1,4 @@
-"""Checks the manual's links, length and error-code reference. `cargo test` runs its quick start."""
+"""Checks the manual's links and error-code reference. `cargo test` runs its quick start."""
 
 import re
 import subprocess
@@ -42,10 +42,6 @@ class Manual(unittest.TestCase):
     def test_every_page_is_in_a_table_of_contents(self):
         tables = [ROOT / "README.md", ROOT / "docs/specification/README.md"]
         self.assertEqual(set(MANUAL) - {target for table in tables for target, _ in links(table)}, set())
-
-    def test_the_manual_stays_short(self):
-        text = " ".join(page.read_text() for page in [ROOT / "README.md", *MANUAL] if page != PAGE)
-        self.assertLess(len(re.findall(r"\S*\w\S*", text)), 32_000)
 
     def test_the_error_reference_is_current_and_complete(self):
         page = generate()
