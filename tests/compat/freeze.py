@@ -7,7 +7,10 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+import board_files
+import history_files
 import local_files
+import stop_files
 import surface
 import tour
 from database import database, tool
@@ -52,6 +55,29 @@ def local(args: argparse.Namespace, work: Path, out: Path) -> None:
     shutil.copytree(work / "saved", out / "local")
 
 
+def stops(args: argparse.Namespace, work: Path, out: Path) -> None:
+    for scenario in (stop_files.pending, stop_files.omission, stop_files.leases):
+        scenario(args.althing, work, work / "saved")
+    shutil.copytree(work / "saved", out / "stops")
+
+
+def board(args: argparse.Namespace, work: Path, out: Path) -> None:
+    for scenario in (board_files.board, board_files.notifications):
+        scenario(args.althing, work, work / "saved")
+    shutil.copytree(work / "saved", out / "board")
+
+
+def history(args: argparse.Namespace, work: Path, out: Path) -> None:
+    for scenario in (history_files.tombstones, history_files.lifted_block):
+        scenario(args.althing, work, work / "saved")
+    shutil.copytree(work / "saved", out / "history")
+
+
+def cluster_term(args: argparse.Namespace, work: Path, out: Path) -> None:
+    stop_files.cluster_term(args.althing, work, work / "saved")
+    shutil.copytree(work / "saved", out / "cluster-term")
+
+
 def postgres(args, work, out):
     port = free_port()
     with database(port) as url:
@@ -84,11 +110,13 @@ def authorize_in_cluster(node, member, model):
             member.run(f"{statement} {signer} --out statements.json")
             node.run("submit nodes/node1 statements.json")
             (node.home / "statements.json").unlink()
+        # A node counts itself as missing until it has heard its own vote. Version 0.1.0 does not count at all.
+        wait_for(lambda: json.loads(node.attempt("status nodes/node1").stdout).get("has_quorum", True), "a quorum")
         node.run("status nodes/node1")
 
 
 if __name__ == "__main__":
-    parts = {part.__name__: part for part in (files, local, postgres, cluster)}
+    parts = {part.__name__: part for part in (files, local, stops, board, history, postgres, cluster, cluster_term)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("commit")
     parser.add_argument("parts", nargs="+", choices=parts)

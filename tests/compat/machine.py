@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import re
 import shlex
 import shutil
 import socket
@@ -13,6 +14,8 @@ from contextlib import contextmanager, suppress
 from datetime import datetime
 from http.client import HTTPConnection
 from pathlib import Path
+
+import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 RELEASES = ROOT / "tests/golden/releases"
@@ -59,6 +62,17 @@ def restore(fixture, target):
     return target
 
 
+def fixtures_named(part: str):
+    """Makes a pytest fixture that restores machines by name, for each release that has the directory `part`."""
+
+    @pytest.fixture(params=sorted(path.parent.name for path in RELEASES.glob(f"*/{part}")))
+    def restored(request, tmp_path):
+        clock, fixtures = clock_at(RESUMED), RELEASES / request.param / part
+        return lambda name: Machine(CURRENT, restore(fixtures / name, tmp_path / name), clock)
+
+    return restored
+
+
 class Machine:
     def __init__(self, program, home, env=None):
         self.program, self.home, self.env = program, home, env or {}
@@ -86,6 +100,10 @@ class Machine:
     def run(self, line, code=0, stdin=""):
         return next(iter(self.lines(line, code, stdin)), None)
 
+    def port_in(self, file: str) -> int:
+        """The port in a file beside the ledger. Addresses are signed, so servers have to listen there again."""
+        return int(re.search(r"127\.0\.0\.1:(\d+)", (self.home / "althing-ledger" / file).read_text())[1])
+
     def python(self, source, script, **env):
         """Runs a script with the Python package of a source tree."""
         options = self._options(PYTHONPATH=str(source / "crates/python"), **env)
@@ -93,7 +111,7 @@ class Machine:
 
     @contextmanager
     def background(self, line):
-        command = [self.program, *shlex.split(line), "--json"]
+        command = [self.program, "--json", *shlex.split(line)]
         with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, **self._options()) as process:
             try:
                 yield process
@@ -106,23 +124,34 @@ class Machine:
             started = json.loads(process.stdout.readline())
             assert "url" in started, started
             self.transcript.append(("serve", started))
-            yield Server(started["url"], self.transcript)
+            yield Server(started["url"], self.transcript, process)
 
 
 class Server:
-    def __init__(self, url, transcript):
-        self.url, self.transcript, self.token = url, transcript, None
+    def __init__(self, url, transcript, process=None):
+        self.url, self.transcript, self.process = url, transcript, process
+        self.token = self.cookie = None
 
-    def attempt(self, path, body=None):
-        headers = {"Content-Type": "application/json"}
+    def is_listening(self, path: str | None = None) -> bool:
+        """With a path, the server must also answer that with 200."""
+        try:
+            return self.attempt(path or "/")[0] == 200 or path is None
+        except OSError:
+            return False
+
+    def attempt(self, path, body=None, headers=None):
+        headers = {"Content-Type": "application/json", **(headers or {})}
         if self.token:
             headers["Authorization"] = f"Bearer {self.token}"
+        if self.cookie:
+            headers |= {"Cookie": self.cookie, "Sec-Fetch-Site": "same-origin"}
         connection = HTTPConnection(self.url.removeprefix("http://"), timeout=TIMEOUT)
         content = None if body is None else json.dumps(body, separators=(",", ":"))  # Statements must stay canonical.
         connection.request("GET" if body is None else "POST", path, content, headers)
         response = connection.getresponse()
         text = response.read().decode()
         connection.close()
+        self.cookie = response.headers.get("Set-Cookie", "").partition(";")[0] or self.cookie
         is_json = response.headers.get_content_type() in ("application/json", "application/problem+json")
         return response.status, json.loads(text) if is_json else text
 

@@ -7,21 +7,13 @@ from urllib.parse import unquote
 import pytest
 import tour
 from local_files import AGENT, BLOCKED, DENIED, IMPORT, MIGRATE
-from machine import CURRENT, RELEASES, RESUMED, ROOT, Machine, clock_at, restore
+from machine import ROOT, clock_at, fixtures_named
 
-
-@pytest.fixture(params=sorted(path.parent.name for path in RELEASES.glob("*/local")))
-def restored(request, tmp_path):
-    clock, fixtures = clock_at(RESUMED), RELEASES / request.param / "local"
-    return lambda name: Machine(CURRENT, restore(fixtures / name, tmp_path / name), clock)
+restored = fixtures_named("local")
 
 
 def secrets(host):
     return json.loads((host.home / "secrets.json").read_text())
-
-
-def port_in(machine, file):
-    return re.search(r"127\.0\.0\.1:(\d+)", (machine.home / tour.LEDGER / file).read_text())[1]
 
 
 def test_a_block_and_an_override_stay_in_force(restored):
@@ -108,7 +100,7 @@ except althing.NotAllowed:
 def test_a_replica_logs_in_with_its_stored_token(restored):
     host, auditor = restored("operator"), restored("auditor")
     tour.decide(host, f"revoke-model {tour.MODEL}")
-    with host.serve("--access tokens", port_in(auditor, "host.json")):
+    with host.serve("--access tokens", auditor.port_in("host.json")):
         assert auditor.run(tour.CHECK, 3)["reason"] == "revoked"
 
 
@@ -130,9 +122,24 @@ def test_decisions_that_a_failover_dropped_keep_denying(restored):
     assert "did:example:lost" in json.dumps(replica.run("status"))
 
 
+def test_a_reader_of_a_replaced_history_is_sent_back_to_the_last_shared_entry(restored):
+    replica = restored("dropped")
+    shared = replica.home / tour.LEDGER / "last-shared.json"
+    if not shared.exists():
+        pytest.skip("this release did not keep it")
+    (segment,) = replica.home.glob(f"{tour.LEDGER}/ledger-of-term-*/*.jsonl")
+    replaced = segment.read_text().splitlines()
+    (current,) = replica.home.glob(f"{tour.LEDGER}/ledger/*.jsonl")
+    in_common = len(set(replaced) & set(current.read_text().splitlines()))
+    with replica.serve() as server:
+        cursor = f"{len(replaced)}-{json.loads(replaced[-1])['entry_hash']}"
+        status, answer = server.attempt("/v1/events", headers={"Last-Event-ID": cursor})
+    assert (status, f"after={in_common}," in answer["hint"]) == (409, True), answer
+
+
 def test_a_member_follows_the_candidate_that_it_signed_for(restored):
     candidate, voter, former = restored("candidate"), restored("voter"), restored("undecided")
-    with candidate.serve(port=port_in(voter, "election.json")) as server:
+    with candidate.serve(port=voter.port_in("election.json")) as server:
         former.run(f"host sign {server.url} --as ada")
         tour.decide(former, f"revoke-model {tour.MODEL}")
         assert voter.run(tour.CHECK, 3)["reason"] == "revoked"

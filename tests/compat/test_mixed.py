@@ -1,14 +1,17 @@
 """Members upgrade at different times: real processes of a release beside those of this tree."""
 
 import os
+import subprocess
 from pathlib import Path
 
 import pytest
 import tour
-from machine import CURRENT, ROOT, Machine, free_port, wait_for
+from machine import CURRENT, ROOT, TIMEOUT, Machine, free_port, wait_for
+from stop_files import STOP, found_four
 
 RELEASED = Path(os.environ["ALTHING_RELEASED"])
 OLD = RELEASED / "althing"
+IS_0_1_0 = "0.1.0" in subprocess.check_output([OLD, "--version"], text=True)
 both_ways = pytest.mark.parametrize("programs", [(OLD, CURRENT), (CURRENT, OLD)], ids=["old-host", "new-host"])
 
 
@@ -73,6 +76,38 @@ def test_members_upgrade_in_place_one_after_the_other(group):
         assert host.run(f"proposal show did:example:a{number}")["status"] == "open"
 
 
+@pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no pending stops")
+@both_ways
+def test_a_stop_travels_between_versions_without_the_host_and_is_confirmed(programs, tmp_path):
+    names = ("host", "bea", "cid", "dan")
+    members = [Machine(program, tmp_path / name) for program, name in zip(programs * 2, names, strict=True)]
+    host, bea, cid, dan = members
+    host_port, port = found_four(members), free_port()
+    command = tour.wrapped(tour.MODEL)
+    with bea.serve(f"--url http://127.0.0.1:{port}", port), cid.serve(), cid.background(command) as run:
+        with host.serve(port=host_port):
+            for machine in (cid, dan):
+                wait_for(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
+            wait_for(lambda: cid.run("leases")["leases"], "the lease")
+
+        cid.run(STOP, 3)
+        wait_for(lambda: dan.run("status")["pending_stops"], "cid's proposal")
+        assert dan.run(STOP)["stopped"]
+        assert run.wait(TIMEOUT) == 3
+        wait_for(lambda: bea.attempt(tour.CHECK).returncode == 3, "the stop at bea")
+
+        def is_confirmed_by_cid():
+            # Only cid ran the model.
+            stops = host.run("status")["confirmations"]
+            return any(member["outcome"] == "stopped" for stop in stops for member in stop["members"])
+
+        with host.serve(port=host_port):
+            wait_for(lambda: "frozen" in host.attempt(tour.CHECK).stdout, "the host to hear of the stop")
+            wait_for(lambda: not host.run("status")["pending_stops"], "the host to record it")
+            wait_for(is_confirmed_by_cid, "cid's confirmation")
+
+
+@pytest.mark.skipif(not IS_0_1_0, reason="later releases report their version")
 @pytest.mark.parametrize("programs", [(CURRENT, OLD)], ids=["new-host"])
 def test_an_old_process_is_named_beside_a_newer_one_of_its_member(group):
     host, replica = group

@@ -1,7 +1,6 @@
 """Fixtures that need a running server. `crates/cli/tests/it/released.rs` covers the others."""
 
 import json
-import re
 from urllib.parse import quote
 
 import pytest
@@ -13,11 +12,6 @@ from machine import CURRENT, RESUMED, ROOT, Machine, clock_at, restore, wait_for
 def restored(release, tmp_path):
     clock = clock_at(RESUMED)
     return lambda name: Machine(CURRENT, restore(release / name, tmp_path / name), clock)
-
-
-def port_in(machine, file):
-    """Addresses are signed, so servers have to listen on the same ports again."""
-    return re.search(r"127\.0\.0\.1:(\d+)", (machine.home / tour.LEDGER / file).read_text())[1]
 
 
 def test_a_token_keeps_exactly_its_scopes(restored):
@@ -43,7 +37,7 @@ def test_the_spool_is_delivered(restored):
 
 def test_a_replica_sends_its_outbox_and_keeps_following(restored):
     host, replica = restored("host"), restored("replica")
-    with host.serve(port=port_in(replica, "host.json")):
+    with host.serve(port=replica.port_in("host.json")):
         status = replica.run("status")
         assert (status["trouble"], status["kept"], status["missing"]) == (None, [], [])
         assert host.run("proposal show did:example:open")["reject_weight"] == 1
@@ -54,7 +48,7 @@ def test_a_replica_sends_its_outbox_and_keeps_following(restored):
 
 def test_a_failover_begun_before_the_upgrade_completes(restored):
     host, candidate = restored("host"), restored("candidate")
-    with candidate.serve(port=port_in(candidate, "candidacy.json")) as server:
+    with candidate.serve(port=candidate.port_in("candidacy.json")) as server:
         host.run(f"host sign {server.url} --as ada")
         tour.decide(host, f"revoke-model {tour.MODEL}")
     assert candidate.run(tour.CHECK, 3)["reason"] == "revoked"
@@ -62,7 +56,7 @@ def test_a_failover_begun_before_the_upgrade_completes(restored):
 
 def test_an_elected_host_tells_its_predecessor_and_keeps_writing(restored):
     former, successor, candidate = restored("host"), restored("successor"), restored("candidate")
-    with former.serve(port=port_in(candidate, "host.json")), successor.serve(port=port_in(candidate, "candidacy.json")):
+    with former.serve(port=candidate.port_in("host.json")), successor.serve(port=candidate.port_in("candidacy.json")):
         wait_for((former.home / tour.LEDGER / "host.json").exists, "the former host to follow")
         proposal = successor.run("propose authorize-agent did:example:next --title Next")["proposal_id"]
         wait_for(lambda: former.attempt(f"proposal show {proposal}").returncode == 0, "the proposal")

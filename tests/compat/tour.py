@@ -7,7 +7,7 @@ JSON fields that the version returns. User data has no spaces here, which is how
 import json
 import shutil
 
-from machine import Machine, Server, clock_at, free_port
+from machine import Machine, Server, clock_at, free_port, wait_for
 
 MODEL = "did:example:triage"
 CHECK = f"check {MODEL} --kind model --context environment=prod"
@@ -95,6 +95,7 @@ def run(program, source, work):
             "token create all --scope read --scope check --scope record --scope submit --scope sign"
         )["secret"]
         routes(host, server, grant)
+        stops(host, server)
         replica.run("status")
         local_controls(host, server)
     tools(host, source)
@@ -202,6 +203,41 @@ def local_controls(host: Machine, server: Server) -> None:
         "checkpoint vkey",
     ]:
         host.run(line)
+
+
+def wrapped(model: str) -> str:
+    """A command that runs until it is stopped."""
+    return f"run {model} --kind model -- /bin/sleep 600"
+
+
+def stop_a_command(host: Machine, model: str, signers: list[str]) -> str:
+    """Freezes a model while a command runs under its grant. Returns the proposal once the stop is confirmed."""
+    with host.background(wrapped(model)) as process:
+        wait_for(lambda: host.run("leases")["leases"], "the lease")
+        host.run("status --as ada")
+        for signer in signers:
+            host.run(f"stop {model} --reason Incident --as {signer}", 0 if signer == signers[-1] else 3)
+        assert process.wait() == 3
+
+    def confirmed() -> list[dict]:
+        stops = host.run("status --as ada")["confirmations"]
+        return [stop for stop in stops if stop["subject"] == model and "'stopped'" in str(stop["members"])]
+
+    return wait_for(confirmed, "the confirmation")[0]["proposal"]
+
+
+def stops(host: Machine, server: Server) -> None:
+    model = "did:example:stopped"
+    decide(host, f"authorize-model {model} --duration 10d")
+    host.run(f"propose renew {model} --title Title --as ada")
+    stop = stop_a_command(host, model, ["ada", "bea"])
+    host.run(f"receipt create --stop {stop} --as ada --as bea --out stopped.json")
+    host.run("receipt show stopped.json --members members.json")
+    host.run(f"stop {model} --revoke --reason Withdrawn --as ada", 3)
+    for line in ("grants list", "members list", "members show cid"):
+        host.run(line)
+    for path in ("/v1/status", "/v1/stops", "/metrics"):
+        server.ask(path)
 
 
 def tools(host, source):

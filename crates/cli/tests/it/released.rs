@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::harness::{Place, Ran, TRIAGE};
 
-const RELEASES: [&str; 2] = ["6b16a9d", "71ecadd"];
+const RELEASES: [&str; 3] = ["6b16a9d", "71ecadd", "a220609"];
 
 /// Two hours after the fixtures were written.
 const NOW: &str = "2025-02-01T03:00:00Z";
@@ -150,7 +150,8 @@ fn new_records_keep_pseudonyms_except_for_the_forgotten() {
         let before = count("records").unwrap();
         let record = format!("record prediction --subject {TRIAGE} --person patient --now {NOW}");
         for (person, records) in [("kept", 3), ("forgotten", 1)] {
-            let line = format!("{{\"patient\":\"{person}\"}}\n");
+            // A tombstone would erase a row without a time.
+            let line = format!("{{\"patient\":\"{person}\",\"time\":\"{NOW}\"}}\n");
             host.run_with(&record, line.as_bytes()).exits(0);
             let found = run(&host, &format!("records find --person {person}")).exits(0);
             assert_eq!(found.stdout.lines().count(), records, "{person}");

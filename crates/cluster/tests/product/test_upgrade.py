@@ -45,10 +45,14 @@ class Upgrade(GroupTest):
         for member in members[:4]:
             decide(members[:4], f"change-node {member.name} --role cluster-validator")
 
-        # The last one has the role, which therefore applies only once it is upgraded too.
+        # Version 0.1.0 ignores the role. The last node has it, so it applies only once that is upgraded too.
+        ignores_roles = "0.1.0" in members[0].attempt("--version").stdout
+        weight = 5 if ignores_roles else 4
+        for member in members:
+            wait_for("the validators", lambda member=member: member.cluster()["weight_of_all"] == weight)
         for step, member in enumerate(reversed(members)):
-            self.assertEqual({other.cluster()["weight_of_all"] for other in members}, {5})
-            if step == 4:
+            self.assertEqual({other.cluster()["weight_of_all"] for other in members}, {weight})
+            if step == 4 and ignores_roles:
                 refused = members[1].run("checkpoint create --as node2", 3)["error"]
                 self.assertEqual(refused["code"], "cluster.not-upgraded")
             member.stop()

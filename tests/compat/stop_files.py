@@ -1,0 +1,155 @@
+"""Makes a release write what it keeps about stops, leases and peers. `test_stop_files.py` reads it."""
+
+import json
+import shutil
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from http.client import HTTPConnection
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+import tour
+from machine import TIMEOUT, WRITTEN, Machine, clock_at, free_port, wait_for
+
+AGENT = "did:example:agent"
+LOST = "did:example:lost"
+OMITTED = "did:example:omitted"
+SPOOLED = "did:example:spooled"
+STOP = f"stop {tour.MODEL} --reason Incident"
+
+
+def save(saved: Path, **machines: Machine) -> None:
+    for name, machine in machines.items():
+        shutil.copytree(machine.home, saved / name, ignore=shutil.ignore_patterns("*.sock"))
+
+
+def found_four(members: list[Machine]) -> int:
+    """Founds a group of ada, who hosts, and bea, cid and dan, and grants a model and an agent. Returns the port."""
+    host, *others = members
+    for machine, name in zip(members, ("ada", "bea", "cid", "dan"), strict=True):
+        machine.run(f"key new {name} --algorithm ML-DSA-44")
+        machine.run(f"key show {name} --out ../{name}.json")
+    port = free_port()
+    founders = "--founder ada:2 --founder ../bea.json --founder ../cid.json --founder ../dan.json"
+    host.run(f"init --name Clinics {founders} --url http://127.0.0.1:{port} --out ../founding.json")
+    for machine in others:
+        machine.run("founding sign ../founding.json")
+    host.run("init --from ../founding.json")
+    with host.serve(port=port) as server:
+        for machine in others:
+            machine.run(f"join {server.url}")
+        for action in (f"authorize-model {tour.MODEL}", f"authorize-agent {AGENT}"):
+            proposal = host.run(f"propose {action} --title Title --approve")["proposal_id"]
+            for machine in others:
+                if machine.run(f"vote {proposal} approve")["status"] == "passed":
+                    break
+        for machine in others:
+            machine.run("status")
+    return port
+
+
+def pending(program: Path, work: Path, saved: Path) -> None:
+    """With the host down, bea and cid freeze the model, and bea alone asks to freeze the agent. Dan hears nothing."""
+    clock = clock_at(WRITTEN)
+    host, bea, cid, dan = members = [Machine(program, work / name, clock) for name in ("host", "bea", "cid", "dan")]
+    host_port, port = found_four(members), free_port()
+    with bea.serve(f"--url http://127.0.0.1:{port}", port):
+        with host.serve(port=host_port):
+            for machine in (cid, dan):
+                wait_for(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
+        bea.run(STOP, 3)
+        assert cid.run(STOP)["stopped"]
+        wait_for(lambda: bea.attempt(tour.CHECK).returncode == 3, "the stop")
+        bea.run(f"stop {AGENT} --reason Incident", 3)
+    (bea.home / "port").write_text(str(port))
+    save(saved, host=host, bea=bea, cid=cid, dan=dan)
+
+
+@contextmanager
+def omitting_proxy(port: int, upstream: str) -> Iterator[None]:
+    """Passes every request on to a host, except that it acknowledges statements and drops them."""
+
+    class Handler(BaseHTTPRequestHandler):
+        def forward(self) -> None:
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            status, headers, answer = 200, [("Content-Type", "application/json")], b'{"recorded":[]}'
+            if self.path != "/v1/statements":
+                connection = HTTPConnection(upstream.removeprefix("http://"), timeout=TIMEOUT)
+                connection.request(self.command, self.path, body, dict(self.headers))
+                response = connection.getresponse()
+                status, headers, answer = response.status, response.getheaders(), response.read()
+            self.send_response_only(status)
+            for name, value in headers:
+                if name.lower() not in ("connection", "content-length", "transfer-encoding"):
+                    self.send_header(name, value)
+            self.send_header("Content-Length", str(len(answer)))
+            self.send_header("Connection", "close")
+            self.end_headers()
+            with suppress(ConnectionError):  # A command may exit without reading its answer.
+                self.wfile.write(answer)
+
+        do_GET = do_POST = forward
+
+    with ThreadingHTTPServer(("127.0.0.1", port), Handler) as proxy:
+        threading.Thread(target=proxy.serve_forever).start()
+        try:
+            yield
+        finally:
+            proxy.shutdown()
+
+
+def omission(program: Path, work: Path, saved: Path) -> None:
+    """A host has just begun to omit a replica's proposal, so the replica does not report that yet."""
+    clock = clock_at(WRITTEN)
+    host, replica = Machine(program, work / "omitter", clock), Machine(program, work / "omitted", clock)
+    tour.found(host, replica)
+    port = free_port()
+    with host.serve() as server, omitting_proxy(port, server.url):
+        replica.run(f"join http://127.0.0.1:{port}")
+        replica.attempt(f"propose authorize-agent {OMITTED} --title Title")
+        assert "omit" not in json.dumps(replica.run("status")["health"])
+    assert (replica.home / tour.LEDGER / "offered.json").exists()
+    save(saved, omitter=host, omitted=replica)
+
+
+def leases(program: Path, work: Path, saved: Path) -> None:
+    """One command was stopped and confirmed, one wrapper was killed, and one could not report its end."""
+    clock = clock_at(WRITTEN)
+    host, wrapper = Machine(program, work / "enforcer", clock), Machine(program, work / "wrapper", clock)
+    host.run("key new ada --algorithm ML-DSA-44")
+    host.run("init --name Clinic --founder ada")
+    for model in (tour.MODEL, LOST, SPOOLED):
+        tour.decide(host, f"authorize-model {model}")
+
+    stop = tour.stop_a_command(host, tour.MODEL, ["ada"])
+    host.run(f"receipt create --stop {stop} --as ada --out stopped.json")
+
+    wrapper.env = clock | {"ALTHING_URL": f"http://127.0.0.1:{(port := free_port())}"}
+    with host.serve(port=port) as server, wrapper.background(tour.wrapped(SPOOLED)) as process:
+        wait_for(lambda: SPOOLED in json.dumps(host.run("leases")), "the remote lease")
+        server.process.kill()
+        server.process.wait()
+        process.terminate()
+        process.wait()
+    (wrapper.home / "port").write_text(str(port))
+
+    with host.background(tour.wrapped(LOST)):
+        wait_for(lambda: LOST in json.dumps(host.run("leases")), "the lease")
+    save(saved, enforcer=host, wrapper=wrapper)
+
+    host.run("leases --confirm off")
+    save(saved, unconfirming=host)
+
+
+def cluster_term(program: Path, work: Path, saved: Path) -> None:
+    """A host moved to a cluster, and then restored its ledger directory from a backup made before that."""
+    host = Machine(program, work / "clustered", clock_at(WRITTEN))
+    host.run("key new ada --algorithm ML-DSA-44")
+    host.run("init --name Clinic --founder ada")
+    tour.decide(host, f"authorize-model {tour.MODEL}")
+    backup = shutil.copytree(host.home / tour.LEDGER, work / "backup")
+    host.run(f"cluster setup --listen 127.0.0.1:{free_port()}")
+    shutil.rmtree(host.home / tour.LEDGER)
+    backup.rename(host.home / tour.LEDGER)
+    save(saved, clustered=host)
