@@ -29,10 +29,12 @@ RESUMED = "2025-02-01T03:00:00Z"
 
 def clock_at(moment):
     """Returns the environment for processes whose wall clock runs on from `moment`."""
-    library = subprocess.check_output(["faketime", "-m", "-f", "+0", "printenv", "LD_PRELOAD"], text=True)
+    # The `faketime` command fails if a killed process with the same id has left its semaphore behind.
+    libraries = sorted(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"))
+    assert libraries, "libfaketime is not installed"
     offset = datetime.fromisoformat(moment).timestamp() - time.time()
     return {
-        "LD_PRELOAD": library.strip(),
+        "LD_PRELOAD": str(libraries[0]),
         "FAKETIME": f"{offset:+.0f}",
         "DONT_FAKE_MONOTONIC": "1",
         "NO_FAKE_STAT": "1",
