@@ -1,10 +1,14 @@
-# Shared by compat, lint and package, which source it from the top of the checkout.
+# Shared by the scripts in .ci, which source it from the top of the checkout.
+# shellcheck shell=bash
 
-# Tools, the last release and build output. Any number of runs can reuse it, one at a time.
-cache=$(realpath -m "${ALTHING_CI_CACHE:-target/ci}")
-export CARGO_TARGET_DIR=$cache/target
-export PATH=$cache/bin:$cache/venv/bin:$PATH
-export PIP_DISABLE_PIP_VERSION_CHECK=1
+# One target directory serves every suite, so that no dependency is compiled twice.
+CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+export CARGO_TARGET_DIR
+
+# Tools and earlier releases. Any number of runs can reuse them, one at a time.
+cache=$(realpath -m "${ALTHING_CI_CACHE:-$CARGO_TARGET_DIR/ci}")
+export PATH=$cache/bin:$cache/venv/bin:$PATH:/usr/sbin
+export PIP_DISABLE_PIP_VERSION_CHECK=1 PYTHONDONTWRITEBYTECODE=1
 mkdir -p "$cache/bin"
 
 fail() {
@@ -12,29 +16,81 @@ fail() {
     exit 1
 }
 
+debian_packages() {
+    local apt=(env DEBIAN_FRONTEND=noninteractive apt-get -qq -o Acquire::Retries=3)
+    [ "$(id -u)" = 0 ] || apt=(sudo "${apt[@]}")
+    "${apt[@]}" update
+    "${apt[@]}" install -y --no-install-recommends "$@" >/dev/null
+}
+
+# need PROGRAM DEBIAN_PACKAGE...
+need() {
+    command -v "$1" >/dev/null || debian_packages "${@:2}"
+}
+
+need_postgres() {
+    compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || need initdb postgresql
+}
+
+# python_environment DIRECTORY REQUIREMENT...
+python_environment() {
+    # Debian packages the module that creates environments separately.
+    python3 -c 'import ensurepip' 2>/dev/null || debian_packages python3 python3-venv
+    [ -x "$1/bin/pip" ] || python3 -m venv "$1"
+    "$1/bin/pip" install --quiet --no-compile "${@:2}"
+}
+
+# Installs requirements into the environment that is on the PATH.
 python_tools() {
-    [ -x "$cache/venv/bin/pip" ] || python3 -m venv "$cache/venv"
-    "$cache/venv/bin/pip" install --quiet --no-compile "$@"
+    python_environment "$cache/venv" "$@"
 }
 
-debian_package() {
-    apt-get update -qq
-    apt-get install -y -qq "$@" >/dev/null
+# conda_tools NAME PACKAGE...
+# Installs packages from conda-forge into $cache/NAME.
+conda_tools() {
+    [ ! -d "$cache/$1/bin" ] || return 0
+    command -v micromamba >/dev/null || fail "install micromamba, which fetches: ${*:2}"
+    micromamba create --quiet --yes --prefix "$cache/$1" --channel conda-forge "${@:2}"
 }
 
-# Cargo judges path dependencies by modification time, so in a shared target directory it can mistake one source
-# tree's build for another's. Third-party dependencies stay cached.
-forget_own_crates() {
-    rm -rf "$CARGO_TARGET_DIR"/{*,*/*}/.fingerprint/althing-*
+cargo_deny() {
+    conda_tools deny cargo-deny=0.19.0
+    "$cache/deny/bin/cargo-deny" --workspace --locked "$@"
 }
+
+# Builds the program, unless ALTHING already names one. Selecting no package gives the features of `cargo test`.
+need_program() {
+    [ -z "${ALTHING:-}" ] || return 0
+    cargo build --quiet --locked
+    export ALTHING=$CARGO_TARGET_DIR/debug/althing
+}
+
+# Builds `althing-cluster`. The feature makes it the same build as that of the cluster's tests.
+build_cluster() {
+    cargo build --quiet --locked --manifest-path crates/cluster/Cargo.toml --features althing/testing
+}
+
+# in_other_tree NAME DIRECTORY COMMAND...
+# Runs Cargo on another copy of the source. Cargo would mistake that copy's crates for this checkout's, because it
+# tells them apart only by version and relative path. It also hashes the path of the workspace wrapper, so a wrapper
+# that does nothing keeps the two builds apart while they share all other dependencies.
+in_other_tree() (
+    mkdir -p "$cache/$1"
+    export RUSTC_WORKSPACE_WRAPPER=$cache/$1/env
+    ln -sf "$(command -v env)" "$RUSTC_WORKSPACE_WRAPPER"
+    cd "$2" || exit
+    "${@:3}"
+)
 
 # Runs step_NAME for each NAME among the arguments, or for all of $steps.
+# shellcheck disable=SC2086,SC2154
 run_steps() {
     local step
+    [ $# -gt 0 ] || set -- $steps
     for step in "$@"; do
         declare -F "step_$step" >/dev/null || fail "unknown step '$step'; the steps are: $steps"
     done
-    for step in ${*:-$steps}; do
+    for step in "$@"; do
         printf '\n=== %s  %s %s\n' "$(date +%T)" "${0##*/}" "$step"
         "step_$step"
     done

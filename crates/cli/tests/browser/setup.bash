@@ -1,20 +1,10 @@
-# Sourced by .ci/browser and .ci/board. Installs Chromium, Playwright and axe-core, builds the
-# program unless ALTHING_BIN names one, and sets $target, $python and $althing.
+# Sourced by the browser suites in .ci. Installs Chromium, Playwright and axe-core, builds the
+# program unless ALTHING_BIN names one, and sets $python and $althing.
+. .ci/config/common.sh
 
-# need PROGRAM DEBIAN_PACKAGE...
-need() {
-    command -v "$1" >/dev/null && return
-    apt-get update
-    DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends "${@:2}"
-}
+need chromium chromium fonts-liberation2
+python_environment "$CARGO_TARGET_DIR/browser/venv" playwright==1.65.2 axe-playwright-python==0.1.8 pillow==13.0.0
+python=$CARGO_TARGET_DIR/browser/venv/bin/python
 
-target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
-python=$target/browser/venv/bin/python
-althing=${ALTHING_BIN:-$target/debug/althing}
-
-need chromium chromium fonts-liberation2 python3-venv
-if ! "$python" -c 'import playwright, axe_playwright_python, PIL' 2>/dev/null; then
-    python3 -m venv "$target/browser/venv"
-    "$python" -m pip install --quiet playwright==1.65.2 axe-playwright-python==0.1.8 pillow==13.0.0
-fi
-[ -n "${ALTHING_BIN:-}" ] || cargo build --quiet -p althing-cli
+[ -n "${ALTHING_BIN:-}" ] || need_program
+althing=${ALTHING_BIN:-$ALTHING}

@@ -14,6 +14,14 @@ FRESH = "--max-staleness 8s"
 
 
 class Product(GroupTest):
+    def test_four_nodes_decide_a_vote(self):
+        members = self.cluster()
+        before = members[0].cluster()["height"]
+        propose(members[1:], "authorize-model sepsis")
+        for member in members:
+            member.awaits("sepsis", ALLOWED)
+        self.assertGreater(members[0].cluster()["height"], before)
+
     def test_ordinary_commands_pages_and_routes_work_on_a_node(self):
         a, b, c, d = members = self.cluster()
         self.assertTrue(b.run("cluster status")["has_quorum"])
