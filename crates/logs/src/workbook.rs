@@ -1,11 +1,14 @@
 //! A spreadsheet as its author sees it: sheets of numbered rows, with no header assumed.
 
+mod survey;
+
 use std::collections::BTreeMap;
-use std::io::{self, Cursor, Read as _};
+use std::io::Cursor;
 
 use calamine::{DataRef, Dimensions, Reader as _, SheetType, SheetVisible, Xlsx};
 use csv_core::{ReadFieldResult, ReaderBuilder};
 
+use self::survey::Survey;
 use crate::body::append_limited;
 use crate::text::{Text, refuse_binary, repair, without_bom};
 use crate::{LogError, Result};
@@ -28,10 +31,12 @@ impl Workbook {
     /// The largest file, in bytes.
     pub const MAX_BYTES: usize = 16 << 20;
 
-    /// Reads a file. Formulas give the values that were saved with them, or `#CALC!`. Dates read `2027-03-31`.
+    /// Reads a file. Formulas give the values that were saved with them, or `#CALC!` if the file has
+    /// not been calculated. Dates read `2027-03-31`.
     ///
     /// # Errors
-    /// [`LogError`] for other or damaged files, and beyond 16 MiB, 64 MiB unpacked or a million cells.
+    /// [`LogError`] for other or damaged files, and beyond 16 MiB, 64 MiB unpacked, a million cells or
+    /// 128 MiB for styles and other tables.
     pub fn read(bytes: &[u8]) -> Result<Self> {
         if bytes.len() > Self::MAX_BYTES {
             return Err(too_large("is larger than 16 MiB"));
@@ -150,23 +155,7 @@ fn read_xlsx(bytes: &[u8]) -> Result<Vec<(String, Rows)>> {
         usize::try_from(directory).unwrap_or(usize::MAX),
     );
     let bytes = aligned.as_slice();
-    // The sizes in the archive's directory may lie, so everything is unpacked once to count it.
-    let (mut archive, mut left) = (
-        zip::ZipArchive::new(Cursor::new(bytes)).map_err(unreadable)?,
-        MAX_UNPACKED_BYTES,
-    );
-    for index in 0..archive.len() {
-        // A damaged part matters only if it is needed. Published workbooks have such leftovers.
-        let Ok(part) = archive.by_index(index) else {
-            continue;
-        };
-        let mut part = part.take(left);
-        let _ = io::copy(&mut part, &mut io::sink());
-        left = part.limit();
-        if left == 0 {
-            return Err(too_large("unpacks to more than 64 MiB"));
-        }
-    }
+    let survey = Survey::of(bytes)?;
     let mut workbook = Xlsx::new(Cursor::new(bytes)).map_err(unreadable)?;
     let (mut sheets, mut budget) = (Vec::new(), Budget::default());
     let listed = workbook.sheets_metadata().to_vec().into_iter();
@@ -185,10 +174,17 @@ fn read_xlsx(bytes: &[u8]) -> Result<Vec<(String, Rows)>> {
             .next_cell_with_formula_metadata()
             .map_err(unreadable)?
         {
-            let text = match cell.value {
-                // Libraries save a formula without its value, which is then unknown and not empty.
-                DataRef::Empty if cell.formula.is_some() => "#CALC!".to_owned(),
-                value => text_of(&value),
+            // Libraries save a formula without a value, or with the placeholder 0.
+            let is_unknown = match (&cell.formula, &cell.value) {
+                (Some(_), value) => survey.is_uncalculated || *value == DataRef::Empty,
+                (None, DataRef::Float(0.0) | DataRef::Int(0)) => {
+                    survey.is_uncalculated && survey.has_array_formula
+                }
+                (None, _) => false,
+            };
+            let text = match is_unknown {
+                true => "#CALC!".to_owned(),
+                false => text_of(&cell.value),
             };
             let (row, column) = cell.pos;
             budget.put(&mut rows, (u64::from(row) + 1, column as usize), &text)?;
