@@ -58,6 +58,10 @@ pub const TOKENS: SideFile = SideFile::bare("tokens.json");
 pub const TOKEN_BINDINGS: SideFile = SideFile::bare("token-bindings.json");
 /// Open invitations.
 pub const INVITATIONS: SideFile = SideFile::flat("invitations.json");
+/// Proposals that a secretary has prepared.
+pub const DRAFTS: SideFile = SideFile::flat("drafts.json");
+/// People's own mail addresses, and what each has been sent.
+pub const SUBSCRIBERS: SideFile = SideFile::flat("subscribers.json");
 /// The handover of hosting that is under way in browsers.
 pub const HANDOVER: SideFile = SideFile::flat("handover.json");
 /// The last anchors of the members that this server acted for before a handover.

@@ -5,9 +5,11 @@ use axum::response::{IntoResponse, Response};
 
 use crate::error::HttpError;
 use crate::group::take_moment;
+use crate::invitations::Invitations;
 use crate::parameters::Parameters;
 use crate::service::Asker;
 use althing_views::board::inventory;
+use althing_views::board::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
 use althing_views::status::StatusView;
 use althing_views::{SettledState, authorizations, feeds, uses};
@@ -29,7 +31,8 @@ pub(crate) async fn feed(asker: Asker) -> Result<Response, HttpError> {
 /// Answers with everything that ends as a calendar.
 pub(crate) async fn calendar(asker: Asker) -> Result<Response, HttpError> {
     written(asker, CALENDAR, |it, state| {
-        feeds::calendar(&status(it, state), state)
+        let names = Invitations::new(&it.service.dir, state, state.at).names();
+        feeds::calendar_of(&Timeline::of(state, state.at), &names)
     })
     .await
 }

@@ -187,6 +187,7 @@ impl PendingGroup {
     fn hand_over(self, dir: &Path, genesis: &Genesis) -> Result<(), InvitationError> {
         let state = State::founded(&genesis.statement, self.created_at, Constitution::default());
         let invitations = self.seats.into_iter().map(|seat| Invitation {
+            secretary: None,
             name: seat.name,
             display_name: seat.display_name,
             replaces: None,

@@ -19,6 +19,7 @@ use althing::storage::LedgerFiles;
 use althing::{Context, Digest, Event, GrantKind, NodeId, ProposalId, State, Subject};
 use althing_legacy::with_old_fields;
 use althing_views::authorizations::GrantList;
+use althing_views::board::timeline::Timeline;
 use althing_views::evidence::{EvidenceList, EvidenceView};
 use althing_views::moment::MomentViews as _;
 use althing_views::nodes::{NodeList, NodeView};
@@ -193,6 +194,7 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
         let state = moment.settled();
         let node = node.map(|node| member(&state, &node)).transpose()?;
         let mut status = with_old_fields(reader.status(&state, node, after).to_json());
+        status["notices"] = serde_json::json!(Timeline::of(&state, state.at).notices());
         if let (Some(status), Value::Object(local)) = (
             status.as_object_mut(),
             serde_json::json!(reader.service.node.report()?),

@@ -44,6 +44,8 @@ pub enum InvitationError {
         "the fingerprint does not match: check for a typo; if there is none, someone else used the link, so send a new invitation"
     )]
     Fingerprint,
+    #[error("this invitation is for a secretary: confirm it on the Members page")]
+    Secretary,
 }
 
 impl InvitationError {
@@ -56,6 +58,7 @@ impl InvitationError {
             Self::NameTaken(_) => "member.name",
             Self::NoMember(_) => "member.unknown",
             Self::Claim => "invitation.claim",
+            Self::Secretary => "invitation.secretary",
             Self::Fingerprint => "invitation.fingerprint",
         }
     }
@@ -73,6 +76,17 @@ pub(crate) struct Invitation {
     pub(crate) keys: Option<MemberKeys>,
     /// The hash of the link's secret.
     pub(crate) sha256: Digest,
+    /// Present if it is for a secretary, whom the ledger does not know.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) secretary: Option<Appointment>,
+}
+
+/// A secretary is appointed when a member confirms their fingerprint.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Appointment {
+    Invited,
+    Confirmed,
 }
 
 /// The first 96 bits of a hash, in groups to read aloud.
@@ -102,7 +116,14 @@ impl Invitation {
         Some(self.keys.as_ref()?.voting_key.fingerprint())
     }
 
+    pub(crate) fn is_secretary(&self) -> bool {
+        self.secretary == Some(Appointment::Confirmed)
+    }
+
     pub(crate) fn is_admitted(&self, state: &State) -> bool {
+        if self.secretary.is_some() {
+            return self.is_secretary();
+        }
         self.keys
             .as_ref()
             .is_some_and(|keys| state.members.knows_key(&keys.voting_key))
@@ -116,7 +137,9 @@ impl Invitation {
 
     /// Whether it brought this member here, whatever key they have by now.
     pub(crate) fn brought(&self, member: NodeId, state: &State) -> bool {
-        self.keys.as_ref().is_some_and(|keys| keys.node == member) && self.is_admitted(state)
+        self.keys.as_ref().is_some_and(|keys| keys.node == member)
+            && self.secretary.is_none()
+            && self.is_admitted(state)
     }
 
     fn is_pending_for(&self, name: &Slug, state: &State) -> bool {
@@ -175,6 +198,53 @@ impl<'a> Invitations<'a> {
             Some((invitation.keys?.node, invitation.display_name?.to_string()))
         });
         (Names::of(self.state).with_people(people)).with_cancelled_keys(content.cancelled_keys)
+    }
+
+    pub(crate) fn secretaries(&self) -> Result<Vec<Invitation>, InvitationError> {
+        let mut all = self.list()?;
+        all.retain(Invitation::is_secretary);
+        Ok(all)
+    }
+
+    pub(crate) fn pending(&self, name: &Slug) -> Result<Invitation, InvitationError> {
+        let mut all = self.list()?.into_iter();
+        all.find(|invitation| invitation.is_pending_for(name, self.state))
+            .ok_or(InvitationError::Unknown)
+    }
+
+    /// Whom a typed name means: the member or invitee who is shown by it, or else someone new.
+    ///
+    /// "Asa" is not "Åsa", so that inviting one never cancels the other's link. If the person `is_known` to be
+    /// here already, the accents may be left out.
+    pub fn identify(
+        &self,
+        typed: &PersonName,
+        is_known: bool,
+    ) -> Result<PersonName, InvitationError> {
+        let names = self.names();
+        let members = self.state.members.iter();
+        let mut known =
+            Vec::from_iter(members.map(|(node, member)| (member.name.clone(), names.person(node))));
+        for invitation in self.list()? {
+            if invitation.is_secretary() || !invitation.is_admitted(self.state) {
+                known.push((invitation.name.clone(), invitation.shown_name().to_owned()));
+            }
+        }
+        let is_taken = known.iter().any(|(name, _)| *name == typed.name);
+        // A name as the ledger spells it is never ambiguous.
+        if is_taken && typed.display_name.is_none() {
+            return Ok(typed.clone());
+        }
+        if let Some((name, _)) = known.iter().find(|(_, shown)| typed.is_shown_as(shown)) {
+            return Ok(PersonName {
+                name: name.clone(),
+                ..typed.clone()
+            });
+        }
+        if is_taken && !is_known {
+            return Ok(typed.clone().made_distinct());
+        }
+        Ok(typed.clone())
     }
 
     /// The open vote on the key that was offered for a name. Inviting that name again cancels the key.
@@ -246,20 +316,66 @@ impl<'a> Invitations<'a> {
             (None, true) => return Err(InvitationError::NoMember(name.clone())),
             (member, _) => member.map(|(node, _)| node),
         };
+        self.add(person, replaces, None, expires_at)
+    }
+
+    /// As [`invite`](Self::invite), for a secretary. One of the same name stays until the new key is confirmed.
+    pub(crate) fn invite_secretary(
+        &self,
+        person: &PersonName,
+        expires_at: Timestamp,
+    ) -> Result<String, InvitationError> {
+        if self.state.members.named(person.name.as_str()).is_some() {
+            return Err(InvitationError::NameTaken(person.name.clone()));
+        }
+        self.add(person, None, Some(Appointment::Invited), expires_at)
+    }
+
+    fn add(
+        &self,
+        person: &PersonName,
+        replaces: Option<NodeId>,
+        secretary: Option<Appointment>,
+        expires_at: Timestamp,
+    ) -> Result<String, InvitationError> {
         let secret = uuid::Uuid::new_v4().simple().to_string();
         self.change(|all| {
-            all.retain(|earlier| !earlier.is_pending_for(name, self.state));
+            all.retain(|earlier| !earlier.is_pending_for(&person.name, self.state));
             all.push(Invitation {
-                name: name.clone(),
+                name: person.name.clone(),
                 display_name: person.display_name.clone(),
                 replaces,
                 expires_at,
                 keys: None,
                 sha256: Digest::of(secret.as_bytes()),
+                secretary,
             });
             Ok(())
         })?;
         Ok(format!("/join/{secret}"))
+    }
+
+    /// Makes the invitee a secretary, if `typed` is their fingerprint.
+    pub(crate) fn appoint(&self, name: &Slug, typed: &str) -> Result<(), InvitationError> {
+        let key = Some(self.confirm(name, typed)?.keys.voting_key.fingerprint());
+        self.change(|all| {
+            all.retain(|earlier| !(earlier.is_secretary() && earlier.name == *name));
+            let mut invited = all
+                .iter_mut()
+                .filter(|invitation| invitation.secretary.is_some());
+            let found = invited
+                .find(|invitation| invitation.key() == key)
+                .ok_or(InvitationError::Unknown)?;
+            found.secretary = Some(Appointment::Confirmed);
+            Ok(())
+        })
+    }
+
+    pub(crate) fn dismiss(&self, name: &Slug) -> Result<(), InvitationError> {
+        self.change(|all| {
+            all.retain(|invitation| !(invitation.is_secretary() && invitation.name == *name));
+            Ok(())
+        })
     }
 
     pub(crate) fn cancel(&self, name: &Slug) -> Result<(), InvitationError> {
@@ -299,11 +415,7 @@ impl<'a> Invitations<'a> {
 
     /// Returns the invitee's claim, if `typed` is its fingerprint.
     pub fn confirm(&self, name: &Slug, typed: &str) -> Result<ClaimedKey, InvitationError> {
-        let found = self
-            .list()?
-            .into_iter()
-            .find(|invitation| invitation.is_pending_for(name, self.state));
-        let invitation = found.ok_or(InvitationError::Unknown)?;
+        let invitation = self.pending(name)?;
         let (Some(fingerprint), Some(keys)) = (invitation.fingerprint(self.state), invitation.keys)
         else {
             return Err(InvitationError::NotAccepted(invitation.name));
@@ -324,21 +436,20 @@ impl<'a> Invitations<'a> {
     /// The proposal to admit the invitee, if `typed` is their fingerprint.
     pub fn admission(&self, name: &Slug, typed: &str) -> Result<ProposalForm, InvitationError> {
         let form = ProposalForm::admit(self.state, &self.confirm(name, typed)?);
-        let invitation = self
-            .list()?
-            .into_iter()
-            .find(|invitation| invitation.is_pending_for(name, self.state));
-        Ok(
-            match invitation
-                .filter(|invitation| invitation.replaces.is_none())
-                .and_then(|invitation| invitation.display_name)
-            {
-                Some(shown) => form
-                    .and("title", format!("Admit {shown}"))
-                    .and("display_name", shown),
-                None => form,
-            },
-        )
+        let invitation = self.pending(name)?;
+        if invitation.secretary.is_some() {
+            return Err(InvitationError::Secretary);
+        }
+        Ok(match (invitation.replaces, invitation.display_name) {
+            (Some(member), _) => form.and(
+                "title",
+                format!("Replace the key of {}", self.names().person(member)),
+            ),
+            (None, Some(shown)) => form
+                .and("title", format!("Admit {shown}"))
+                .and("display_name", shown),
+            (None, None) => form,
+        })
     }
 
     pub(crate) fn change(

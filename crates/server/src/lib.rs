@@ -20,6 +20,7 @@ mod access;
 mod blocks;
 mod connections;
 mod description;
+mod drafts;
 mod endpoints;
 mod error;
 mod events;

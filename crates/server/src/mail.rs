@@ -1,9 +1,11 @@
-//! Mail about everything that is new on *Today*, sent through the machine's `sendmail`.
+//! Mail about the timeline's new notices, sent through the machine's `sendmail`.
 //!
 //! That program handles the relay's address and password, and retries while the relay is down.
 
+mod letter;
+mod subscribers;
+
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -16,20 +18,18 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
+use self::letter::{Letter, News, Recipient};
+use crate::drafts::Drafts;
 use crate::error::HttpError;
 use crate::invitations::Invitations;
 use crate::service::Service;
-use althing::rules::action::FreezeTarget;
-use althing::storage::files;
-use althing::values::time::Seconds;
-use althing::{Action, State};
-use althing_views::board::card::Card;
-use althing_views::board::names::Names;
+use althing::side_files::MAIL;
+use althing_views::board::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
-use althing_views::pages::LinkStyle;
-use althing_views::status::{StatusItem, StatusSection, StatusSubject, StatusView};
+use althing_views::status::StatusView;
 use althing_views::text::escaped;
-use althing_views::{SettledState, feeds};
+
+pub(crate) use subscribers::Subscribers;
 
 /// The people who get mail, and the program that sends it.
 #[derive(Debug, Clone)]
@@ -58,9 +58,6 @@ impl FromStr for MailAddress {
         Err("expected an address such as board@clinic.example")
     }
 }
-
-/// The file with the ids of everything that was told and is still there.
-const TOLD: &str = althing::side_files::MAIL.name();
 
 /// Time in which several things become one message.
 const GATHERS: Duration = Duration::from_secs(2);
@@ -92,97 +89,121 @@ pub(crate) async fn run(service: Arc<Service>, mail: MailSettings) {
 
 impl MailSettings {
     fn send_news(&self, service: &Service) -> Result<(), HttpError> {
-        let view = service
+        service
             .ledger
             .view()
             .map_err(|error| HttpError::from(&*error))?;
-        let now = althing::ledger::Moment::of(service.ledger.authorizer()?);
-        let member = service.signs_for(&view.state);
-        let state = now.settled();
-        let status =
-            StatusView::of(&state, member, None).with_uses(&state, service.uses().as_deref());
-        let path = service.dir.join(TOLD);
-        let told: Option<BTreeSet<String>> = match files::open(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            file => serde_json::from_reader(file?).ok(),
+        let moment = althing::ledger::Moment::of(service.ledger.authorizer()?);
+        let state = moment.settled();
+        let invitations = Invitations::new(&service.dir, &state, state.at);
+        let timeline = Timeline::of(&state, state.at);
+        let mut notices = timeline.notices();
+        notices.extend(timeline.decision_notices());
+        let status = StatusView::of(&state, None, Some(u64::MAX))
+            .with_uses(&state, service.uses().as_deref());
+        let news = News {
+            state: &state,
+            names: &invitations.names(),
+            url: &service.url,
+            notices,
+            findings: status.findings(),
+            drafts: or_none(Drafts::new(&service.dir, &state, state.at).list()),
         };
-        let mut known = BTreeSet::new();
-        let mut sections = status.sections_in(&state);
-        for section in &mut sections {
-            let (title, is_first) = (section.title, told.is_none());
-            section.items.retain(|item| {
-                let id = told_as(title, item, &status);
-                // Whoever asks for mail today need not hear what was decided before.
-                let is_old = is_first && title != StatusSection::REVIEWS && item.is_over(status.at);
-                let is_known = told.as_ref().is_some_and(|it| it.contains(&id));
-                known.insert(id);
-                !is_old && !is_known
-            });
-        }
-        sections.retain(|section| !section.items.is_empty());
-        if !sections.is_empty() {
-            let message = self.message(&state, &sections, service);
-            let failed = |error| {
-                HttpError::busy(
-                    "mail.not-sent",
-                    format!("{}: {error}", self.program.display()),
-                )
-            };
-            self.send(&message).map_err(failed)?;
-        }
-        if told.as_ref() != Some(&known) {
-            let text = serde_json::to_string(&known).unwrap_or_default();
-            files::replace(&path, 0o600, text.as_bytes())?;
+        let served = self.send_to_subscribers(service, &news, &invitations);
+        let mut shared = self.addresses();
+        shared.retain(|address| !served.contains(&address.to_lowercase()));
+        let recipient = Recipient {
+            member: service.signs_for(&state),
+            gets_everything: true,
+            gets_drafts: true,
+        };
+        // A damaged file costs one repeated message.
+        let sent: Option<BTreeSet<String>> = MAIL
+            .read(&service.dir)?
+            .and_then(|text| serde_json::from_str(&text).ok());
+        let letter = news.letter(recipient, sent.as_ref());
+        self.deliver(service, &shared, &letter, state.name.as_str())?;
+        if sent.as_ref() != Some(&letter.keys) {
+            MAIL.store(&service.dir, &letter.keys)?;
         }
         Ok(())
     }
 
-    fn message(
+    /// Sends each member and secretary what concerns them, and returns their addresses in lower case. One failure
+    /// holds up nobody else, and is retried in the next round.
+    fn send_to_subscribers(
         &self,
-        state: &SettledState<'_>,
-        sections: &[StatusSection],
         service: &Service,
-    ) -> String {
-        let names = Invitations::new(&service.dir, state, state.at).names();
-        let counts = sections.iter();
-        let counts = counts.map(|it| format!("{} ({})", it.title, it.items.len()));
-        let items = sections.iter().flat_map(|section| &section.items);
-        let freezes: BTreeSet<String> = items
-            .filter_map(|item| freeze_headline(state, &names, item))
-            .collect();
-        let is_urgent = !freezes.is_empty();
-        let subject = if is_urgent {
-            format!(
-                "URGENT: {} ({})",
-                Vec::from_iter(freezes).join("; "),
-                state.name
-            )
-        } else {
-            format!("{}: {}", state.name, counts.collect::<Vec<_>>().join(", "))
-        };
-        let mut text = String::new();
-        for section in sections {
-            let _ = writeln!(text, "{}\n", section.title);
-            for item in &section.items {
-                let proposal = match item.subject {
-                    StatusSubject::Proposal(id) => state.proposals.get(id),
-                    _ => None,
-                };
-                // Of a freeze in force, the item says when it ends, and the card why it began.
-                if proposal.is_none() || section.is_urgent {
-                    let _ = writeln!(text, "{}", escaped(&names.plain(&item.sentence)));
-                    let _ = writeln!(text, "{}", escaped(&item.lasting_note()));
-                }
-                if let Some(proposal) = proposal {
-                    text += &Card::of(state, &names, proposal).text();
-                }
-                if let Some(link) = service.url.of(&item.subject.link(LinkStyle::Paths)) {
-                    let _ = writeln!(text, "{link}");
-                }
-                text.push('\n');
+        news: &News<'_>,
+        invitations: &Invitations<'_>,
+    ) -> BTreeSet<String> {
+        let subscribers = Subscribers::at(&service.dir);
+        let secretaries = or_none(invitations.secretaries());
+        let mut served = BTreeSet::new();
+        for (person, subscriber) in or_none(subscribers.all()) {
+            let is_member = news.state.members.present(person).is_some();
+            let is_secretary = secretaries
+                .iter()
+                .flat_map(|secretary| &secretary.keys)
+                .any(|keys| keys.node == person);
+            let address = subscriber.address.as_str();
+            if !(is_member || is_secretary) || address.parse::<MailAddress>().is_err() {
+                continue;
             }
+            let is_listed = self
+                .addresses()
+                .iter()
+                .any(|listed| listed.eq_ignore_ascii_case(address));
+            let recipient = Recipient {
+                member: is_member.then_some(person),
+                gets_everything: is_listed || !is_member,
+                gets_drafts: is_member,
+            };
+            let letter = news.letter(recipient, subscriber.sent.as_ref());
+            let mut outcome = self.deliver(service, &[address], &letter, news.state.name.as_str());
+            if outcome.is_ok() && subscriber.sent.as_ref() != Some(&letter.keys) {
+                outcome = subscribers
+                    .note_sent(person, address, letter.keys)
+                    .map_err(HttpError::from);
+            }
+            if let Err(HttpError { code, detail, .. }) = outcome {
+                tracing::warn!(code, detail, "mail was not sent");
+            }
+            served.insert(address.to_lowercase());
         }
-        self.compose(service, &subject, &text, is_urgent)
+        served
+    }
+
+    fn addresses(&self) -> Vec<&str> {
+        self.to
+            .iter()
+            .map(|MailAddress(address)| address.as_str())
+            .collect()
+    }
+
+    fn deliver(
+        &self,
+        service: &Service,
+        to: &[&str],
+        letter: &Letter,
+        group: &str,
+    ) -> Result<(), HttpError> {
+        if letter.is_empty() || to.is_empty() {
+            return Ok(());
+        }
+        let message = self.compose(
+            service,
+            to,
+            &letter.subject(group),
+            &letter.text(),
+            letter.is_urgent(),
+        );
+        self.send(&message).map_err(|error| {
+            HttpError::busy(
+                "mail.not-sent",
+                format!("{}: {error}", self.program.display()),
+            )
+        })
     }
 
     /// Sends a message about the server itself.
@@ -192,10 +213,17 @@ impl MailSettings {
         subject: &str,
         text: &str,
     ) -> io::Result<()> {
-        self.send(&self.compose(service, subject, text, false))
+        self.send(&self.compose(service, &self.addresses(), subject, text, false))
     }
 
-    fn compose(&self, service: &Service, subject: &str, text: &str, is_urgent: bool) -> String {
+    fn compose(
+        &self,
+        service: &Service,
+        to: &[&str],
+        subject: &str,
+        text: &str,
+        is_urgent: bool,
+    ) -> String {
         let from = service
             .mail_from
             .as_ref()
@@ -207,11 +235,6 @@ impl MailSettings {
         } else {
             ""
         };
-        let to: Vec<&str> = self
-            .to
-            .iter()
-            .map(|MailAddress(address)| address.as_str())
-            .collect();
         format!(
             "To: {}\nSubject: {}\nFrom: Althing <{from}>\nDate: {date}\n{priority}\
              Auto-Submitted: auto-generated\nMIME-Version: 1.0\n\
@@ -236,36 +259,13 @@ impl MailSettings {
     }
 }
 
-/// The subject line for a freeze that is proposed or in force.
-fn freeze_headline(state: &State, names: &Names<'_>, item: &StatusItem) -> Option<String> {
-    let StatusSubject::Proposal(id) = item.subject else {
-        return None;
-    };
-    let proposal = state.proposals.get(id)?;
-    let Action::EmergencyFreeze { target, .. } = &proposal.content.action else {
-        return None;
-    };
-    let name = match target {
-        FreezeTarget::Everything => "everything".to_owned(),
-        FreezeTarget::Subject(subject) => names.system(subject.as_str()),
-    };
-    if proposal.ended.is_none() {
-        return Some(format!("vote on freezing {name}"));
-    }
-    let mut freezes = state.grants.freezes(state.now);
-    freezes
-        .any(|(_, freeze)| freeze.by == id)
-        .then(|| format!("{name} is frozen"))
-}
-
-/// The id under which something is told: once when it is new, and once more a day before a vote ends that still waits for
-/// the member.
-fn told_as(title: &str, item: &StatusItem, status: &StatusView) -> String {
-    let day_before = status.at.saturating_add(Seconds::DAY);
-    let is_urgent =
-        title == StatusSection::YOURS && item.time.is_some_and(|(_, end)| end <= day_before);
-    let again = if is_urgent { " again" } else { "" };
-    format!("{}{again}", feeds::id_of(item))
+/// A damaged side file must not keep a freeze from being mailed.
+fn or_none<T: Default>(read: Result<T, impl Into<HttpError>>) -> T {
+    read.unwrap_or_else(|error| {
+        let HttpError { code, detail, .. } = error.into();
+        tracing::warn!(code, detail, "some mail was not sent");
+        T::default()
+    })
 }
 
 /// Text in the head of a message (RFC 2047).

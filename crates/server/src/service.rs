@@ -59,6 +59,7 @@ pub(crate) struct Service {
     pub(crate) access: AccessMode,
     pub(crate) proxy_login: Option<ProxyLogin>,
     pub(crate) mail_from: Option<MailAddress>,
+    pub(crate) sends_mail: bool,
     pub(crate) tokens: TokenFile,
     pub(crate) cookies: LoginCookies,
     pub(crate) patience: Duration,
@@ -159,6 +160,7 @@ impl Service {
             },
             proxy_login: server_options.proxy_login.clone(),
             mail_from: server_options.mail_from.clone(),
+            sends_mail: config.mail.is_some(),
             tokens: TokenFile::of_ledger(&config.ledger),
             dir: config.ledger,
             cookies: LoginCookies::new(

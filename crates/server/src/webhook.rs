@@ -1,6 +1,8 @@
-//! Posts every entry to a webhook in order, retrying each until it is accepted. Requests follow [Standard
+//! Posts every entry to a webhook in order, retrying each until it is accepted, and the timeline's notices that no
+//! entry tells. Requests follow [Standard
 //! Webhooks](https://www.standardwebhooks.com), which has libraries for most languages.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -12,17 +14,22 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::task::spawn_blocking;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::error::HttpError;
 use crate::history;
+use crate::invitations::Invitations;
 use crate::service::Service;
 use crate::submit::RecordedEntry;
 use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
 use althing::storage::files;
-use althing::{Digest, Entry, Event, Head, State};
+use althing::{Digest, Entry, Event, Head, State, Timestamp};
 use althing_hosting::{HostError, HttpReceiver};
+use althing_views::board::names::Names;
+use althing_views::board::notices::{Notice, Topic};
+use althing_views::board::timeline::Timeline;
+use althing_views::board::words::moment;
 use althing_views::text::escaped;
 
 /// The file with the secret that the receiver knows, too.
@@ -34,7 +41,10 @@ const TAKEN: &str = althing::side_files::WEBHOOK.name();
 const MODE: u32 = 0o600;
 
 /// The most bytes of either file.
-const MAX_BYTES: u64 = 1 << 20;
+const MAX_BYTES: u64 = 16 << 20;
+
+/// Time after which the clock alone may have made a new notice.
+const LOOKS_AGAIN: Duration = Duration::from_secs(60);
 
 /// Pauses after failures: each is twice as long as the one before, up to the last.
 const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(300)];
@@ -75,6 +85,8 @@ struct TakenEntries {
     /// True once a history was replaced within a term.
     #[serde(default)]
     was_rewound: bool,
+    /// The keys of the current notices that it has taken. Absent in files from earlier releases.
+    notices: Option<BTreeSet<String>>,
 }
 
 impl Webhook {
@@ -112,6 +124,7 @@ impl Webhook {
             term: None,
             hash: Some(view.head.hash),
             was_rewound: false,
+            notices: None,
         });
         let put_down =
             |taken: &TakenEntries| files::replace(&path, MODE, json!(taken).to_string().as_bytes());
@@ -145,6 +158,53 @@ impl Webhook {
             self.tell(&id, &payload(service, &view.state, &entry))?;
             (taken.entry, taken.hash) = (entry.seq, Some(entry.hash));
             put_down(&taken)?;
+        }
+        let before = taken.notices.clone();
+        let told = self.tell_notices(service, view.head, &mut taken.notices);
+        if taken.notices != before {
+            put_down(&taken)?;
+        }
+        match told {
+            // A receiver that was written for entries alone may refuse notices for ever. Entries must not wait for it.
+            Err(Failure::Retry(HttpError { code, detail, .. }, Duration::ZERO)) => {
+                tracing::warn!(code, detail, "a notice was not delivered to the webhook");
+                Ok(())
+            }
+            told => told,
+        }
+    }
+
+    /// Posts the new notices, and adds each to `taken`. A new receiver begins with what comes.
+    fn tell_notices(
+        &self,
+        service: &Service,
+        head: Head,
+        taken: &mut Option<BTreeSet<String>>,
+    ) -> Result<(), Failure> {
+        let authorizer = service.ledger.authorizer()?;
+        // A notice follows the entries that it comes from, and newer entries start another round.
+        if authorizer.view().head != head {
+            return Ok(());
+        }
+        let (state, now) = (authorizer.state(), authorizer.now());
+        let mut notices = Timeline::of(state, now).notices();
+        notices.retain(|notice| {
+            !matches!(notice.topic, Topic::Vote | Topic::Objection | Topic::Frozen)
+        });
+        let current = BTreeSet::from_iter(notices.iter().map(|notice| notice.key.clone()));
+        let taken = taken.get_or_insert_with(|| current.clone());
+        taken.retain(|key| current.contains(key));
+        let names = Invitations::new(&service.dir, state, now).names();
+        for notice in &notices {
+            if !taken.contains(&notice.key) {
+                let id = format!(
+                    "{}-notice-{}",
+                    state.ledger,
+                    Digest::of(notice.key.as_bytes())
+                );
+                self.tell(&id, &notice_payload(service, state, &names, notice, now))?;
+                taken.insert(notice.key.clone());
+            }
         }
         Ok(())
     }
@@ -202,6 +262,33 @@ fn payload(service: &Service, state: &State, entry: &Entry) -> String {
         // Mattermost reads `type` as a post type and rejects ours, unless there is an attachment.
         "attachments": [{"fallback": place, "text": place}],
         "data": {"ledger": state.ledger, "entry": said, "proposal_id": entry.event.proposal()},
+    });
+    payload.to_string()
+}
+
+fn notice_payload(
+    service: &Service,
+    state: &State,
+    names: &Names<'_>,
+    notice: &Notice,
+    now: Timestamp,
+) -> String {
+    let headline = notice.headline.trim_end_matches('.');
+    let text = format!(
+        "{}: {headline} ({}: {}). {}",
+        notice.topic.heading(),
+        notice.label,
+        moment(notice.at),
+        notice.detail
+    );
+    let place = service.url.of(&notice.link());
+    let place = place.unwrap_or_else(|| format!("Proposal {}", notice.proposal_id.short()));
+    let payload = json!({
+        "type": format!("notice.{}", notice.topic.name()),
+        "timestamp": now,
+        "text": chat_text(&names.plain(&text)),
+        "attachments": [{"fallback": place, "text": place}],
+        "data": {"ledger": state.ledger, "notice": notice, "proposal_id": notice.proposal_id},
     });
     payload.to_string()
 }
@@ -272,7 +359,7 @@ pub(crate) async fn run(service: Arc<Service>, webhook: Webhook) {
         match told.await {
             Ok(Ok(())) => {
                 pause = first;
-                if news.changed().await.is_err() {
+                if let Ok(Err(_)) = timeout(LOOKS_AGAIN, news.changed()).await {
                     return;
                 }
             }

@@ -3,7 +3,8 @@
 use maud::{PreEscaped, html};
 
 use crate::board::names::Names;
-use crate::board::register::Review;
+use crate::board::story::caption;
+use crate::board::timeline::{EventKind, Timeline};
 use crate::pages::LinkStyle;
 use crate::status::{StatusItem, StatusSection, StatusView};
 use crate::text::{escaped, time};
@@ -35,50 +36,48 @@ pub fn atom(status: &StatusView, state: &State) -> String {
     feed.into_string()
 }
 
-/// A calendar with everything that ends, and every review date.
+/// A calendar with every deadline, start, expiry, end of a freeze and review date that lies ahead.
 #[must_use]
 pub fn calendar(status: &StatusView, state: &State) -> String {
+    calendar_of(&Timeline::of(state, status.at), &Names::of(state))
+}
+
+/// As [`calendar`], with the names that an installation knows.
+#[doc(hidden)]
+#[must_use]
+pub fn calendar_of(timeline: &Timeline<'_>, names: &Names<'_>) -> String {
+    let state = timeline.state;
     let mut lines = vec![
         "BEGIN:VCALENDAR".to_owned(),
         "VERSION:2.0".to_owned(),
         "PRODID:-//Althing//Althing//EN".to_owned(),
         format!("X-WR-CALNAME:{}", value(state.name.as_str())),
     ];
-    let (sections, names) = (status.sections(), Names::of(state));
-    let ends = items(&sections).filter_map(|(section, item)| Some((section, item, item.time?.1)));
-    for (section, item, end) in ends.filter(|(.., end)| *end > status.at) {
-        lines.extend([
-            "BEGIN:VEVENT".to_owned(),
-            format!("UID:{}", id(state.ledger, item)),
-            format!("DTSTAMP:{}", instant(status.at)),
-            format!("DTSTART:{}", instant(end)),
-            // A sentence alone would read as if it held.
-            format!(
-                "SUMMARY:{}",
-                value(&format!(
-                    "{}: {}",
-                    section.title,
-                    names.plain(&item.sentence)
-                ))
-            ),
-            format!("DESCRIPTION:{}", value(&item.lasting_note())),
-            "END:VEVENT".to_owned(),
-        ]);
-    }
-    for review in Review::all(state, status.at, Timestamp::MAX) {
-        let name = names.system(review.subject.as_str());
-        let state_of_it = if review.is_overdue(status.at) {
-            "Review overdue"
-        } else {
-            "Review due"
+    for event in timeline.events().iter().filter(|event| !event.is_past) {
+        let is_vote = matches!(event.kind, EventKind::VoteEnds(_));
+        // What follows from an open vote is too uncertain for a calendar.
+        if event.proposal.ended.is_none() && !is_vote {
+            continue;
+        }
+        let sort = match event.kind {
+            EventKind::VoteEnds(_) => "until",
+            EventKind::GrantStarts => "starts",
+            EventKind::GrantExpires | EventKind::FreezeEnds => "ends",
+            EventKind::ReviewDue => "review",
+        };
+        let start = match event.kind {
+            EventKind::ReviewDue => format!("DTSTART;VALUE=DATE:{:.8}", instant(event.at)),
+            _ => format!("DTSTART:{}", instant(event.at)),
         };
         lines.extend([
             "BEGIN:VEVENT".to_owned(),
-            format!("UID:urn:x-althing:{}:review:{}", state.ledger, review.grant),
-            format!("DTSTAMP:{}", instant(status.at)),
-            format!("DTSTART;VALUE=DATE:{:.8}", instant(review.date)),
-            format!("SUMMARY:{}", value(&format!("{state_of_it}: {name}"))),
-            format!("DESCRIPTION:{}", value(&review.item(status.at).remark)),
+            format!(
+                "UID:urn:x-althing:{}:{sort}:{}",
+                state.ledger, event.proposal.id
+            ),
+            format!("DTSTAMP:{}", instant(timeline.now)),
+            start,
+            format!("SUMMARY:{}", value(&caption(timeline, names, event))),
             "END:VEVENT".to_owned(),
         ]);
     }

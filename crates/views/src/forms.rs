@@ -27,8 +27,11 @@ use althing::rules::grants::CheckReason;
 use althing::values::time::Seconds;
 use althing::{
     Action, GrantId, GrantKind, GrantTerms, NodeId, Policy, ProposalKind, Scope, State, Subject,
-    Weight,
+    Timestamp, Weight,
 };
+
+/// Marks a form that must allow less than the grants that it replaces.
+pub(crate) const NARROWS: &str = "narrows";
 
 /// A form with its entered values.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,7 +68,9 @@ impl ProposalForm {
             // Browsers end lines with CRLF.
             let value = value.trim().replace("\r\n", "\n");
             if !value.is_empty()
-                && (rows::is_row_field(&name) || fields.iter().any(|field| field.name == name))
+                && (rows::is_row_field(&name)
+                    || name == NARROWS
+                    || fields.iter().any(|field| field.name == name))
             {
                 values
                     .entry(name)
@@ -143,6 +148,13 @@ impl ProposalForm {
     /// [`FormProblem`] with the first field that can't be used.
     pub fn draft_in(&self, state: &State) -> Result<ProposalDraft, FormProblem> {
         let mut draft = self.draft()?;
+        if let Some((_, terms)) = draft.action.grants()
+            && !self.value(NARROWS).is_empty()
+            && !is_narrower(state, terms)
+        {
+            let problem = "to limit it, add a limit such as ward=icu, tighten one, or choose an earlier end. Loosen nothing.";
+            return Err(self.problem("scope", problem));
+        }
         // The rules know no display names and refuse an empty change, so the member's name is restated.
         if let Action::ChangeNode(change) = &mut draft.action
             && change.is_empty()
@@ -352,9 +364,7 @@ impl ProposalForm {
             .not_before
             .filter(|_| grant.status == CheckReason::NotYetValid);
         let lasts = grant.term().filter(|_| start.is_none()).map(duration);
-        let text = |time: Option<althing::Timestamp>| {
-            time.map(|time| time.to_string()).unwrap_or_default()
-        };
+        let text = |time: Option<Timestamp>| time.map(|time| time.to_string()).unwrap_or_default();
         let values = [
             ("subject", terms.subject.to_string()),
             ("scope", lines(&terms.scope)),
@@ -487,6 +497,20 @@ impl ProposalForm {
     }
 }
 
+/// Whether the terms allow less than a grant that they replace, and nothing that it does not.
+fn is_narrower(state: &State, terms: &GrantTerms) -> bool {
+    let lasting = terms
+        .duration_seconds
+        .map(|duration| state.now.saturating_add(duration));
+    let end = terms.expires_at.or(lasting).unwrap_or(Timestamp::MAX);
+    let mut replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
+    replaced.any(|old| {
+        let old_end = old.expires_at.unwrap_or(Timestamp::MAX);
+        let is_within = terms.scope.is_within(&old.terms.scope) && end <= old_end;
+        is_within && (terms.scope != old.terms.scope || end < old_end)
+    })
+}
+
 /// Reads a member's roles. `Junior Doctor` is one role, as on the command line, so it does not confer `doctor`.
 fn read_member_roles(text: &str) -> Result<BTreeSet<Slug>, String> {
     let mut roles = Vec::new();
@@ -502,7 +526,7 @@ fn read_member_roles(text: &str) -> Result<BTreeSet<Slug>, String> {
 }
 
 /// Reads limits. A line of the form `key="value"` is taken literally.
-fn read_scope(text: &str) -> Result<Scope, String> {
+pub(crate) fn read_scope(text: &str) -> Result<Scope, String> {
     let mut scope = Scope::unrestricted();
     let mut allow =
         |key: &str, value: &str| scope.allow(key, value).map_err(|error| error.to_string());

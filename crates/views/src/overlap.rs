@@ -3,9 +3,10 @@
 
 use althing::rules::action::GrantTerms;
 use althing::rules::grants::CheckReason;
-use althing::{Action, Grant, GrantId, State, Timestamp};
+use althing::{Action, Grant, GrantId, Scope, State, Timestamp};
 
 use crate::SettledState;
+use crate::board::words::ARTIFACT;
 
 /// Returns a warning if the grant narrows nothing, widens an earlier one, revives an ended one, or ends delegations.
 pub(crate) fn warning(state: &State, action: &Action, at: Timestamp) -> Option<String> {
@@ -20,7 +21,11 @@ pub(crate) fn warning(state: &State, action: &Action, at: Timestamp) -> Option<S
         let decision = state.proposals.get(id);
         decision.map_or_else(String::new, |decision| state.preview_of(decision).sentence)
     };
-    let is_wider = |old: &Grant| !terms.scope.is_within(&old.terms.scope);
+    // Other weights are another version, not a wider grant.
+    let is_wider = |old: &Grant| {
+        !terms.scope.is_within(&old.terms.scope)
+            && !differs_in_weights_only(&old.terms.scope, &terms.scope)
+    };
     let widened = earlier.iter().rfind(|(id, old)| {
         is_wider(old) && (terms.replaces.contains(id) || old.terms.scope.is_within(&terms.scope))
     });
@@ -47,6 +52,13 @@ pub(crate) fn warning(state: &State, action: &Action, at: Timestamp) -> Option<S
     ];
     let sentences: Vec<String> = sentences.into_iter().flatten().collect();
     (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
+fn differs_in_weights_only(old: &Scope, new: &Scope) -> bool {
+    let mut pairs = old.dimensions().zip(new.dimensions());
+    old.dimensions().count() == new.dimensions().count()
+        && !old.overlaps(new)
+        && pairs.all(|(old, new)| old == new || (old.0 == new.0 && old.0.as_str() == ARTIFACT))
 }
 
 fn ends_before_start(terms: &GrantTerms, at: Timestamp) -> Option<String> {

@@ -6,20 +6,21 @@ use serde::Serialize;
 
 use super::SettledState;
 use super::authorizations::{FreezeView, GrantView};
-use super::board::progress::{OUTGROWN, can_be_proposed_again, freeze_status, is_outgrown};
-use super::board::register::{NOTICE, Review};
+use super::board::notices::{Notice, Topic};
+use super::board::outcome::Outcome;
+use super::board::timeline::Timeline;
+use super::board::words::listed;
 use super::evidence::{EvidenceList, EvidenceSummary};
 use super::forms::ProposalForm;
 use super::nodes::NodeName;
 use super::pages::LinkStyle;
 use super::proposals::{MemberVote, ProposalEnd, ProposalSummary, ProposalView};
-use super::text::{distance, plural, time};
+use super::text::{distance, time};
 use super::uses::UnauthorizedUse;
 use althing::records::UseCounts;
-use althing::rules::grants::CheckReason;
 use althing::rules::state::VoteEnd;
 use althing::values::time::Seconds;
-use althing::{Digest, Grant, GrantId, GrantKind, NodeId, ProposalId, State, Timestamp};
+use althing::{Digest, GrantId, GrantKind, NodeId, ProposalId, State, Timestamp};
 
 /// What needs the attention of one member, or of the whole group.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
@@ -32,7 +33,7 @@ pub struct StatusView {
     pub votes: Vec<OpenVote>,
     /// The votes that ended after the given entry, in the order in which they ended.
     pub ended: Vec<EndedVote>,
-    /// The grants that would expire before a vote opened now ends.
+    /// The grants that expire within five weeks and a voting period, unless another grant takes their place.
     pub ending: Vec<GrantView>,
     /// The active freezes.
     pub freezes: Vec<FreezeView>,
@@ -60,18 +61,9 @@ impl OpenVote {
     /// The members whose votes it waits for, in words.
     #[must_use]
     pub fn waiting(&self) -> String {
-        let names: Vec<&str> = self.waits_for.iter().map(|it| it.name.as_str()).collect();
-        match names.as_slice() {
-            [] => "Everybody has voted.".to_owned(),
-            [only] => format!("Waiting for {only}."),
-            [some @ .., last] if some.len() < 4 => {
-                format!("Waiting for {} and {last}.", some.join(", "))
-            }
-            [some @ .., _, _] => {
-                let (some, others) = some.split_at(3);
-                let others = plural(others.len() + 2, "other");
-                format!("Waiting for {} and {others}.", some.join(", "))
-            }
+        match listed(self.waits_for.iter().map(|member| member.name.clone())) {
+            Some(names) => format!("Waiting for {names}."),
+            None => "Everybody has voted.".to_owned(),
         }
     }
 }
@@ -91,9 +83,12 @@ impl StatusView {
     #[must_use]
     pub fn of(state: &SettledState<'_>, node: Option<NodeId>, since: Option<u64>) -> Self {
         let evidence = EvidenceList::of(state).evidence.into_iter();
-        let grants = state.grants.iter();
-        let ending = grants.filter(|(id, it)| ends_soon(state, *id, it));
-        let ending = ending.map(|(id, it)| GrantView::of(state, id, it));
+        let notices = Timeline::of(state, state.at).notices().into_iter();
+        let expiring = notices.filter(|notice| notice.topic == Topic::Expiring);
+        let ending = expiring.filter_map(|notice| {
+            let id = notice.proposal_id;
+            Some(GrantView::of(state, id, state.grants.get(id)?))
+        });
         Self {
             at: state.at,
             node: node.map(|node| NodeName::of(state, node)),
@@ -135,8 +130,7 @@ pub struct StatusSection {
 impl StatusSection {
     pub(crate) const DECIDED: &'static str = "Recently decided";
 
-    #[doc(hidden)]
-    pub const REVIEWS: &'static str = "Reviews due";
+    const CONFLICTS: &'static str = "Conflicting signatures";
 
     /// The heading of votes that wait for the member itself.
     pub const YOURS: &'static str = "Waiting for your vote";
@@ -244,7 +238,7 @@ impl StatusView {
         };
         let sections = [
             ("Frozen", true, items(&self.freezes)),
-            ("Conflicting signatures", true, items(&self.evidence)),
+            (StatusSection::CONFLICTS, true, items(&self.evidence)),
             (StatusSection::YOURS, false, items(mine)),
             (others_title, false, items(others)),
             ("Expiring soon", false, items(&self.ending)),
@@ -264,38 +258,65 @@ impl StatusView {
         sections.collect()
     }
 
-    /// As [`sections`](Self::sections), but an open freeze says that it is not in force, and who can change that.
-    /// It adds the reviews that are due.
+    /// The sections that are not about a system's timeline: conflicting signatures and unauthorized use.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn findings(&self) -> Vec<StatusSection> {
+        let titles = [StatusSection::CONFLICTS, StatusSection::UNAUTHORIZED];
+        let mut sections = self.sections();
+        sections.retain(|section| titles.contains(&section.title));
+        sections
+    }
+
+    /// The timeline's notices, with the view's findings and decisions. `state` has its deadlines applied.
     #[doc(hidden)]
     #[must_use]
     pub fn sections_in(&self, state: &State) -> Vec<StatusSection> {
-        let mut sections = self.sections();
-        for item in sections.iter_mut().flat_map(|section| &mut section.items) {
-            if let StatusSubject::Proposal(id) = item.subject
-                && let Some(proposal) = state.proposals.get(id)
-                && let Some(status) = freeze_status(state, proposal, self.at).or_else(|| {
-                    is_outgrown(state, proposal).then(|| {
-                        match can_be_proposed_again(state, proposal) {
-                            true => format!("{OUTGROWN} Propose it again."),
-                            false => OUTGROWN.to_owned(),
-                        }
-                    })
-                })
-            {
-                item.remark = status;
+        let member = self.node.as_ref().map(|node| node.id);
+        let mut notices = Timeline::of(state, self.at).notices();
+        // A list that is always current needs no reminders, and shows an objection with its vote.
+        let objections =
+            Vec::from_iter(notices.extract_if(.., |notice| notice.topic == Topic::Objection));
+        notices.retain(|notice| notice.topic != Topic::Reminder);
+        let is_mine = |notice: &Notice| {
+            notice.topic == Topic::Vote && member.is_some_and(|member| notice.concerns(member))
+        };
+        notices.sort_by_key(|notice| (notice.topic, !is_mine(notice)));
+        let has_own_votes = notices.iter().any(is_mine);
+        let mut sections = Vec::<StatusSection>::new();
+        for notice in &notices {
+            let mut item = notice.item();
+            let mut title = notice.topic.heading();
+            if notice.topic == Topic::Vote {
+                for objection in objections
+                    .iter()
+                    .filter(|objection| objection.proposal_id == notice.proposal_id)
+                {
+                    item.remark += &format!(" {}", objection.detail);
+                }
+                if is_mine(notice) {
+                    title = StatusSection::YOURS;
+                } else if has_own_votes {
+                    title = "Other open votes";
+                }
+            }
+            match sections.last_mut() {
+                Some(section) if section.title == title => section.items.push(item),
+                _ => sections.push(StatusSection {
+                    title,
+                    is_urgent: notice.topic.is_alarm(),
+                    items: vec![item],
+                }),
             }
         }
-        let reviews = Review::all(state, self.at, self.at.saturating_add(NOTICE));
-        if !reviews.is_empty() {
-            let place = sections
-                .iter()
-                .position(|section| section.title == StatusSection::DECIDED);
-            let section = StatusSection {
-                title: StatusSection::REVIEWS,
+        sections.extend(self.findings());
+        sections.sort_by_key(|section| !section.is_urgent);
+        if !self.ended.is_empty() {
+            sections.push(StatusSection {
+                title: StatusSection::DECIDED,
                 is_urgent: false,
-                items: reviews.iter().map(|review| review.item(self.at)).collect(),
-            };
-            sections.insert(place.unwrap_or(sections.len()), section);
+                items: items(self.ended.iter().rev()),
+            });
         }
         sections
     }
@@ -381,7 +402,7 @@ impl From<&EndedVote> for StatusItem {
             sentence: vote.proposal.preview.sentence.clone(),
             subject: StatusSubject::Proposal(vote.proposal.proposal_id),
             since: vote.ended.at,
-            time: Some((vote.proposal.status.name(), vote.ended.at)),
+            time: Some((Outcome::of_summary(&vote.proposal).name(), vote.ended.at)),
             remark: String::new(),
             remedy: None,
         }
@@ -423,18 +444,4 @@ fn ended_votes(state: &SettledState<'_>, since: Option<u64>) -> Vec<EndedVote> {
         })
     });
     votes.collect()
-}
-
-/// Returns whether a vote on the same terms might be too late to renew a grant.
-fn ends_soon(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> bool {
-    use CheckReason::{Expired, Revoked};
-    let is_over =
-        matches!(grant.state(state.at), Expired | Revoked) || state.ending(id, grant).is_some();
-    let Some((end, given_by)) = grant.expires_at.zip(state.proposals.get(id)) else {
-        return false;
-    };
-    let action = &given_by.content.action;
-    let rules = state.constitution.rules(&state.policy, action);
-    let voting = rules.iter().map(|rule| rule.voting).max();
-    !is_over && end <= state.at.saturating_add(voting.unwrap_or(Seconds::ZERO))
 }

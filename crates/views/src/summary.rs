@@ -3,7 +3,8 @@
 use std::fmt;
 
 use super::text::{contradiction, failure, plural, time};
-use althing::{Decision, Event, NodeId, ProposalId, State};
+use crate::board::outcome::Outcome;
+use althing::{Decision, Event, NodeId, ProposalId, ProposalStatus, State};
 
 /// A piece of a summary.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -125,7 +126,13 @@ impl Draft<'_> {
                 format!("passed, {} of {} approving: ", it.approve, it.total)
             }
             Event::ConsensusReached(it) => {
-                format!("rejected, {} of {} approving: ", it.approve, it.total)
+                let outcome = Outcome::counted(ProposalStatus::Rejected, it.approve, it.reject);
+                format!(
+                    "{}, {} of {} approving: ",
+                    outcome.name(),
+                    it.approve,
+                    it.total
+                )
             }
             Event::ProposalSuperseded { .. } => "a later decision ended the vote: ".to_owned(),
             Event::ProposalFailed { reason, .. } => {

@@ -1,7 +1,7 @@
 //! `althing inventory import`: one proposal for each new or changed row of a spreadsheet.
 
 use std::fs::File;
-use std::io::Read as _;
+use std::io::{self, Read as _, Write as _};
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
@@ -13,25 +13,29 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{TextGrid, escaped};
-use althing::{Command, Subject};
+use althing::{Command, Subject, Timestamp};
 use althing_logs::Workbook;
 use althing_views::board::columns::{Field, Mapping, Register};
 use althing_views::board::facts::{FactChange, SystemFacts};
-use althing_views::board::import::ImportPlan;
+use althing_views::board::import::{Change, ImportPlan, ImportTerms};
 use althing_views::board::words::shortened;
+use althing_views::uses::date;
 
 /// The rows that text output lists of each sort. JSON has all of them.
 const LISTED: usize = 10;
 
 pub const EXAMPLES: &str = help!(
     "  althing inventory import systems.xlsx --as clinic --dry-run
-  althing inventory import systems.csv --as clinic --approve
+  althing inventory import systems.csv --scope environment=prod --as clinic --approve
   althing inventory import register.xlsx --column name=Tool --column owner=Team --skip-invalid
 
 Only a column of names is required. Usual headings are recognized; --column names the others.
 Rows marked retired or planned are not proposed for approval. Importing again proposes what
 changed. An import leaves 20 of your 100 daily statements unused; run it again the next day for
-the remaining rows."
+the remaining rows.
+
+In a terminal, it asks where new systems may run and when to review them. Elsewhere, without
+--scope and --review-by, they may run everywhere and are reviewed in a year."
 );
 
 #[derive(Debug, Subcommand)]
@@ -54,6 +58,12 @@ pub struct InventoryImportArgs {
     /// A status that means "in use"; can be repeated
     #[arg(long, value_name = "STATUS")]
     in_use: Vec<String>,
+    /// Where new systems may run, such as environment=prod, or `everywhere`; can be repeated
+    #[arg(long, value_name = "KEY=VALUE")]
+    scope: Vec<String>,
+    /// The review date of new systems whose rows have none [default: in a year]
+    #[arg(long, value_name = "DATE")]
+    review_by: Option<String>,
     /// Import the good rows even if others can't be read
     #[arg(long)]
     skip_invalid: bool,
@@ -87,6 +97,8 @@ struct ImportReport<'a> {
     dry_run: bool,
     #[serde(skip)]
     plan: &'a ImportPlan,
+    #[serde(skip)]
+    terms: &'a ImportTerms,
 }
 
 impl CommandReport for ImportReport<'_> {
@@ -96,7 +108,7 @@ impl CommandReport for ImportReport<'_> {
         match self.dry_run {
             true => format!(
                 "{}{}{} Nothing was signed.\n",
-                preview(self.plan),
+                preview(self.plan, self.terms),
                 notes(self.plan),
                 self.plan.summary()
             ),
@@ -137,7 +149,7 @@ fn notes(plan: &ImportPlan) -> String {
     text
 }
 
-fn preview(plan: &ImportPlan) -> String {
+fn preview(plan: &ImportPlan, terms: &ImportTerms) -> String {
     if plan.today.is_empty() {
         return String::new();
     }
@@ -171,7 +183,11 @@ fn preview(plan: &ImportPlan) -> String {
                 .map(|change| escaped(&format!("{}: {change}", facts.name)) + "\n"),
         );
     }
-    format!("{}\n{changes}{}\n", grid.text(), plan.notice())
+    format!(
+        "{}\n{changes}{}\n",
+        grid.text(),
+        escaped(&plan.notice(terms))
+    )
 }
 
 fn parse_column(text: &str) -> Result<(Field, Option<String>), String> {
@@ -212,6 +228,76 @@ fn read(import: &InventoryImportArgs) -> Result<Register, CliError> {
     Ok(register)
 }
 
+/// Asks until the answer can be read. An empty line means `usual`.
+fn ask<T>(
+    question: &str,
+    usual: &str,
+    read: impl Fn(&str) -> Result<T, String>,
+) -> Result<T, CliError> {
+    let mut prompt = question.to_owned();
+    loop {
+        let mut answer = String::new();
+        let asked =
+            write!(io::stderr(), "{prompt} ").and_then(|()| io::stdin().read_line(&mut answer));
+        if asked.unwrap_or(0) == 0 {
+            return Err(CliError::new(
+                ExitReason::Failure,
+                "signing.declined",
+                "nothing was signed",
+            ));
+        }
+        match read(if answer.trim().is_empty() {
+            usual
+        } else {
+            &answer
+        }) {
+            Ok(value) => return Ok(value),
+            Err(problem) => prompt = format!("{}\n{question}", escaped(&problem)),
+        }
+    }
+}
+
+fn given_terms(import: &InventoryImportArgs, now: Timestamp) -> Result<ImportTerms, CliError> {
+    let mut terms = ImportTerms::usual(now);
+    if !import.scope.is_empty() {
+        terms.scope = ImportTerms::read_scope(&import.scope.join("\n"))
+            .map_err(|problem| CliError::usage("proposal.scope", format!("--scope: {problem}")))?;
+    }
+    if let Some(text) = &import.review_by {
+        terms.review_date = ImportTerms::read_review_date(text, now).map_err(|problem| {
+            CliError::usage("inventory.rows", format!("--review-by: {problem}"))
+        })?;
+    }
+    Ok(terms)
+}
+
+/// Asks for the terms of new systems that no option gave. Scripts from before these options keep working.
+fn complete_terms(
+    terms: &mut ImportTerms,
+    import: &InventoryImportArgs,
+    session: &CliSession,
+) -> Result<(), CliError> {
+    if !session.may_ask() || import.dry_run {
+        if import.scope.is_empty() {
+            session.warn("without --scope, new systems are proposed to run everywhere");
+        }
+        return Ok(());
+    }
+    if import.scope.is_empty() {
+        let question =
+            "Where may the new systems run? Type limits such as environment=prod, or everywhere:";
+        terms.scope = ask(question, "", ImportTerms::read_scope)?;
+    }
+    if import.review_by.is_none() {
+        let usual = date(terms.review_date);
+        let question = format!("When are those without a review date reviewed? [{usual}]");
+        terms.review_date = ask(&question, &usual, |text| {
+            ImportTerms::read_review_date(text, session.now())
+        })?;
+    }
+    Ok(())
+}
+
 pub fn run(
     InventoryCommand::Import(import): &InventoryCommand,
     session: &CliSession,
@@ -221,23 +307,25 @@ pub fn run(
     let mut signer = session.signer(&session.key_name(import.signer.as_deref())?)?;
     let view = session.view()?;
     let member = signer.member(&view.state)?;
-    let plan_in = |state: &althing::State| {
-        ImportPlan::new(
-            &state.settled(session.now()),
-            (member, session.now()),
-            &register,
-        )
+    let plan_in = |state: &althing::State, terms: &ImportTerms| {
+        let now = session.now();
+        ImportPlan::new(&state.settled(now), Some(member), now, &register, terms)
     };
-    let mut plan = plan_in(&view.state);
+    let mut terms = given_terms(import, session.now())?;
+    let mut plan = plan_in(&view.state, &terms);
     if !plan.problems.is_empty() && !import.skip_invalid {
         return Err(CliError::usage("inventory.rows", listed(&plan.problems).join("; "))
             .hint("nothing was proposed: correct the file, or import the other rows with --skip-invalid"));
     }
+    if plan.has(Change::New) {
+        complete_terms(&mut terms, import, session)?;
+        plan = plan_in(&view.state, &terms);
+    }
     if !import.dry_run && !plan.today.is_empty() {
-        session.confirm(&preview(&plan))?;
+        session.confirm(&preview(&plan, &terms))?;
         session.writable_node()?;
         // Another import may have run while the user read the preview.
-        let current = plan_in(&session.view()?.state);
+        let current = plan_in(&session.view()?.state, &terms);
         plan.today.retain(|system| current.today.contains(system));
         for system in &plan.today {
             let (state, now) = (session.view()?.state, session.now());
@@ -264,6 +352,7 @@ pub fn run(
         invalid: &plan.problems,
         dry_run: import.dry_run,
         plan: &plan,
+        terms: &terms,
     });
     Ok(ExitReason::Ok)
 }

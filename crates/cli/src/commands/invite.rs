@@ -94,8 +94,9 @@ pub fn run(
     let (state, now) = (session.view()?.state, session.now());
     let expires_at = now.saturating_add(invite.valid_for);
     let invitations = Invitations::new(session.dir()?, &state, now);
-    let earlier = invitations.open_vote(&invite.person.name)?;
-    let path = invitations.invite(&invite.person, invite.replace_key, expires_at)?;
+    let person = invitations.identify(&invite.person, invite.replace_key)?;
+    let earlier = invitations.open_vote(&person.name)?;
+    let path = invitations.invite(&person, invite.replace_key, expires_at)?;
     if let Some(vote) = earlier {
         session.warn(&format!(
             "vote {} on the earlier key is still open, but this server no longer accepts approvals of it: \
@@ -107,7 +108,7 @@ pub fn run(
         session.warn("on other computers, passkeys need https and a domain name: give that address with --url");
     }
     output.show(&InviteReport {
-        name: invite.person.name.clone(),
+        name: person.name,
         link: format!("{}{path}", invite.url),
         expires_at,
     })?;
@@ -126,9 +127,9 @@ fn confirm(
         session,
         output,
         |signer, state, now| {
-            let draft = Invitations::new(dir, state, now)
-                .admission(&invite.person.name, fingerprint)?
-                .draft();
+            let invitations = Invitations::new(dir, state, now);
+            let person = invitations.identify(&invite.person, true)?;
+            let draft = invitations.admission(&person.name, fingerprint)?.draft();
             let mut draft =
                 draft.map_err(|problem| CliError::usage("key.claim", problem.to_string()))?;
             if let althing::Action::AddNode(new) = &mut draft.action {

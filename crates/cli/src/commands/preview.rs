@@ -8,7 +8,7 @@ use althing::rules::action::Action;
 use althing::rules::kind::GrantKind;
 use althing::rules::preview::PreviewedChange;
 use althing::rules::state::ProposalState;
-use althing_views::board::progress;
+use althing_views::board::{consequences, progress};
 
 /// The action in a sentence, and a table of what changes, below a heading.
 pub fn text(heading: &str, action: &Action, state: &State) -> String {
@@ -17,6 +17,14 @@ pub fn text(heading: &str, action: &Action, state: &State) -> String {
         action,
         state,
         progress::warning(state, action, state.now),
+    )
+}
+
+/// What Reject will do.
+pub fn if_rejected(action: &Action, state: &State) -> String {
+    format!(
+        "{}\n\n",
+        escaped(&consequences::of_rejecting(state, action, state.now))
     )
 }
 

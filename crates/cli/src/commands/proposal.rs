@@ -1,6 +1,7 @@
 //! `althing proposal`: look at proposals.
 
 use clap::{Args, Subcommand};
+use serde::Serialize;
 
 use super::preview::changes;
 use crate::error::CliError;
@@ -11,7 +12,9 @@ use crate::session::{CliSession, PastArgs};
 use crate::style::{TextGrid, bold, dim, escaped, escaped_lines, fields};
 use althing::rules::kind::Decision;
 use althing::rules::state::ProposalStatus;
+use althing_views::board::consequences;
 use althing_views::board::facts::{Citation, SystemFacts, member_name};
+use althing_views::board::outcome::Outcome;
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::{ProposalEnd, ProposalList, ProposalView};
 use althing_views::{View, text};
@@ -32,7 +35,7 @@ pub enum ProposalCommand {
 /// Arguments of `proposal list`.
 #[derive(Debug, Args)]
 pub struct ListProposalsArgs {
-    /// Only those that are open, passed, rejected, failed, withdrawn or superseded.
+    /// Only those that are open, passed, rejected (or lapsed), failed, withdrawn or superseded.
     #[arg(long)]
     status: Option<ProposalStatus>,
     #[command(flatten)]
@@ -60,7 +63,7 @@ impl CommandReport for ProposalList {
         for proposal in &self.proposals {
             grid.row([
                 proposal.proposal_id.short(),
-                proposal.status.to_string(),
+                Outcome::of_summary(proposal).name().to_owned(),
                 proposal.approve_weight.to_string(),
                 proposal.reject_weight.to_string(),
                 proposal.total_weight.to_string(),
@@ -92,6 +95,25 @@ impl CommandReport for ProposalView {
         }
         text += &format!("\n{}\n{}", fields(&standing(self)), votes(self));
         text
+    }
+}
+
+#[derive(Serialize)]
+struct ShownProposal {
+    #[serde(flatten)]
+    view: ProposalView,
+    consequences: Vec<String>,
+}
+
+impl CommandReport for ShownProposal {
+    const SCHEMA: &'static str = <ProposalView as View>::SCHEMA;
+
+    fn text(&self) -> String {
+        let lines = self
+            .consequences
+            .iter()
+            .map(|line| format!("\n! {}\n", escaped(line)));
+        self.view.text() + &String::from_iter(lines)
     }
 }
 
@@ -139,7 +161,7 @@ fn standing(view: &ProposalView) -> Vec<(&'static str, String)> {
         "{} for, {} against, of {}",
         summary.approve_weight, summary.reject_weight, summary.total_weight
     );
-    let mut lines = vec![("status", bold(&summary.status.to_string()))];
+    let mut lines = vec![("status", bold(Outcome::of_summary(summary).name()))];
     lines.push(("votes", count));
     match &view.ended {
         Some(ended) => lines.extend(end(ended)),
@@ -201,7 +223,10 @@ pub fn run(
             let found = session.state(show.past)?;
             let state = found.settled();
             let proposal = resolve::proposal(&state, &show.proposal)?;
-            output.show(&ProposalView::of(&state, proposal))?;
+            output.show(&ShownProposal {
+                view: ProposalView::of(&state, proposal),
+                consequences: consequences::all(&state, proposal, state.at),
+            })?;
         }
     }
     Ok(ExitReason::Ok)

@@ -23,6 +23,8 @@ use althing::values::id::NodeId;
 use althing::values::time::Timestamp;
 use althing_hosting::internal::{ClusterStatus, ConfirmedStop, NodeReport, OpenLease, StopState};
 use althing_hosting::{Node, SentStatement};
+use althing_views::board::notices::Notice;
+use althing_views::board::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusSubject, StatusView};
 use althing_views::stops::StopReport;
@@ -58,6 +60,7 @@ struct StatusReport {
     stops: Vec<StopReport>,
     confirmations: Vec<ConfirmedStop>,
     leases: Vec<OpenLease>,
+    notices: Vec<Notice>,
     /// On a cluster node that is running.
     #[serde(skip_serializing_if = "Option::is_none")]
     cluster: Option<ClusterStatus>,
@@ -100,6 +103,7 @@ impl StatusReport {
         };
         Self {
             sections: status.sections_in(settled),
+            notices: Timeline::of(settled, status.at).notices(),
             status,
             seen: node
                 .checkpoint

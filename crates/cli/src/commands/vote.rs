@@ -87,6 +87,7 @@ pub fn run(
             ProposalStatus::Open => {
                 preview::text(&question, action, state)
                     + &preview::for_cluster(action, state, session)?
+                    + &preview::if_rejected(action, state)
             }
             _ => preview::decided(&question, proposal, state),
         };

@@ -21,18 +21,18 @@ navigator.credentials.get = async (options) => {
 }; null"""
 
 
-def invite_founders(site, names):
+def invite_founders(site, names, *options):
     port = free_port()
     site.url = f"http://localhost:{port}{'/board' if site.is_phone else ''}"
     invited = [part for name in names for part in ("--invite", name)]
     founders = site.run("init", "--name", "Ethics board", "--url", site.url, *invited)["founders"]
-    inner = site.serve(site.url, "--access", "tokens")
+    inner = site.serve(site.url, "--access", "tokens", *options)
     site.nginx(port, f"location / {{ proxy_pass http://127.0.0.1:{inner}; }}")
     return inner, [founder["link"] for founder in founders]
 
 
-def found(site):
-    inner, links = invite_founders(site, FOUNDERS)
+def found(site, names=FOUNDERS, *options):
+    inner, links = invite_founders(site, names, *options)
     unlucky = site.person(links[0])
     unlucky.evaluate(UNSTABLE)
     unlucky.click("#join-passkey")
@@ -58,7 +58,7 @@ def found(site):
         if page is people[1]:
             people[0].wait_for_selector(".mine li:nth-child(2):has-text('signed')")
             check(people[0].evaluate("window.isSamePage"), "a reload could meet the server's restart")
-    for page, name in zip(people, FOUNDERS, strict=True):
+    for page, name in zip(people, names, strict=True):
         page.click("#login-passkey")  # Step 4
         says(page, name, ".reader")
         page.goto(site.url + "/")
@@ -98,7 +98,7 @@ def annual_review(site, people):
     emil.fill("[name=rationale]", "Untested on infants.")
     sign(emil)
     ben.click("button:has-text('Sign and')")
-    says(ben, "Nothing was signed. A colleague has rejected Früherkennung", "#signing-result")
+    says(ben, "Nothing was signed. A colleague has rejected Children's wards", "#signing-result")
     says(ben, "Emil Berg rejects: Untested on infants.", "[data-ballot]")
     check(not ben.is_checked("[value=approve]"), "an objection that is newer than the page clears the approval")
     for page in ben, chen:
@@ -116,6 +116,7 @@ def annual_review(site, people):
     calendar = ben.request.get(site.url + "/calendar.ics").text()
     check("Review overdue: Früherkennung" in calendar, calendar)
     ben.click("text=Review it")
+    ben.click("#conclusions >> text=Continue")
     check(ben.input_value("[name=owner]") == "Intensive care", "the facts are filled in")
     says(ben, "Only the recorded facts change", "#preview")
     says(ben, str(overdue), "[aria-label='Changed facts']")

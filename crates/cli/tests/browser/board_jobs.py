@@ -59,7 +59,7 @@ def join_and_vote(site, operator):
 
     operator.goto(site.url + "/nodes")
     site.inspect(operator, "members")
-    for typed, answer in (fingerprint[:-1], "does not match"), (fingerprint.upper(), "Ethics (ethics) joins with 20.0"):
+    for typed, answer in (fingerprint[:-1], "does not match"), (fingerprint.upper(), "Ethics joins with 20.0"):
         operator.fill("[name=fingerprint]", typed)
         operator.click("text=Check fingerprint")
         says(operator, answer)
@@ -100,7 +100,7 @@ def stop_at_night(site, operator, member):
 
     operator.goto(site.url + "/authorizations")
     operator.click("text=Bed planner")
-    says(operator, "environment prod", "#where")
+    says(operator, "environment is prod", "#where")
     check("may not" not in operator.inner_text("main"), "a running agent is not shown as denied")
     site.inspect(operator, "system")
     operator.click("a.stop")
@@ -133,6 +133,9 @@ def upload(site, page, rows):
         page.set_input_files(
             ".upload [type=file]", {"name": "systems.csv", "mimeType": "text/csv", "buffer": sheet.encode("cp1252")}
         )
+    page.fill("[name=scope]", "everywhere")
+    with page.expect_navigation():
+        page.click("text=Update the preview")
 
 
 def keep_an_inventory(site, member):
@@ -210,7 +213,7 @@ def decide_on_evidence(site, member):
     member.click("#login-passkey")
     member.wait_for_selector("#signing")
     sign(member)
-    says(member, "fall-risk may run", "h2")
+    says(member, "fall-risk may run", "#effect")
     says(member, "0.91", ".case td:last-child")
     for file, answer in (card, "exactly the cited file"), (site.dir / "evaluation.md", "not the cited file"):
         member.set_input_files("[data-sha256] input", file)

@@ -3,6 +3,7 @@
 import random
 import zipfile
 from datetime import datetime, timedelta, timezone
+from urllib.parse import quote
 
 from board_site import says, sign
 from common import check
@@ -61,6 +62,7 @@ def import_a_workbook(site):
         page.select_option("[name=owner]", "Team")
         page.click("text=Update the preview")
         page.check("[value='Rolled out']")
+        page.fill("[name=scope]", "Everywhere")
         with page.expect_navigation():
             page.click("text=Update the preview")
 
@@ -104,16 +106,21 @@ def a_thousand_systems(site):
     for name, text in {"changed": "\n".join(rows).replace(",high,", " at night,high,"), "new": "\n".join(rows)}.items():
         file.write_text(text)
         page.goto(site.url + "/inventory/import")
-        with page.expect_navigation() as preview:
+        with page.expect_navigation():
             page.set_input_files(".upload [type=file]", file)
+        page.fill("[name=scope]", "everywhere")
+        with page.expect_navigation() as preview:
+            page.click("text=Update the preview")
         says(page, "80 new proposals", "#plan")
         size = len(preview.value.body())
         check(size <= PAGE_BYTES, f"the preview of {name} rows has {size} bytes")
     site.run("inventory", "import", file)
 
+    first = site.run("authorization", "list")["authorizations"][0]["terms"]["subject"]
     for path, text in {
         "/": "Waiting for your vote — 80",
         "/authorizations": "1080 systems",
+        f"/authorizations?subject={quote(first)}": "Its history",
         "/authorizations?words=secretary&sort=-review": "1080 systems",
         "/review": "Mark the rest as approved",
         "/proposals": "may run everywhere",

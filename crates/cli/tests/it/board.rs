@@ -33,7 +33,7 @@ fn an_import_keeps_a_reserve_and_resumes_the_next_day() {
     assert_eq!(last["approve_weight"], 1);
     assert_eq!(
         last["parameters"]["system"],
-        json!({"name": "System 83", "owner": "Ward", "purpose": "Test", "risk": "low"})
+        json!({"name": "System 83", "owner": "Ward", "purpose": "Test", "risk": "low", "review_date": "2021-05-05"})
     );
 }
 
@@ -430,4 +430,156 @@ fn importing_again_proposes_what_changed_or_lapsed() {
             &json!({"environment": ["test"]})
         ]
     );
+}
+
+#[test]
+fn an_import_gives_new_systems_a_scope_and_a_review_date() {
+    let place = Place::founded();
+    place.file("list.csv", "name,review date\nscribe,\nporter,2022-01-31\n");
+    let unasked = place.ok("inventory import list.csv --as ada --dry-run");
+    assert!(unasked.stderr.contains("without --scope"), "{unasked:?}");
+    for wrong in ["--scope prod", "--review-by 2019-01-01", "--review-by soon"] {
+        place
+            .run(&format!("inventory import list.csv --as ada {wrong}"))
+            .exits(2);
+    }
+    imported(
+        &place,
+        "list.csv --scope ward=icu --scope ward=er --review-by 30.06.2021",
+    );
+    for (name, review) in [("scribe", "2021-06-30"), ("porter", "2022-01-31")] {
+        let proposal = place.json(&format!("proposal show urn:model:{name}"));
+        assert_eq!(proposal["action"]["scope"], json!({"ward": ["er", "icu"]}));
+        assert_eq!(proposal["parameters"]["system"]["review_date"], review);
+    }
+    assert_eq!(imported(&place, "list.csv"), "");
+}
+
+#[test]
+fn headings_and_unknown_cells_neither_approve_nor_revoke() {
+    let place = Place::founded();
+    place.pass("authorize-model Triage");
+    for (sheet, expected) in [
+        (
+            "System,Owner,Risk\nName,Team,Class\nscribe,Ward,low",
+            "new scribe, skipped row 2",
+        ),
+        (
+            "System,Owner\nProduct name,Team\nscribe,Ward",
+            "new scribe, skipped row 2",
+        ),
+        (
+            "Name,In use?\nscribe,#N/A\nporter,yes",
+            "new porter, skipped row 2",
+        ),
+        (
+            "Name,Owner,Users\nscribe,#REF!,1\nporter,Ward,#DIV/0!",
+            "new porter, skipped row 2",
+        ),
+        (
+            "Name,Status,Owner\nTriage,retired,\nTriage,live,#REF!",
+            "skipped row 3, skipped row 2",
+        ),
+    ] {
+        place.file("list.csv", sheet);
+        assert_eq!(imported(&place, "list.csv --dry-run"), expected, "{sheet}");
+    }
+    // As XlsxWriter saves it: "In use?" is a formula whose saved value is the placeholder 0.
+    place.file("list.xlsx", include_bytes!("uncalculated.xlsx"));
+    for sheet in ["Plain", "Array"] {
+        let report = place.json(&format!(
+            "inventory import list.xlsx --sheet {sheet} --as ada"
+        ));
+        assert_eq!(report["proposed"], json!([]));
+        let skipped = report["skipped"].as_array().unwrap();
+        assert!(
+            !skipped.is_empty()
+                && skipped
+                    .iter()
+                    .all(|note| note.as_str().unwrap().contains("never calculated")),
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn a_workbook_whose_tables_would_exhaust_memory_is_refused() {
+    let place = Place::founded();
+    for workbook in [
+        &include_bytes!("long-formats.xlsx")[..],
+        include_bytes!("long-fonts.xlsx"),
+        include_bytes!("long-paths.xlsx"),
+    ] {
+        place.file("list.xlsx", workbook);
+        let refused = place.run("inventory import list.xlsx --as ada").exits(2);
+        assert!(
+            refused.stderr.contains("too many or too long"),
+            "{refused:?}"
+        );
+    }
+}
+
+#[test]
+fn invitees_with_similar_names_keep_their_own_links() {
+    let place = Place::founded();
+    let invite = |name: &str| place.json(&format!("invite '{name}'"))["name"].to_string();
+    let names = [
+        "Dr. 王芳",
+        "Dr. Ольга Иванова",
+        "Åsa Lind",
+        "Asa Lind",
+        "Äda",
+    ]
+    .map(invite);
+    assert_eq!(
+        std::collections::BTreeSet::from(names.clone()).len(),
+        5,
+        "{names:?}"
+    );
+    assert_eq!(invite("åsa lind"), names[2]);
+    assert_eq!(invite("Asa Lind"), names[3]);
+    assert_eq!(invite("asa-lind"), names[2]);
+    let stored = std::fs::read_to_string(place.path("althing-ledger/invitations.json")).unwrap();
+    assert_eq!(stored.matches("sha256").count(), 5);
+}
+
+#[test]
+fn the_command_line_tells_what_stops_and_what_reject_does() {
+    let place = Place::founded();
+    let old = place.pass("authorize-model scribe --scope artifact=one");
+    let upgrade = place.propose(&format!(
+        "authorize-model scribe --scope artifact=two --replaces {old}"
+    ));
+    let shown = place.ok(&format!("proposal show {upgrade}")).stdout;
+    let ballot = place.ok(&format!("vote {upgrade} approve --as bea")).stderr;
+    for text in [shown, ballot] {
+        assert!(
+            text.contains("stops at the deciding vote") && text.contains("Reject does not stop it"),
+            "{text}"
+        );
+        assert!(!text.contains("allows more"), "{text}");
+    }
+    place.wait_days(8);
+    assert!(place.ok("proposal list").stdout.contains("lapsed"));
+    assert_eq!(
+        place.json(&format!("proposal show {upgrade}"))["status"],
+        "rejected"
+    );
+}
+
+#[test]
+fn a_report_has_a_summary_and_the_members() {
+    let place = Place::founded();
+    place.pass("authorize-model triage");
+    place.propose("authorize-model scribe");
+    place.wait_days(8);
+    let report = place.ok("report --since 2020-01-01 --out -").stdout;
+    for text in [
+        "2 (1 approved, 1 lapsed)",
+        "2 (1 lapsed, 1 passed)",
+        "<bdi>bea</bdi></th>",
+        "1 of 2 decisions",
+    ] {
+        assert!(report.contains(text), "{text}");
+    }
 }

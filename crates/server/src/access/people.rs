@@ -4,6 +4,7 @@ use axum::http::{HeaderMap, StatusCode};
 
 use super::{Client, TokenScope};
 use crate::error::HttpError;
+use crate::invitations::Invitations;
 use crate::service::{Asker, Service};
 use althing::ledger::clock::system_time;
 use althing::{Digest, NodeId};
@@ -15,6 +16,8 @@ pub(crate) struct Person {
     pub(crate) name: Option<String>,
     /// The member whose voting key logged in.
     pub(crate) member: Option<NodeId>,
+    /// The id of the secretary whose key logged in.
+    pub(crate) secretary: Option<NodeId>,
     key: Option<Digest>,
     pub(crate) is_from_proxy: bool,
     is_proxy_operator: bool,
@@ -23,6 +26,9 @@ pub(crate) struct Person {
 impl Person {
     /// Whether the key that logged in has been replaced, or its member removed. Open streams end then.
     pub(super) fn has_lost_key(&self, service: &Service) -> bool {
+        if self.secretary.is_some() {
+            return self.key.and_then(|key| secretary(service, key)).is_none();
+        }
         let current = |node| {
             Some(
                 service
@@ -44,6 +50,20 @@ impl Person {
             ..Self::default()
         }
     }
+}
+
+/// The secretary who has this key. It reads the disk.
+fn secretary(service: &Service, key: Digest) -> Option<Person> {
+    let view = service.ledger.last_view()?;
+    let all = Invitations::new(&service.dir, &view.state, system_time())
+        .secretaries()
+        .ok()?;
+    let found = all.iter().find(|secretary| secretary.key() == Some(key))?;
+    Some(Person {
+        secretary: Some(found.keys.as_ref()?.node),
+        key: Some(key),
+        ..Person::named(found.shown_name())
+    })
 }
 
 /// A login with a voting key. It names the key and not the member, so it ends when the key is replaced.
@@ -100,6 +120,12 @@ pub(super) fn client(
         };
         scopes = vec![TokenScope::Read, TokenScope::Submit];
         is_own |= session.is_local;
+    } else if let Some(session) = KeySession::read(service, headers)
+        && let Some(found) = tokio::task::block_in_place(|| secretary(service, session.key))
+    {
+        person = found;
+        scopes = vec![TokenScope::Read];
+        is_own = true;
     }
     if let Some(proxy) = &service.proxy_login
         && let Some(user) = proxy.user(headers)?
@@ -127,7 +153,7 @@ pub(super) fn client(
     Ok(Some(Client {
         id: format!("person {name}").into(),
         token: None,
-        has_login: person.member.is_some(),
+        has_login: person.key.is_some(),
         may_sign: scopes.contains(&TokenScope::Sign),
         is_own,
         person,
@@ -135,6 +161,46 @@ pub(super) fn client(
 }
 
 impl Asker {
+    /// Refuses anyone who can neither sign proposals nor prepare them.
+    pub(crate) fn require_preparer(&self) -> Result<(), HttpError> {
+        let person = &self.client.person;
+        if person.member.is_some() || person.secretary.is_some() || self.client.may_sign {
+            return Ok(());
+        }
+        let message =
+            "This is for members and the secretary. Log in with your passkey or key file.";
+        Err(HttpError::new(
+            StatusCode::UNAUTHORIZED,
+            "access.member",
+            message,
+        ))
+    }
+
+    /// The name of the secretary who is asking.
+    pub(crate) fn require_secretary(&self) -> Result<String, HttpError> {
+        let person = &self.client.person;
+        let message = "This is for the secretary. Log in with your passkey or key file.";
+        let name = person.secretary.and(person.name.clone());
+        name.ok_or_else(|| HttpError::new(StatusCode::UNAUTHORIZED, "access.member", message))
+    }
+
+    /// Refuses anyone but operators and this server's own members. A secretary reads the server's records, so other
+    /// members can't appoint one here. It reads the disk.
+    pub(crate) fn require_appointer(&self) -> Result<(), HttpError> {
+        if self.client.person.member.is_some() && self.client.is_own {
+            return Ok(());
+        }
+        self.operator().map(drop)
+    }
+
+    /// As [`require_appointer`](Self::require_appointer), but a secretary may invite members too.
+    pub(crate) fn require_inviter(&self) -> Result<(), HttpError> {
+        match self.client.person.secretary {
+            Some(_) => Ok(()),
+            None => self.require_appointer(),
+        }
+    }
+
     /// The name of the operator who is asking. It reads the disk.
     pub(crate) fn operator(&self) -> Result<String, HttpError> {
         match &self.client.person {

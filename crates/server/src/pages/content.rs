@@ -2,11 +2,10 @@
 
 use maud::html;
 
-use super::{Content, PageContent, PageSource, hosting, stop, system};
+use super::{Content, PageContent, PageSource, drafts, hosting, members, stop, system};
 use crate::error::HttpError;
 use crate::group::find_evidence;
 use crate::history::{HistoryCursor, HistoryQuery};
-use crate::invitations::Invitations;
 use crate::parameters::{Parameters, bad};
 use althing::{Digest, ProposalStatus};
 use althing_views::board::names::Names;
@@ -23,6 +22,7 @@ use althing_views::search;
 use althing_views::summary::{EventSummary, SummaryPart};
 use althing_views::text::escaped;
 use althing_views::timeline::TimelineRow;
+use althing_views::uses::UnauthorizedUse;
 
 const LINKS: LinkStyle = LinkStyle::Paths;
 
@@ -51,15 +51,20 @@ pub(super) fn part<'a, T>(
 
 pub(super) fn today(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let member = source.member.or(source.signer.map(|signer| signer.node));
-    let status = source.asker.status(&source.state, member, Some(u64::MAX));
-    let dir = &source.asker.service.dir;
+    let state = &source.state;
+    let unauthorized = match source.asker.uses() {
+        Some(Ok(uses)) => UnauthorizedUse::all(state, &uses),
+        Some(Err(error)) => vec![UnauthorizedUse::unknown(state.at, &error)],
+        None => Vec::new(),
+    };
     let twin = links::query("/v1/status", member.map(|it| ("node", it.to_string())));
     let today = Today {
-        state: &source.state,
-        // The source's names outlive `status`, and their lifetime can't be shortened.
-        names: &Invitations::new(dir, source.authorizer.state(), source.authorizer.now()).names(),
-        status: &status,
-        notices: html! { (stop::pending_notices(source, None)) (system::still_running(source)) (stop::block_list(source)) },
+        state,
+        names: &source.local_names(),
+        reader: member,
+        unauthorized: &unauthorized,
+        local: html! { (stop::pending_notices(source, None)) (system::still_running(source, None)) (stop::block_list(source)) },
+        drafts: drafts::waiting(source),
         unrecorded: &|proposal| source.unrecorded(proposal),
     };
     let body = html! {
@@ -71,6 +76,7 @@ pub(super) fn today(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         }
         (hosting::notice(source))
         (today.page())
+        (members::mail_offer(source))
     };
     Ok(PageContent::of(NavItem::Today, twin, body))
 }
@@ -213,7 +219,10 @@ pub(super) fn verify(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let view = source.view;
     let verify = VerifyPage {
         ledger: source.state.ledger,
-        host: &NodeName::of(&source.state, source.state.host.node),
+        host: &NodeName {
+            id: source.state.host.node,
+            name: source.names.person(source.state.host.node),
+        },
         entries: view.head.seq,
         head: view.head.hash,
         root: view.merkle.root(),

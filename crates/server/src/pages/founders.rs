@@ -51,7 +51,7 @@ async fn page(State(desk): Desk, Path(secret): Path<String>) -> Result<Response,
     let group = block_in_place(|| desk.group())?;
     let seat = &group.seats[group.seat(&secret, system_time())?];
     let body = html! {
-        div.card.slim.account data-founding data-group=(group.name) data-name=(seat.name) data-secret=(secret)
+        div.card.slim.account data-founding data-group=(group.name) data-name=(seat.name) data-shown=[seat.display_name.as_ref()] data-secret=(secret)
             data-fingerprint=[seat.key.as_ref().map(PublicKey::fingerprint)] {
             @if seat.key.is_none() {
                 p.lead { "You are invited to found this group, as " strong { (parts::said(shown(seat))) } "." }

@@ -5,22 +5,23 @@ use axum::response::Response;
 use maud::{Markup, html};
 use serde_json::json;
 
-use super::{Content, PageContent, PageSource, login, proposing, uploads};
+use super::{Content, PageContent, PageSource, drafts, login, proposing, uploads};
 use crate::error::HttpError;
 use crate::group::Answer;
-use crate::parameters::{Parameters, Posted};
+use crate::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
 use crate::submit::VoteRequest;
 use althing::authorization::Authorizer;
-use althing::{Digest, NodeId};
-use althing_logs::Workbook;
+use althing::ledger::signing::ProposalDraft;
+use althing::{Digest, NodeId, Timestamp};
 use althing_views::SettledState;
 use althing_views::board::columns::{Field, Mapping, Register};
-use althing_views::board::import::{ImportPlan, PlannedRow};
+use althing_views::board::import::{Change, ImportPlan, ImportTerms, PlannedRow};
 use althing_views::board::words::shortened;
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{NavItem, links, parts};
 use althing_views::text::{escaped, plural};
+use althing_views::uses::date;
 
 /// The value that chooses no column.
 const NO_COLUMN: &str = "-";
@@ -30,10 +31,13 @@ const LISTED: usize = 50;
 struct Choice {
     file: String,
     mapping: Mapping,
+    /// Where new systems may run, as it was typed; empty until that is answered.
+    scope: String,
+    review_by: String,
 }
 
 impl Choice {
-    fn take(parameters: &mut Parameters) -> Result<Self, HttpError> {
+    fn take(parameters: &mut Parameters, now: Timestamp) -> Result<Self, HttpError> {
         let mut mapping = Mapping {
             sheet: parameters.take("sheet")?,
             in_use: parameters.all("in-use"),
@@ -48,26 +52,57 @@ impl Choice {
         Ok(Self {
             file: parameters.require("file")?,
             mapping,
+            scope: parameters.take("scope")?.unwrap_or_default(),
+            review_by: parameters
+                .take("review-by")?
+                .unwrap_or_else(|| date(ImportTerms::usual(now).review_date)),
         })
     }
 
+    /// The terms for new systems; `None` until the user has said where they may run.
+    fn terms(&self, now: Timestamp) -> Result<Option<ImportTerms>, HttpError> {
+        let review_date = ImportTerms::read_review_date(&self.review_by, now)
+            .map_err(|problem| bad("Review date", problem))?;
+        if self.scope.is_empty() {
+            return Ok(None);
+        }
+        let scope = ImportTerms::read_scope(&self.scope)
+            .map_err(|problem| bad("Where they may run", problem))?;
+        Ok(Some(ImportTerms { scope, review_date }))
+    }
+
+    /// The terms to plan with before they are answered. No new system is signed on these.
+    fn open_terms(&self, now: Timestamp) -> ImportTerms {
+        let mut terms = ImportTerms::usual(now);
+        terms.review_date =
+            ImportTerms::read_review_date(&self.review_by, now).unwrap_or(terms.review_date);
+        terms
+    }
+
     fn register(&self) -> Result<Register, HttpError> {
-        let unreadable = |problem: String| HttpError::bad_request("inventory.rows", problem);
-        let workbook = Workbook::read(&uploads::get(&self.file)?)
-            .map_err(|error| unreadable(error.to_string()))?;
-        Register::find(workbook.into_sheets(), &self.mapping).map_err(unreadable)
+        let sheets = uploads::read(&self.file)?.into_sheets();
+        Register::find(sheets, &self.mapping)
+            .map_err(|problem| HttpError::bad_request("inventory.rows", problem))
     }
 
     /// The rows that are still as they were previewed. Nothing else may be signed, even if the day has changed.
     fn previewed(
         &self,
         authorizer: &Authorizer,
-        member: NodeId,
+        member: Option<NodeId>,
         tokens: &[String],
     ) -> Result<Vec<PlannedRow>, HttpError> {
         let (state, now) = (authorizer.state(), authorizer.now());
-        let mut rows = ImportPlan::new(state, (member, now), &self.register()?).today;
-        rows.retain(|row| tokens.contains(&token(row)));
+        let answered = self.terms(now)?;
+        let terms = answered.clone().unwrap_or_else(|| self.open_terms(now));
+        let mut rows = ImportPlan::new(state, member, now, &self.register()?, &terms).today;
+        rows.retain(|row| {
+            tokens.contains(&token(row)) && (answered.is_some() || row.change != Change::New)
+        });
+        if rows.is_empty() {
+            let problem = "these rows have been proposed or have changed since the preview";
+            return Err(HttpError::conflict("inventory.rows", problem).hint("reload the page"));
+        }
         Ok(rows)
     }
 
@@ -83,6 +118,8 @@ impl Choice {
         let file = [
             ("file", self.file.as_str()),
             ("sheet", sheet.as_deref().unwrap_or_default()),
+            ("scope", &self.scope),
+            ("review-by", &self.review_by),
         ];
         links::query(
             path,
@@ -95,21 +132,17 @@ impl Choice {
 }
 
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
-    let member = source.require_member()?;
+    source.asker.require_preparer()?;
+    let now = source.state.at;
     let choice = parameters
         .has("file")
-        .then(|| Choice::take(parameters))
+        .then(|| Choice::take(parameters, now))
         .transpose()?;
     let body = html! {
         @if let Some(choice) = &choice {
             @match choice.register() {
                 Err(problem) => p.notice.bad role="alert" { "Nothing was imported: " (parts::prose(&problem.detail)) "." },
-                Ok(register) => {
-                    @let plan = register.check(&choice.mapping).map(|()| ImportPlan::new(&source.state, (member, source.state.at), &register));
-                    @if plan.is_err() { p.notice.open role="alert" { "Choose the column that has the systems' names." } }
-                    (columns(choice, &register, plan.as_ref().ok()))
-                    @if let Ok(plan) = &plan { (preview(source, choice, member, plan)) }
-                }
+                Ok(register) => (planned(source, choice, &register)),
             }
         }
         form.upload.card.slim {
@@ -125,6 +158,32 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         NavItem::Authorizations,
         body,
     ))
+}
+
+fn planned(source: &PageSource<'_>, choice: &Choice, register: &Register) -> Markup {
+    if register.check(&choice.mapping).is_err() {
+        return html! {
+            p.notice.open role="alert" { "Choose the column that has the systems' names." }
+            (columns(choice, register, None))
+        };
+    }
+    let now = source.state.at;
+    let answered = choice.terms(now);
+    let terms = match &answered {
+        Ok(Some(terms)) => terms.clone(),
+        _ => choice.open_terms(now),
+    };
+    let plan = ImportPlan::new(&source.state, source.member, now, register, &terms);
+    let last_step = match answered {
+        Err(problem) => html! { p.notice.bad role="alert" { (parts::prose(&problem.detail)) "." } },
+        Ok(None) if plan.has(Change::New) => html! {
+            p.notice.open #unanswered { "Before this can be signed, say " a href="#terms" { "where the new systems may run" } ", and update the preview." }
+        },
+        Ok(_) => {
+            html! { p.notice.open { (escaped(&plan.notice(&terms))) } (signing(source, choice, &plan)) }
+        }
+    };
+    html! { (columns(choice, register, Some(&plan))) (preview(&plan, &last_step)) }
 }
 
 fn columns(choice: &Choice, register: &Register, plan: Option<&ImportPlan>) -> Markup {
@@ -167,16 +226,41 @@ fn columns(choice: &Choice, register: &Register, plan: Option<&ImportPlan>) -> M
             @for (status, is_checked) in statuses {
                 p { label { input type="checkbox" name="in-use" value=(status) checked[is_checked]; " “" (parts::said(&shortened(status, 60))) "” means in use" } }
             }
+            h3.label #terms { "New systems" }
+            label.field {
+                "Where may they run?"
+                input type="text" name="scope" value=(choice.scope) autocapitalize="none" autocorrect="off";
+                small { "Limits such as environment=prod, or the word everywhere" }
+            }
+            label.field {
+                "When are they reviewed?"
+                input type="text" name="review-by" value=(choice.review_by);
+                small { "For rows without a review date of their own" }
+            }
             p { button.second type="submit" { "Update the preview" } }
         }
     }
 }
 
-fn preview(source: &PageSource<'_>, choice: &Choice, member: NodeId, plan: &ImportPlan) -> Markup {
-    let mut signing = Signing::new(&source.state, source.signer);
-    let mut wanted = vec![("member", member.to_string())];
+/// The form that signs the previewed rows, or that leaves them for a member.
+fn signing(source: &PageSource<'_>, choice: &Choice, plan: &ImportPlan) -> Markup {
+    let rows =
+        html! { @for row in &plan.today { input type="hidden" name="row" value=(token(row)); } };
+    if source.is_secretary() {
+        return Signing::hand_over(&choice.link("/drafts/import", &[]), &rows);
+    }
+    let mut signing = source.signing();
+    let mut wanted = Vec::from_iter(source.member.map(|member| ("member", member.to_string())));
     wanted.extend(plan.today.iter().map(|row| ("row", token(row))));
     signing.proposals_from = Some(choice.link("/inventory/proposals", &wanted));
+    let fields = html! {
+        @if source.signer.is_some() { (rows) }
+        p { label { input type="checkbox" name="approve" checked; " Also vote for them" } }
+    };
+    signing.form(&choice.link("/inventory/import", &[]), &fields, "propose")
+}
+
+fn preview(plan: &ImportPlan, last_step: &Markup) -> Markup {
     let rows = html! {
         @for row in &plan.today {
             @let facts = &row.facts;
@@ -186,10 +270,6 @@ fn preview(source: &PageSource<'_>, choice: &Choice, member: NodeId, plan: &Impo
                 @for cell in [&facts.owner, &facts.purpose, &facts.risk, &facts.review_date] { td { (escaped(&shortened(cell, 80))) } }
             }
         }
-    };
-    let fields = html! {
-        @if source.signer.is_some() { @for row in &plan.today { input type="hidden" name="row" value=(token(row)); } }
-        p { label { input type="checkbox" name="approve" checked; " Also vote for them" } }
     };
     html! {
         div.card #preview-rows {
@@ -205,8 +285,7 @@ fn preview(source: &PageSource<'_>, choice: &Choice, member: NodeId, plan: &Impo
             }
             @if !plan.today.is_empty() {
                 (parts::table("Proposals", &["Name", "Change", "Owner", "Purpose", "Risk class", "Review date"], &rows))
-                p.notice.open { (plan.notice()) }
-                (signing.form(&choice.link("/inventory/import", &[]), &fields, "propose"))
+                (last_step)
             }
         }
     }
@@ -217,27 +296,37 @@ fn token(row: &PlannedRow) -> String {
     Digest::of(terms.to_string().as_bytes()).to_string()[..16].to_owned()
 }
 
+/// The rows that a request names by their tokens, for `member` or for any member to sign.
+async fn requested(
+    asker: &Asker,
+    parameters: &mut Parameters,
+    member: Option<NodeId>,
+) -> Result<Vec<ProposalDraft>, HttpError> {
+    asker.require_preparer()?;
+    let authorizer = asker.service.authorizer().await?;
+    let choice = Choice::take(parameters, authorizer.now())?;
+    let tokens = parameters.all("row");
+    let rows = asker
+        .read(move || choice.previewed(&authorizer, member, &tokens))
+        .await?;
+    Ok(rows.into_iter().map(|row| row.draft).collect())
+}
+
 /// The previewed rows for a browser to sign. Their full texts would make the page too large.
 pub(super) async fn proposals(asker: Asker, mut parameters: Parameters) -> Answer {
-    let (choice, tokens) = (Choice::take(&mut parameters)?, parameters.all("row"));
-    let member = parameters.require("member")?;
+    let member = parameters.take("member")?;
+    let proposals = requested(&asker, &mut parameters, member).await?;
     let authorizer = asker.service.authorizer().await?;
-    let found = asker.read(move || {
-        let rows = choice.previewed(&authorizer, member, &tokens)?;
-        if rows.is_empty() {
-            let problem = "these rows have been proposed or have changed since the preview";
-            return Err(HttpError::conflict("inventory.rows", problem).hint("reload the page"));
-        }
-        let state = SettledState::at_hand(
-            &authorizer.view().state,
-            authorizer.state(),
-            authorizer.now(),
-        );
-        let mut signing = Signing::new(&state, None);
-        rows.iter().for_each(|row| signing.propose(&row.draft));
-        Ok(json!(signing))
-    });
-    Ok(Json(found.await?))
+    let state = SettledState::at_hand(
+        &authorizer.view().state,
+        authorizer.state(),
+        authorizer.now(),
+    );
+    let mut signing = Signing::new(&state, None);
+    for proposal in &proposals {
+        signing.propose(proposal);
+    }
+    Ok(Json(json!(signing)))
 }
 
 /// Has the server sign the previewed rows.
@@ -245,18 +334,21 @@ pub(super) async fn sign(
     asker: Asker,
     Posted(mut parameters): Posted,
 ) -> Result<Response, HttpError> {
-    let (choice, tokens) = (Choice::take(&mut parameters)?, parameters.all("row"));
     let approves = parameters.flag("approve");
-    let authorizer = asker.service.authorizer().await?;
-    let member = asker
-        .service
-        .signer()?
-        .lock()
-        .await
-        .member(authorizer.state())?;
-    let previewed = move || choice.previewed(&authorizer, member, &tokens);
-    for row in asker.read(previewed).await? {
-        proposing::open(&asker, row.draft, approves.then(VoteRequest::approval)).await?;
+    let view = asker.service.view().await?;
+    let member = asker.service.signer()?.lock().await.member(&view.state)?;
+    for proposal in requested(&asker, &mut parameters, Some(member)).await? {
+        proposing::open(&asker, proposal, approves.then(VoteRequest::approval)).await?;
     }
     Ok(login::see("/proposals"))
+}
+
+/// Takes the previewed rows from a secretary.
+pub(super) async fn hand_over(
+    asker: Asker,
+    Posted(mut parameters): Posted,
+) -> Result<Response, HttpError> {
+    let proposals = requested(&asker, &mut parameters, None).await?;
+    let title = format!("Import of {}", plural(proposals.len(), "system"));
+    drafts::hand_over(&asker, title, proposals).await
 }

@@ -46,6 +46,7 @@ pub(super) async fn page(
         .ok_or(InvitationError::Unknown)?;
     let body = match invitation.key().zip(invitation.fingerprint(state)) {
         None => offer(invitation, state, &secret),
+        Some(_) if invitation.is_secretary() => return Ok(login::see("/")),
         Some(_) if invitation.is_admitted(state) => return Ok(login::see("/review")),
         Some((key, fingerprint))
             if KeySession::read(&service, &headers).is_some_and(|session| session.key == key) =>
@@ -53,16 +54,24 @@ pub(super) async fn page(
             let reading = html! {
                 h3 { "Read this to the person who invited you" }
                 p.fingerprint { (fingerprint) }
-                p { "Do that by phone or in person, so that they know this key is yours. The group then votes on it, and this page continues by itself. You can also come back to this link later." }
+                p {
+                    "Do that by phone or in person, so that they know this key is yours. "
+                    @if invitation.secretary.is_some() { "This page then continues by itself." }
+                    @else { "The group then votes on it, and this page continues by itself." }
+                    " You can also come back to this link later."
+                }
             };
-            let is_irreplaceable = account::is_irreplaceable(state, invitation.replaces);
+            // A secretary who loses a passkey is simply invited again.
+            let is_voter = invitation.secretary.is_none();
+            let is_irreplaceable =
+                is_voter && account::is_irreplaceable(state, invitation.replaces);
             html! {
                 div.card.slim.account #awaiting-admission data-waiting="admission" data-name=(invitation.name) data-fingerprint=(key) {
                     // Without the fingerprint, nobody can propose the admission.
                     @if is_irreplaceable { (account::recovery_gate(&reading)) } @else { (reading) }
                     div role="alert" {}
                 }
-                @if !is_irreplaceable { (account::recovery(invitation.name.as_str(), key)) }
+                @if is_voter && !is_irreplaceable { (account::recovery(invitation.name.as_str(), key)) }
             }
         }
         // Showing the fingerprint here would have the real invitee vouch for whoever came first.
@@ -76,9 +85,12 @@ pub(super) async fn page(
 
 fn offer(invitation: &Invitation, state: &althing::State, secret: &str) -> Markup {
     html! {
-        div.card.slim.account data-ledger=(state.ledger) data-group=(state.name) data-name=(invitation.name)
+        div.card.slim.account data-ledger=(state.ledger) data-group=(state.name) data-name=(invitation.name) data-shown=(invitation.shown_name())
             data-node=[invitation.replaces] data-secret=(secret) {
-            p.lead { "You are invited to vote as " strong { (pages::parts::said(invitation.shown_name())) } "." }
+            @let name = html! { strong { (pages::parts::said(invitation.shown_name())) } };
+            @if invitation.secretary.is_some() {
+                p.lead { (name) ", you are invited as the secretary. You prepare proposals for the members to sign, and have no vote." }
+            } @else { p.lead { "You are invited to vote as " (name) "." } }
             (account::key_choice())
         }
     }

@@ -17,7 +17,7 @@ use crate::PublicUrl;
 use crate::access::KeySession;
 use crate::error::HttpError;
 use crate::group::Answer;
-use crate::invitations::Invitations;
+use crate::invitations::{Invitation, Invitations};
 use crate::parameters::RequestBody;
 use crate::passkeys::{Assertion, Passkeys, SALT_PREFIX};
 use crate::service::{Asker, Service};
@@ -170,7 +170,11 @@ pub(super) async fn enter(
         .iter()
         .find(|invitation| invitation.key() == Some(key));
     let member = state.members.with_key(&login.key).map(|(node, _)| node);
-    if member.is_none() && invited.is_none_or(|invitation| invitation.is_admitted(state)) {
+    let is_secretary = invited.is_some_and(Invitation::is_secretary);
+    if member.is_none()
+        && !is_secretary
+        && invited.is_none_or(|invitation| invitation.is_admitted(state))
+    {
         return Err(HttpError::new(
             StatusCode::UNAUTHORIZED,
             "session.no-member",
@@ -188,5 +192,9 @@ pub(super) async fn enter(
         is_local: invited.is_some() || was_invited || member == service.signs_for(state),
     };
     let cookie = [(header::SET_COOKIE, service.cookies.log_in(&session.id()))];
-    Ok((cookie, Json(json!({"member": member}))).into_response())
+    Ok((
+        cookie,
+        Json(json!({"member": member, "is_secretary": is_secretary})),
+    )
+        .into_response())
 }

@@ -1,11 +1,12 @@
-//! The members, and the inviter's side of an invitation.
+//! The members and secretaries, the inviter's side of an invitation, and the reader's mail address.
 
 use maud::{Markup, html};
 
 use super::{Content, PageContent, PageSource, account, proposing};
 use crate::error::HttpError;
 use crate::invitations::{Invitation, InvitationError, Invitations};
-use crate::parameters::Parameters;
+use crate::mail::{MailAddress, Subscribers};
+use crate::parameters::{Parameters, bad};
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
 use althing::{Action, NodeId, State};
@@ -35,7 +36,9 @@ pub(super) fn has_no_server(source: &PageSource<'_>, node: NodeId) -> bool {
 }
 
 pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
-    let (state, is_operator) = (&source.state, source.asker.operator().is_ok());
+    let state = &source.state;
+    let may_invite = source.asker.require_inviter().is_ok();
+    let may_appoint = source.asker.require_appointer().is_ok();
     let reader = source
         .asker
         .client
@@ -54,20 +57,22 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         .chain(&mut members.former)
         .map(|view| &mut view.node)
     {
-        let shown = source.names.person(member.id);
-        if !shown.contains(&member.name) {
-            member.name = format!("{shown} ({})", member.name);
-        }
+        member.name = source.names.person(member.id);
     }
+    for remark in &mut members.remarks {
+        *remark = source.names.plain(remark);
+    }
+    let all = invitations(source).list()?;
     let upgrade = html! {
         h3 { "Make a new passkey" }
         p { "This replaces your current passkey or key file, and your recovery key file stops working. You keep your votes." }
     };
     let body = html! {
-        @for invitation in invitations(source).list()?.iter().filter(|invitation| !invitation.is_admitted(state)) {
-            (pending(state, invitation, is_operator))
+        @for invitation in all.iter().filter(|invitation| !invitation.is_admitted(state)) {
+            (pending(state, invitation, if invitation.secretary.is_some() { may_appoint } else { may_invite }))
         }
-        @if is_operator {
+        (mail_form(source)?)
+        @if may_invite {
             form.card.slim method="post" action="/invitations" autocapitalize="none" {
                 h3 { "Invite someone" }
                 label.field {
@@ -76,11 +81,25 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
                     small { "Such as Åsa Lind" }
                 }
                 p { label { input type="checkbox" name="replace"; " This member has lost their passkey or key" } }
+                @if may_appoint {
+                    p { label { input type="checkbox" name="secretary"; " As secretary: prepares proposals, sees everything, and has no vote" } }
+                }
                 p { button type="submit" { "Create invitation link" } }
             }
-        } @else { p.quiet { "An operator of this server can invite new members here." } }
+        } @else { p.quiet { "This server's own members, its secretary and its operators can invite people here." } }
         @if source.asker.service.node.is_host() && source.asker.service.machine.is_some() { p { a href="/hosting" { "Hand hosting over to another member" } } }
         (pages::nodes::page(&members, LinkStyle::Paths))
+        @for secretary in all.iter().filter(|invitation| invitation.is_secretary()) {
+            article.node.secretary {
+                h3 { (parts::said(secretary.shown_name())) " " (parts::badge("plain", "secretary")) }
+                p { "Prepares proposals for the members to sign, and has no vote." }
+                @if may_appoint {
+                    form method="post" action="/secretaries/dismiss" {
+                        button.second name="name" value=(secretary.name) { "Remove as secretary" }
+                    }
+                }
+            }
+        }
         @if let Some((node, member)) = reader {
             @if let Some(key) = member.voting_key() { (account::recovery(member.name.as_str(), key.fingerprint())) }
             @if node != state.host.node && has_no_server(source, node) {
@@ -91,7 +110,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     Ok(PageContent::of(NavItem::Nodes, "/v1/nodes", body))
 }
 
-fn pending(state: &State, invitation: &Invitation, is_operator: bool) -> Markup {
+fn pending(state: &State, invitation: &Invitation, may_manage: bool) -> Markup {
     let vote = state
         .proposals
         .iter()
@@ -104,15 +123,15 @@ fn pending(state: &State, invitation: &Invitation, is_operator: bool) -> Markup 
         });
     html! {
         div.card.slim {
-            h3 { "Invited: " (parts::said(invitation.shown_name())) }
+            h3 { "Invited" @if invitation.secretary.is_some() { " as secretary" } ": " (parts::said(invitation.shown_name())) }
             @if let Some(vote) = vote.filter(|vote| can_be_proposed_again(state, vote)) {
                 p { (OUTGROWN) " " a href=(LinkStyle::Paths.proposal(vote.id)) { "Propose the admission again" } "." }
             } @else if let Some(vote) = vote {
                 p { a href=(LinkStyle::Paths.proposal(vote.id)) { "The vote is open." } }
             } @else if invitation.keys.is_some() {
-                (fingerprint_form(&invitation.name, ""))
+                (fingerprint_form(invitation, ""))
             } @else { p { "Not accepted yet. The link expires on " (parts::utc(invitation.expires_at)) "." } }
-            @if is_operator && vote.is_none() {
+            @if may_manage && vote.is_none() {
                 form method="post" action="/invitations/cancel" {
                     p { button.second name="name" value=(invitation.name) { "Cancel invitation" } }
                 }
@@ -122,12 +141,12 @@ fn pending(state: &State, invitation: &Invitation, is_operator: bool) -> Markup 
 }
 
 /// The fingerprint is typed and not shown, so that nobody can skip the comparison.
-fn fingerprint_form(name: &Slug, typed: &str) -> Markup {
+fn fingerprint_form(invitation: &Invitation, typed: &str) -> Markup {
     html! {
         form method="post" action="/invitations/confirm" autocapitalize="none" autocorrect="off" {
-            input type="hidden" name="name" value=(name);
+            input type="hidden" name="name" value=(invitation.name);
             label.field {
-                "Call or meet " (name) ", and type the fingerprint that their screen shows"
+                "Call or meet " (parts::said(invitation.shown_name())) ", and type the fingerprint that their screen shows"
                 input type="text" name="fingerprint" value=(typed) required autocomplete="off" spellcheck="false";
             }
             p { button type="submit" { "Check fingerprint" } }
@@ -136,21 +155,26 @@ fn fingerprint_form(name: &Slug, typed: &str) -> Markup {
 }
 
 pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
-    source.asker.operator()?;
-    let (person, end) = (
-        parameters.require::<PersonName>("name")?,
-        source.state.at.saturating_add(Seconds::days(7)),
-    );
-    let earlier = invitations(source).open_vote(&person.name)?;
-    let path = invitations(source).invite(&person, parameters.flag("replace"), end)?;
-    let name = person
-        .display_name
-        .map_or(person.name.to_string(), |shown| shown.to_string());
+    source.asker.require_inviter()?;
+    let (replaces_key, is_secretary) = (parameters.flag("replace"), parameters.flag("secretary"));
+    let invitations = invitations(source);
+    let person = invitations.identify(&parameters.require("name")?, replaces_key)?;
+    let end = source.state.at.saturating_add(Seconds::days(7));
+    let earlier = invitations.open_vote(&person.name)?;
+    let cancels_link = invitations.pending(&person.name).is_ok();
+    let path = if is_secretary {
+        source.asker.require_appointer()?;
+        invitations.invite_secretary(&person, end)?
+    } else {
+        invitations.invite(&person, replaces_key, end)?
+    };
+    let name = person.shown();
     let link = source.asker.service.url.of(&path).unwrap_or(path);
     let body = html! {
         div.card.slim {
             p { "Send this link to " (name) ". It is shown only now, works once, and expires on " (parts::utc(end)) "." }
             (parts::share(&link, "Invitation link"))
+            @if cancels_link { p.notice.open { "The earlier link for " (name) " no longer works." } }
             @if let Some(vote) = earlier {
                 p.notice.open {
                     a href=(LinkStyle::Paths.proposal(vote)) { "The vote on their earlier key" }
@@ -168,27 +192,103 @@ pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
 }
 
 pub(super) fn cancel(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
-    source.asker.operator()?;
+    source.asker.require_inviter()?;
     invitations(source).cancel(&take_name(parameters)?)?;
     page(source, parameters)
 }
 
-/// Leads to the proposal, filled in, if the fingerprint matches.
+pub(super) fn dismiss(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+    source.asker.require_appointer()?;
+    invitations(source).dismiss(&take_name(parameters)?)?;
+    page(source, parameters)
+}
+
+/// If the fingerprint matches, appoints a secretary, or leads to the proposal that admits a member.
 pub(super) fn confirm(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
-    let (name, typed) = (
-        take_name(parameters)?,
-        parameters.require::<String>("fingerprint")?,
-    );
-    let form = match invitations(source).admission(&name, &typed) {
-        Err(error @ InvitationError::Fingerprint) => {
-            let body = html! { p.notice.bad role="alert" { "Not confirmed: " (error) "." } (fingerprint_form(&name, &typed)) };
-            return Ok(PageContent::titled(
-                format!("Invitation for {name}"),
-                NavItem::Nodes,
-                body,
-            ));
-        }
-        form => form?,
+    let invitations = invitations(source);
+    let invitation = invitations.pending(&take_name(parameters)?)?;
+    let typed = parameters.require::<String>("fingerprint")?;
+    if let Err(error @ InvitationError::Fingerprint) = invitations.confirm(&invitation.name, &typed)
+    {
+        let body = html! { p.notice.bad role="alert" { "Not confirmed: " (error) "." } (fingerprint_form(&invitation, &typed)) };
+        let title = format!("Invitation for {}", invitation.shown_name());
+        return Ok(PageContent::titled(title, NavItem::Nodes, body));
+    }
+    if invitation.secretary.is_none() {
+        return Ok(proposing::desk(
+            source,
+            &invitations.admission(&invitation.name, &typed)?,
+        ));
+    }
+    source.asker.require_appointer()?;
+    invitations.appoint(&invitation.name, &typed)?;
+    after(
+        source,
+        &format!("{} is now a secretary.", invitation.shown_name()),
+    )
+}
+
+/// The page, with what has just been done at its top.
+fn after(source: &PageSource<'_>, done: &str) -> Content {
+    let page = page(source, &mut Parameters::default())?;
+    let body = html! { p.notice.good role="status" { (parts::said(done)) } (page.body) };
+    Ok(PageContent { body, ..page })
+}
+
+/// The reader, if this server can send them mail of their own.
+fn subscriber(source: &PageSource<'_>) -> Option<NodeId> {
+    let person = &source.asker.client.person;
+    person
+        .member
+        .or(person.secretary)
+        .filter(|_| source.asker.service.sends_mail)
+}
+
+fn mail_form(source: &PageSource<'_>) -> Result<Markup, HttpError> {
+    let Some(reader) = subscriber(source) else {
+        return Ok(html! {});
     };
-    Ok(proposing::desk(source, &form))
+    let known = Subscribers::at(&source.asker.service.dir)
+        .all()?
+        .remove(&reader);
+    Ok(html! {
+        form.card.slim #mail method="post" action="/mail" {
+            h3 { "Your mail" }
+            label.field {
+                "Your address"
+                input type="text" inputmode="email" name="address" value=[known.map(|known| known.address)] autocomplete="email" autocapitalize="none" maxlength="254";
+                small { "For new votes, reminders, objections and warnings. Only this server stores it. Clear it to stop the mail." }
+            }
+            p { button.second type="submit" { "Save address" } }
+        }
+    })
+}
+
+/// A pointer for a reader who gets no mail of their own yet.
+pub(super) fn mail_offer(source: &PageSource<'_>) -> Markup {
+    let is_missing = subscriber(source).is_some_and(|reader| {
+        let all = Subscribers::at(&source.asker.service.dir).all();
+        all.is_ok_and(|all| !all.contains_key(&reader))
+    });
+    html! { @if is_missing { p.notice { a href="/nodes#mail" { "Give your mail address" } " to get your own reminders." } } }
+}
+
+pub(super) fn subscribe(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+    source.asker.require_preparer()?;
+    let reader = subscriber(source)
+        .ok_or_else(|| bad("address", "this server sends no mail for this login"))?;
+    let typed = parameters.take::<String>("address")?.unwrap_or_default();
+    let address = match typed.trim() {
+        "" => None,
+        text => Some(
+            text.parse::<MailAddress>()
+                .map_err(|problem| bad("address", problem))?,
+        ),
+    };
+    let done = match address {
+        Some(_) => "Your address is saved.",
+        None => "You get no more mail of your own.",
+    };
+    Subscribers::at(&source.asker.service.dir).set_address(reader, address)?;
+    after(source, done)
 }

@@ -5,6 +5,7 @@
 
 mod account;
 mod content;
+pub(crate) mod drafts;
 pub(crate) mod founders;
 mod hosting;
 mod import;
@@ -43,7 +44,7 @@ use althing::{Digest, NodeId, ProposalId};
 use althing_hosting::internal::StopProgress;
 use althing_views::SettledState;
 use althing_views::board::names::Names;
-use althing_views::pages::signing::ServerSigner;
+use althing_views::pages::signing::{ServerSigner, Signing};
 use althing_views::pages::{
     self, ICON, LedgerHeading, NavItem, PageShell, Reader, SERVED_SCRIPT, STYLE,
 };
@@ -84,6 +85,20 @@ impl PageSource<'_> {
         let mut stops = self.pending_stops.iter();
         let stop = stops.find(|stop| stop.proposal == proposal)?;
         Some(stop::sentence(self, stop))
+    }
+
+    /// The names, for a view that also borrows local values: the lifetime of `names` can't be shortened.
+    fn local_names(&self) -> Names<'_> {
+        Invitations::new(&self.asker.service.dir, &self.state, self.state.at).names()
+    }
+
+    fn is_secretary(&self) -> bool {
+        self.member.is_none() && self.asker.client.person.secretary.is_some()
+    }
+
+    /// The reader's way to sign.
+    fn signing(&self) -> Signing {
+        Signing::new(&self.state, self.signer).for_secretary(self.is_secretary())
     }
 
     fn require_member(&self) -> Result<NodeId, HttpError> {
@@ -142,6 +157,9 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
     let decision = |asker: Asker, Path(id): Path<String>, parameters: Parameters| {
         show(asker, parameters.with("id", id), voting::decision)
     };
+    let draft = |asker: Asker, Path(id): Path<String>, parameters: Parameters| {
+        show(asker, parameters.with("id", id), drafts::page)
+    };
     let one_key = DefaultBodyLimit::max(16 << 10);
     let submit = |handler| gated(service, TokenScope::Submit, handler);
     let pages = Router::new()
@@ -166,6 +184,23 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             "/propose/preview",
             posted(proposing::page).merge(back("/propose")),
         )
+        .route(
+            "/drafts/proposal",
+            read(post(drafts::add)).merge(back("/propose")),
+        )
+        .route(
+            "/drafts/import",
+            read(post(import::hand_over)).merge(back("/inventory/import")),
+        )
+        .route(
+            "/drafts/{id}",
+            read(get(draft)).merge(sign(post(drafts::sign))),
+        )
+        .route("/drafts/{id}/proposals", read(post(drafts::proposals)))
+        .route(
+            "/drafts/{id}/discard",
+            read(post(drafts::discard)).merge(back("/")),
+        )
         .route("/stop", page(stop::page).merge(sign(post(stop::sign))))
         .route("/stop/vote", read(post(stop::current_vote)))
         .route("/stop/block", read(post(stop::block)).merge(back("/stop")))
@@ -186,6 +221,11 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             "/invitations/confirm",
             posted(members::confirm).merge(back("/nodes")),
         )
+        .route(
+            "/secretaries/dismiss",
+            posted(members::dismiss).merge(back("/nodes")),
+        )
+        .route("/mail", posted(members::subscribe).merge(back("/nodes")))
         .route(
             "/join/{secret}",
             get(join::page).post(join::accept).layer(one_key),
@@ -268,7 +308,7 @@ async fn show(
         // Someone who logged in with their own key votes as themselves, never as the server's member.
         let signer = service
             .signs_for(&view.state)
-            .filter(|_| person.member.is_none());
+            .filter(|_| person.member.is_none() && person.secretary.is_none());
         let is_reader = client.may_sign && (client.has_login || person.is_from_proxy);
         let source = PageSource {
             asker: &it,
@@ -298,6 +338,7 @@ async fn show(
         let name = person.name.clone().map(|name| match source.member {
             Some(node) if source.state.members.name_of(node) == name => source.names.person(node),
             Some(node) => format!("{name} for {}", source.names.person(node)),
+            None if source.is_secretary() => format!("{name}, secretary"),
             None => name,
         });
         let reader = Reader {

@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::extract::Path;
 use axum::response::Response;
+use maud::html;
 
 use super::{Content, PageContent, PageSource, login};
 use crate::error::HttpError;
@@ -12,53 +13,98 @@ use crate::service::Asker;
 use crate::submit::{self, VoteRequest};
 use althing::GrantId;
 use althing::ledger::signing::ProposalDraft;
-use althing::values::time::Seconds;
+use althing::values::label::Title;
 use althing_views::SettledState;
 use althing_views::board::progress::again;
-use althing_views::board::words::shortened;
+use althing_views::board::register::approved_facts;
+use althing_views::board::review::{self, Conclusion};
+use althing_views::board::words::{self, shortened};
 use althing_views::forms::{ProposalForm, invitation};
-use althing_views::pages::NavItem;
 use althing_views::pages::propose::{self, ProposalDesk};
-use althing_views::uses::date;
+use althing_views::pages::{LinkStyle, NavItem, decision};
+use althing_views::text::escaped;
 
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
-    for (name, is_review) in [("facts", false), ("review", true)] {
-        if let Some(grant) = parameters.take(name)? {
-            return change_facts(source, grant, is_review);
-        }
+    if let Some(grant) = parameters.take("facts")? {
+        return change_facts(source, grant);
+    }
+    if let Some(grant) = parameters.take("review")? {
+        return review(source, grant, parameters.take("conclusion")?);
     }
     Ok(match parameters.take("kind")? {
-        Some(kind) => desk(source, &ProposalForm::from_pairs(kind, parameters.rest())),
+        Some(kind) => desk(
+            source,
+            &with_plain_title(source, ProposalForm::from_pairs(kind, parameters.rest())),
+        ),
         None => PageContent::titled("Propose", NavItem::Proposals, propose::kinds()),
     })
 }
 
-/// The form with a system's approved facts. A review also moves the review date to a year from now.
-fn change_facts(source: &PageSource<'_>, grant: GrantId, is_review: bool) -> Content {
+/// Links that fill in a form name a system by its identifier, which should not end up in the title.
+fn with_plain_title(source: &PageSource<'_>, form: ProposalForm) -> ProposalForm {
+    let title = form.value("title");
+    match source.names.plain(title).parse::<Title>() {
+        Ok(plain) if title.contains("urn:") => form.and("title", plain),
+        _ => form,
+    }
+}
+
+fn grant_has_ended() -> HttpError {
+    HttpError::not_found("grant.unknown", "this approval has ended or was replaced")
+}
+
+/// The form with a system's approved facts.
+fn change_facts(source: &PageSource<'_>, grant: GrantId) -> Content {
     let state = &source.state;
     let form = ProposalForm::change_facts(state, grant).filter(|_| state.grants.stands(grant));
-    let form = form.ok_or_else(|| {
-        HttpError::not_found("grant.unknown", "this approval has ended or was replaced")
-    })?;
+    let form = form.ok_or_else(grant_has_ended)?;
     let name = shortened(&source.names.system(form.value("subject")), 50);
-    let (title, form) = match is_review {
-        true => (
-            format!("Review of {name}"),
-            form.and(
-                "review_date",
-                date(state.at.saturating_add(Seconds::days(365))),
-            ),
-        ),
-        false => (format!("Change the facts of {name}"), form),
+    Ok(desk(
+        source,
+        &form.and("title", format!("Change the facts of {name}")),
+    ))
+}
+
+/// The three ways to end a review, or the form for one of them.
+fn review(source: &PageSource<'_>, id: GrantId, conclusion: Option<Conclusion>) -> Content {
+    let state = &source.state;
+    if let Some(conclusion) = conclusion {
+        let form = conclusion
+            .form(state, &source.names, id, state.at)
+            .ok_or_else(grant_has_ended)?;
+        return Ok(PageContent {
+            title: form.value("title").to_owned(),
+            ..desk(source, &form)
+        });
+    }
+    let grant = state
+        .grants
+        .get(id)
+        .filter(|grant| grant.ended.is_none())
+        .ok_or_else(grant_has_ended)?;
+    let subject = &grant.terms.subject;
+    let body = html! {
+        p.lead {
+            "Today it is approved " (escaped(&words::limits(&grant.terms.scope))) ". "
+            a href=(LinkStyle::Paths.grant(id)) { "See its use and history" } "."
+        }
+        (decision::facts(&approved_facts(state, grant.kind, subject, None)))
+        h3.label { "What should the group decide?" }
+        (review::choices(id))
+        p.quiet { "Rejecting a review stops nothing. Only a limit or a withdrawal that passes does." }
     };
-    Ok(desk(source, &form.and("title", title)))
+    let title = format!("Review of {}", source.names.system(subject.as_str()));
+    Ok(PageContent::titled(title, NavItem::Proposals, body))
 }
 
 pub(super) fn desk(source: &PageSource<'_>, form: &ProposalForm) -> PageContent {
     let (state, node) = (&source.state, &source.asker.service.node);
     let warning =
         (form.draft_in(state).ok()).and_then(|draft| node.cluster_warning(state, &draft.action));
-    let body = propose::page(&ProposalDesk::of(state, form, source.signer).with_warning(warning));
+    let body = propose::page(
+        &ProposalDesk::with_signing(state, &source.names, form, source.signing())
+            .with_warning(warning),
+    );
     let title = if form.value("replaces").is_empty() {
         invitation(form.kind)
     } else {

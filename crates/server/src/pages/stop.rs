@@ -172,7 +172,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let has_news = news.any(|stop| ["*", subject.as_str()].contains(&stop.subject.as_str()));
     let action = open.map_or(&draft.action, |open| &open.content.action);
     let can_block = source.asker.operator().is_ok() && !is_blocked(source, &subject);
-    let mut signing = Signing::new(state, source.signer);
+    let mut signing = Signing::new(state, source.signer).for_secretary(source.is_secretary());
     signing.block = can_block.then(|| subject.clone());
     if open.is_none() {
         signing.propose(&draft);
@@ -196,7 +196,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
                 @if open.is_some() { "You approve the freeze that is already proposed." } @else { "You propose this freeze and approve it." }
                 @if can_block { " Because you operate this server, it is also blocked here at once." }
             }
-            @if let Some(rule) = progress::warning(state, action, state.at) { p.notice.open { (rule) } }
+            @if let Some(rule) = progress::warning(state, action, state.at) { p.notice.open { (escaped(&source.names.plain(&rule))) } }
             (signing.form(&link("/stop", &subject), &fields, "stop it"))
             @if can_block {
                 form method="post" action=(link("/stop/block", &subject)) {

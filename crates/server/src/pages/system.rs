@@ -9,13 +9,14 @@ use crate::parameters::{Parameters, bad};
 use althing::authorization::Question;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
-use althing::values::scope::ScopeDimension;
-use althing::{Grant, GrantId, GrantKind, State, Subject, SubjectName};
-use althing_hosting::internal::ConfirmedStop;
+use althing::{GrantId, GrantKind, ProposalKind, State, Subject, SubjectName};
 use althing_views::answer::AnswerView;
 use althing_views::board::inventory::{Status, System, short_name, system_kind, systems};
+use althing_views::board::notices::Notice;
 use althing_views::board::register::current_grant;
-use althing_views::board::table;
+use althing_views::board::story::Story;
+use althing_views::board::timeline::Timeline;
+use althing_views::board::{review, table, today, words};
 use althing_views::pages::{self, LinkStyle, NavItem, authorizations, decision, links, parts};
 use althing_views::stops::StopReport;
 use althing_views::text::escaped;
@@ -57,19 +58,32 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         .iter()
         .find(|system| system_kind(system.kind) == system_kind(kind));
     let status = system.map_or(Status::Unregistered, |system| system.status);
-    // Only its history is used. Every yes or no on this page comes from the authorizer.
-    let mut why = WhyView::of(state, kind, &subject, &context);
-    let sentences = why
-        .grants
-        .iter_mut()
-        .map(|origin| &mut origin.grant.sentence);
-    for sentence in sentences.chain(why.freezes.iter_mut().map(|freeze| &mut freeze.sentence)) {
-        *sentence = escaped(&source.names.plain(sentence));
-    }
+    // Every yes or no about the present comes from the authorizer, which also knows of blocks and pending stops.
+    let why = WhyView::of(state, kind, &subject, &context);
+    let names = source.local_names();
+    let timeline = Timeline::of(state, state.at);
+    let story = Story::new(state, &names, &timeline, &subject);
+    let mut alarms = timeline.notices();
+    alarms.retain(|notice| {
+        notice.topic.is_alarm()
+            && notice
+                .subject
+                .as_ref()
+                .is_none_or(|other| *other == subject)
+    });
     let current =
         current_grant(state, kind, &subject, state.at).filter(|_| why.open_vote.is_none());
     let mut actions = authorizations::proposable(&why);
-    actions.retain(|(_, form)| form.kind != althing::ProposalKind::EmergencyFreeze);
+    // Stop proposes a freeze, and the alarms have their own buttons.
+    actions.retain(|(_, form)| {
+        let is_offered = |notice: &Notice| {
+            notice
+                .remedies
+                .iter()
+                .any(|remedy| remedy.link == form.link())
+        };
+        form.kind != ProposalKind::EmergencyFreeze && !alarms.iter().any(is_offered)
+    });
     let chart = uses
         .as_ref()
         .map(|uses| pages::uses::subject(state, kind, &subject, uses));
@@ -83,33 +97,40 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let name = system.map_or(short_name(subject.as_str()), System::name);
 
     let body = html! {
-        p { (table::status(status)) " " (system_kind(kind)) @if source.names.system(subject.as_str()) != name { " " code.hash { (short_name(subject.as_str())) } } }
-        details.terms { summary { "The name that programs use" } p { code.hash { (subject) } } }
-        @if !is_unaddressed { (answer(source, Question::new(kind, &subject, &context))) }
+        p.crumbs { a href="/authorizations" { "Models & agents" } " / " (system_kind(kind))
+            @if source.names.system(subject.as_str()) != name { " " code.hash { (short_name(subject.as_str())) } } }
+        p #standing { (table::status(status)) " " (story.lead()) }
+        (still_running(source, Some(&subject)))
+        @for notice in &alarms { (today::alarm(state, &names, notice)) }
         @if let Some(report) = uses.as_ref().and_then(|uses| StopReport::of(state, uses, &subject)) { p.notice #stopped { "On this server: " (report) "." } }
-        (enforcement(source, &subject)?)
         (stop::notices(source, &subject))
         (stop::block_notice(source, &subject))
         (stop::unblock_button(source, &subject))
         p.propose {
             @if status.can_be_stopped() { a.stop href=(stop::link("/stop", &subject)) { "Stop" } }
             @if let Some(vote) = why.open_vote { a href=(LINKS.proposal(vote)) { "Go to the open vote" } }
-            @if let Some((grant, _)) = current { a href={ "/propose?facts=" (grant) } { "Change the facts" } }
+            @if let Some((grant, _)) = current {
+                a href=(review::link(grant)) { "Review it" }
+                a href={ "/propose?facts=" (grant) } { "Change the facts" }
+            }
             @for (label, form) in actions { a href=(form.link()) { (label) } }
         }
-        div.columns {
+        @let figure = chart.filter(|chart| !chart.0.is_empty()).unwrap_or_else(|| story.strip());
+        @if !figure.0.is_empty() { div.card { (figure) } }
+        div.columns.system {
+            div { (story.future()) (story.history()) }
             div {
                 @if let Some(system) = system { (approvals(state, system)) }
-                @if let Some(chart) = chart.filter(|chart| !chart.0.is_empty()) { div.card { (chart) } }
-                @if !why.grants.is_empty() || !why.freezes.is_empty() {
-                    article.why { h3.label { "History" } (authorizations::history(&why, LINKS)) }
+                div.card {
+                    h3.label { "May it " (verb(kind)) "…" }
+                    @if !is_unaddressed { (answer(source, Question::new(kind, &subject, &context))) }
+                    (authorizations::question_about(&why, &given))
+                    details.terms { summary { "The name that programs use" } p { code.hash { (subject) } } }
                 }
-            }
-            div {
+                (enforcement(source, &subject)?)
                 @for (label, facts) in system.into_iter().flat_map(|system| [("Approved facts", &system.approved), ("Proposed, not approved", &system.proposed)]) {
                     @if facts.stated().next().is_some() { div.card { h3.label { (label) } (decision::facts(facts)) } }
                 }
-                div.card { h3.label { "Check a particular case" } (authorizations::question(Some(&why), &given)) }
             }
         }
     };
@@ -124,10 +145,12 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     })
 }
 
-/// The stops that a member has failed to carry out.
-pub(super) fn still_running(source: &PageSource<'_>) -> Markup {
+/// The stops that a member has failed to carry out: of one subject, or of all.
+pub(super) fn still_running(source: &PageSource<'_>, subject: Option<&Subject>) -> Markup {
     let mut stops = source.asker.service.node.recent_stops(source.authorizer);
-    stops.retain(ConfirmedStop::is_still_running);
+    stops.retain(|stop| {
+        stop.is_still_running() && subject.is_none_or(|subject| stop.subject.covers(subject))
+    });
     html! {
         @for stop in stops.iter().take(SHOWN) {
             p.notice.bad {
@@ -138,7 +161,7 @@ pub(super) fn still_running(source: &PageSource<'_>) -> Markup {
                     }
                     " has not stopped everywhere"
                 }
-                ": " (stop.sentence) "."
+                ": " (escaped(&source.names.plain(&stop.sentence))) "."
             }
         }
     }
@@ -154,7 +177,7 @@ fn enforcement(source: &PageSource<'_>, subject: &Subject) -> Result<Markup, Htt
         @for stop in stops.iter().take(SHOWN) {
             p.notice.confirmations.good[stop.members.is_complete()].bad[!stop.members.is_complete()] {
                 "The group " (if stop.cause == CheckReason::Frozen { "froze" } else { "revoked" }) " it on "
-                (parts::utc(stop.decided_at)) ": " (stop.sentence) "."
+                (parts::utc(stop.decided_at)) ": " (escaped(&source.names.plain(&stop.sentence))) "."
             }
         }
         @if !leases.is_empty() {
@@ -194,18 +217,13 @@ fn approvals(state: &State, system: &System<'_>) -> Markup {
         .grants
         .iter()
         .filter_map(|(id, status)| Some((state.grants.get(*id)?, *status)));
-    let verb = if system.kind == GrantKind::Model {
-        "run"
-    } else {
-        "act"
-    };
     html! {
         @if !system.grants.is_empty() {
             div.card #where {
-                h3.label { @if system.status == Status::Approved { "Where it may " (verb) } @else { "What the group approved" } }
+                h3.label { @if system.status == Status::Approved { "Where it may " (verb(system.kind)) } @else { "What the group approved" } }
                 @for (grant, status) in grants {
-                    p.lead {
-                        (table::status(status)) " " strong { (limits(grant)) }
+                    p {
+                        (table::status(status)) " " strong { (escaped(&words::limits(&grant.terms.scope))) }
                         @match grant.expires_at { Some(end) => { ", until " (parts::utc(end)) }, None => ", with no end date" }
                     }
                 }
@@ -214,19 +232,9 @@ fn approvals(state: &State, system: &System<'_>) -> Markup {
     }
 }
 
-fn limits(grant: &Grant) -> String {
-    let limits = grant
-        .terms
-        .scope
-        .dimensions()
-        .map(|(key, dimension)| match dimension {
-            ScopeDimension::Limit(limit) => format!("{key} {limit}"),
-            ScopeDimension::Values(values) => format!(
-                "{key} {}",
-                Vec::from_iter(values.iter().cloned()).join(" or ")
-            ),
-        });
-    limits
-        .reduce(|all, limit| format!("{all}, {limit}"))
-        .unwrap_or_else(|| "everywhere".to_owned())
+const fn verb(kind: GrantKind) -> &'static str {
+    match kind {
+        GrantKind::Model => "run",
+        GrantKind::Agent | GrantKind::Delegation => "act",
+    }
 }

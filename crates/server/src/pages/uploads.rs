@@ -41,6 +41,7 @@ fn gone() -> HttpError {
 }
 
 pub(super) async fn receive(asker: Asker, body: RequestBody) -> Answer {
+    asker.require_preparer()?;
     let Piece { file, content } = body.parse()?;
     let bytes = BASE64
         .decode(content)
@@ -75,8 +76,14 @@ pub(super) async fn receive(asker: Asker, body: RequestBody) -> Answer {
     Ok(Json(answer))
 }
 
-pub(super) fn get(id: &str) -> Result<Vec<u8>, HttpError> {
-    let uploads = UPLOADS.lock().unwrap_or_else(PoisonError::into_inner);
-    let upload = uploads.iter().find(|upload| upload.id == id);
-    upload.map(|upload| upload.bytes.clone()).ok_or_else(gone)
+/// Parses an upload. One is parsed at a time, so that the parser's bound on memory holds for the whole server.
+pub(super) fn read(id: &str) -> Result<Workbook, HttpError> {
+    static PARSING: Mutex<()> = Mutex::new(());
+    let _parsing = PARSING.lock().unwrap_or_else(PoisonError::into_inner);
+    let bytes = {
+        let uploads = UPLOADS.lock().unwrap_or_else(PoisonError::into_inner);
+        let upload = uploads.iter().find(|upload| upload.id == id);
+        upload.ok_or_else(gone)?.bytes.clone()
+    };
+    Workbook::read(&bytes).map_err(|error| HttpError::bad_request("inventory.rows", error))
 }

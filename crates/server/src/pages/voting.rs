@@ -19,15 +19,16 @@ use crate::submit::{VoteRequest, cast};
 use althing::chain::line::Line;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
-use althing::{Action, Ballot, Entry, Event, ProposalId, ProposalStatus};
+use althing::{Action, Ballot, Entry, Event, ProposalId};
 use althing_views::authorizations::FreezeView;
 use althing_views::board::card::{self, Card};
-use althing_views::board::progress;
+use althing_views::board::notices::Topic;
+use althing_views::board::timeline::{Timeline, system_of};
+use althing_views::board::{progress, review};
 use althing_views::pages::ballot::{self, BallotForm};
 use althing_views::pages::decision::{self, Extras};
 use althing_views::pages::signing::Signing;
-use althing_views::pages::{LinkStyle, NavItem, parts};
-use althing_views::proposals::ProposalView;
+use althing_views::pages::{LinkStyle, NavItem, links, parts};
 use althing_views::text::escaped;
 
 /// Entries that are searched for replaced ballots. The timeline has any beyond them.
@@ -40,43 +41,42 @@ const REVIEWED_BYTES: usize = 90_000;
 pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let state = &source.state;
     let proposal = find_proposal(state, &parameters.require::<String>("id")?)?;
-    let Card {
-        view,
-        effect,
-        changes,
-        ..
-    } = Card::of(state, &source.names, proposal);
-    let form =
-        BallotForm::of(state, &view, source.signer).map(|form| form.with_voter(source.member));
+    let card = Card::of(state, &source.names, proposal);
+    let view = &card.view;
+    let ballot = if progress::can_be_proposed_again(state, proposal)
+        && !source.names.is_cancelled(&proposal.content.action)
+    {
+        propose_again(source, proposal)
+    } else if source.is_secretary() {
+        html! {}
+    } else {
+        let form = BallotForm::of(state, view, source.signer);
+        form.map(|form| ballot::form(&form.with_voter(source.member)))
+            .unwrap_or_default()
+    };
+    let (needed, _) = progress::thresholds(state, proposal, view.summary.total_weight);
     let extras = Extras {
-        notices: notices(source, proposal, true),
-        changes,
-        ballot: match progress::can_be_proposed_again(state, proposal)
-            && !source.names.is_cancelled(&proposal.content.action)
-        {
-            true => propose_again(source, proposal),
-            false => form.as_ref().map(ballot::form).unwrap_or_default(),
-        },
-        thresholds: Some(progress::thresholds(
-            state,
-            proposal,
-            view.summary.total_weight,
-        )),
+        notices: html! { (consequences(source, proposal, &card)) (notices(source, proposal, true)) },
+        effect: html! { p.lead #effect { (card.verdict()) (escaped(&card.effect)) } },
+        changes: card.changes.clone(),
+        ballot,
+        needed: Some(needed),
+        outlook: card.outlook.clone(),
         ballots: ballots(source, proposal)?,
     };
     let body = html! {
-        (decision::page(&view, &extras, LinkStyle::Paths))
+        (decision::page(view, &extras, LinkStyle::Paths))
         @if source.asker.client.is_own {
             @for signature in signing_log::about(&source.asker.service.dir, proposal.id)? {
                 p.quiet {
                     (parts::said(&signature.person)) " had this server sign “" (signature.action) "” for "
-                    (state.members.name_of(signature.member)) " on " (parts::utc(signature.at)) "."
+                    (parts::said(&source.names.person(signature.member))) " on " (parts::utc(signature.at)) "."
                 }
             }
         }
     };
     Ok(PageContent {
-        title: heading(proposal.status, &effect),
+        title: card.heading.clone(),
         ..PageContent::of(
             NavItem::Proposals,
             format!("/v1/proposals/{}", proposal.id),
@@ -85,17 +85,37 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     })
 }
 
-/// On its own, the effect of a proposal that has not passed would read as a fact.
-fn heading(status: ProposalStatus, effect: &str) -> String {
-    match status {
-        ProposalStatus::Open => format!("Proposed: {effect}"),
-        ProposalStatus::Passed => format!("Decided: {effect}"),
-        _ => format!("Not adopted: {effect}"),
+/// What stops if it passes, or what its failure leaves running and how to stop that.
+fn consequences(source: &PageSource<'_>, proposal: &ProposalState, card: &Card) -> Markup {
+    let state = &source.state;
+    let has_failed = match proposal.ended {
+        Some(_) => !card.consequences.is_empty(),
+        None => progress::is_defeated(state, proposal),
+    };
+    let subject = system_of(&proposal.content.action);
+    let revocation = subject.and_then(|subject| review::revocation(state, subject, state.at));
+    let revocation = revocation.filter(|_| {
+        has_failed && (proposal.ended.is_some() || proposal.content.action.grants().is_some())
+    });
+    html! {
+        @for consequence in &card.consequences { p.notice.open.consequence { (escaped(consequence)) } }
+        @if has_failed && proposal.ended.is_none() && revocation.is_some() {
+            p.notice.open { "Too many have rejected this for it to pass. That stops nothing: the system stays approved." }
+        }
+        @if let Some(subject) = subject {
+            p.propose {
+                @if let Some(form) = revocation { a.stop href=(form.link()) { "Propose to revoke it" } }
+                @if let Some((kind, _)) = proposal.content.action.grants() { a href=(LinkStyle::Paths.uses(kind, subject.as_str())) { "The system's page" } }
+                @else if althing::GrantKind::ALL.iter().any(|kind| !state.grants.of(*kind, subject).is_empty()) {
+                    a href=(links::query("/authorizations", [("subject", subject.as_str())])) { "The system's page" }
+                }
+            }
+        }
     }
 }
 
 fn propose_again(source: &PageSource<'_>, proposal: &ProposalState) -> Markup {
-    let mut signing = Signing::new(&source.state, source.signer);
+    let mut signing = source.signing();
     signing.propose(&progress::again(proposal));
     let fields = html! { input type="hidden" name="approve" value="on"; };
     html! {
@@ -111,7 +131,7 @@ fn propose_again(source: &PageSource<'_>, proposal: &ProposalState) -> Markup {
 fn notices(source: &PageSource<'_>, proposal: &ProposalState, with_status: bool) -> Markup {
     let (state, action, names) = (&source.state, &proposal.content.action, &source.names);
     let warning =
-        progress::warning(state, action, proposal.opened_at).filter(|_| proposal.ended.is_none());
+        progress::caution(state, action, proposal.opened_at).filter(|_| proposal.ended.is_none());
     let node = &source.asker.service.node;
     let for_cluster = (proposal.ended.is_none()).then(|| node.cluster_warning(state, action));
     let unrecorded = source.unrecorded(proposal.id);
@@ -161,20 +181,20 @@ fn ballots(source: &PageSource<'_>, proposal: &ProposalState) -> Result<Vec<Ball
     Ok(ballots)
 }
 
-/// Everything that waits for the reader's vote, the earliest deadline first.
+/// Everything that waits for the reader's vote, in the order of *Today*.
 pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let (state, from) = (
         &source.state,
         parameters.take::<usize>("from")?.unwrap_or(0),
     );
     let member = source.require_member()?;
-    let is_awaited = |proposal: &&ProposalState| {
-        let mut votes = ProposalView::of(state, proposal).votes.into_iter();
-        votes.any(|vote| vote.voter.id == member && vote.is_awaited)
-            && !progress::is_outgrown(state, proposal)
-    };
-    let mut waiting = Vec::from_iter(state.proposals.open().filter(is_awaited));
-    waiting.sort_by_key(|proposal| proposal.deadline);
+    let mut notices_for_reader = Timeline::of(state, state.at).notices();
+    notices_for_reader.retain(|notice| notice.topic == Topic::Vote && notice.concerns(member));
+    let waiting = Vec::from_iter(
+        notices_for_reader
+            .iter()
+            .filter_map(|notice| state.proposals.get(notice.proposal_id)),
+    );
     let (mut cards, mut bytes, mut has_bulk) = (Vec::new(), 0, false);
     for proposal in waiting.iter().skip(from).take(REVIEWED) {
         let card = Card::of(state, &source.names, proposal)
@@ -187,7 +207,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
                 (notices(source, proposal, false))
                 (parts::changes(&view.summary.preview))
                 (decision::case(&view.description, &view.parameters, LinkStyle::Paths))
-                (ballot::choice(view, true))
+                (ballot::choice(view, card.if_rejected.as_deref().unwrap_or_default(), true))
             }
         };
         bytes += markup.0.len();

@@ -18,13 +18,13 @@ pub const PROXY_SECRET: &str = "0123456789abcdef0123456789abcdef";
 pub const PROXY_RULES: [&str; 2] = ["group:board=sign", "user:ops@clinic.example=operator"];
 
 const JSON: (&str, &str) = ("content-type", "application/json");
-const OWN_PAGE: (&str, &str) = ("sec-fetch-site", "same-origin");
+pub const OWN_PAGE: (&str, &str) = ("sec-fetch-site", "same-origin");
 
-fn new_key() -> SigningKey {
+pub fn new_key() -> SigningKey {
     SigningKey::generate(KeyAlgorithm::MlDsa44).unwrap()
 }
 
-fn post(server: &Server, path: &str, body: &Value) -> Answer {
+pub fn post(server: &Server, path: &str, body: &Value) -> Answer {
     server.ask("POST", path, &[JSON], &body.to_string())
 }
 
@@ -34,7 +34,7 @@ fn signed_challenge(server: &Server, key: &SigningKey) -> Value {
     json!({"challenge": challenge, "key": key.public_key(), "signature": key.sign_message(message.as_bytes()).unwrap()})
 }
 
-fn log_in(server: &Server, key: &SigningKey) -> String {
+pub fn log_in(server: &Server, key: &SigningKey) -> String {
     let answer = post(server, "/login/key", &signed_challenge(server, key)).is(200);
     answer
         .header("set-cookie")

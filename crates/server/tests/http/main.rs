@@ -21,3 +21,4 @@ mod outside;
 mod pages;
 mod passkeys;
 mod records;
+mod secretary;

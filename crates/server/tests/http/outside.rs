@@ -1,5 +1,6 @@
 //! Everything that reaches people and programs elsewhere: addresses behind a proxy, the webhook, mail.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
@@ -10,7 +11,8 @@ use std::time::{Duration, Instant};
 
 use althing::rules::statements::{HostChange, HostElection};
 use althing::testing::actions;
-use althing::{Command, Statement};
+use althing::values::time::Seconds;
+use althing::{Action, Command, GrantTerms, Statement};
 use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -155,6 +157,45 @@ fn wait_for(path: &Path, text: &str) -> String {
 }
 
 #[test]
+fn a_webhook_gets_notices_and_refusing_them_holds_up_no_entry() {
+    let mut group = Group::new();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let _server = Server::start(
+        &group,
+        &format!("webhook=http://{}", listener.local_addr().unwrap()),
+    );
+    let taken = group.dir.join("ledger/webhook.json");
+    wait_for(&taken, "\"notices\":[]");
+    let next = |status| serde_json::from_str::<Value>(&receive(&listener, status).1).unwrap();
+    let grant = group.pass(Action::AuthorizeModel(GrantTerms {
+        duration_seconds: Some(Seconds::days(20)),
+        ..GrantTerms::unlimited(actions::model("triage"))
+    }));
+    while next(200)["type"] != "authorization_granted" {}
+    let refused = next(400);
+    assert_eq!(refused["type"], "notice.grant_expiring");
+    assert!(
+        refused["text"]
+            .as_str()
+            .unwrap()
+            .contains("triage loses its approval"),
+        "{refused}"
+    );
+
+    group.open(actions::authorize("other"));
+    // The refused notice may come once more before the entry does.
+    let mut types = BTreeSet::new();
+    while types.len() < 2 {
+        types.insert(next(200)["type"].as_str().unwrap().to_owned());
+    }
+    assert_eq!(
+        Vec::from_iter(types),
+        ["notice.grant_expiring", "proposal_created"]
+    );
+    wait_for(&taken, &format!("ends:{grant}"));
+}
+
+#[test]
 fn mail_tells_what_is_new_and_nothing_twice() {
     let mut group = Group::new();
     group.pass(actions::authorize("old"));
@@ -186,7 +227,8 @@ fn mail_tells_what_is_new_and_nothing_twice() {
         );
         let body = String::from_utf8(BASE64.decode(body.replace('\n', "")).unwrap()).unwrap();
         assert!(
-            body.starts_with("Waiting for your vote\n\n") && body.contains("\nThe model "),
+            body.starts_with("Waiting for your vote\n\n")
+                && body.contains("\nProposed: The model "),
             "{body}"
         );
         assert!(

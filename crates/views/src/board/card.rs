@@ -2,8 +2,10 @@
 
 use maud::{Markup, html};
 
+use super::consequences;
 use super::facts::{Citation, FactChange, SystemFacts};
 use super::names::Names;
+use super::outcome::Outcome;
 use super::progress::{self, CANCELLED, OUTGROWN};
 use super::register::approved_facts;
 use super::words::{self, shortened};
@@ -12,10 +14,10 @@ use crate::pages::markdown::markdown;
 use crate::pages::{LinkStyle, decision, parts};
 use crate::proposals::ProposalView;
 use crate::text::{distance, escaped, escaped_lines, plural};
-use althing::rules::action::{FreezeTarget, Matter};
+use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{Action, Decision, NodeId, ProposalKind, State, Timestamp};
+use althing::{Decision, NodeId, ProposalKind, State, Timestamp};
 
 /// What a card in a list shows of the reasons. The proposal's page has all of them.
 const BRIEF_REASONS: usize = 4;
@@ -72,11 +74,17 @@ impl Reason {
 pub struct Card {
     /// With display names for the members.
     pub view: ProposalView,
-    /// The system's name, or else the title.
+    /// The proposer's title. The effect, which is made from the signed terms, always follows it.
     pub heading: String,
     pub effect: String,
     /// The approved facts that it changes.
     pub changes: Vec<FactChange>,
+    /// What stops if it passes, or what its failure has left running.
+    pub consequences: Vec<String>,
+    /// What Reject will do, while it is open.
+    pub if_rejected: Option<String>,
+    /// What becomes of it if nobody else votes, while it is open.
+    pub outlook: Option<String>,
     needed: u64,
     /// The approving weight that ends the vote at once, if any does.
     decisive: Option<u64>,
@@ -94,20 +102,16 @@ impl Card {
         for member in voters.chain([&mut view.summary.proposer]) {
             member.name = names.person(member.id);
         }
-        for warning in &mut view.summary.preview.warnings {
-            *warning = names.plain(warning);
-        }
+        names.reword(&mut view.summary.preview);
         view.summary.title = names.plain(&view.summary.title);
-        let is_about_system = action.matter() != Matter::Order
-            && !matches!(
-                action,
-                Action::EmergencyFreeze {
-                    target: FreezeTarget::Everything,
-                    ..
-                } | Action::LiftFreeze {
-                    target: FreezeTarget::Everything
-                }
-            );
+        let mut consequences = Vec::from_iter(consequences::of_failure(state, proposal, state.at));
+        let mut if_rejected = None;
+        let mut outlook = None;
+        if proposal.ended.is_none() {
+            consequences = consequences::of_passing(state, action, state.at);
+            if_rejected = Some(names.plain(&consequences::of_rejecting(state, action, state.at)));
+            outlook = Some(progress::outlook(state, proposal));
+        }
         let changes = action.grants().map(|(kind, terms)| {
             let before = approved_facts(state, kind, &terms.subject, Some(proposal.id));
             before.replaced_by(&SystemFacts::of(&proposal.content.parameters))
@@ -115,14 +119,14 @@ impl Card {
         let (needed, decisive) = progress::thresholds(state, proposal, view.summary.total_weight);
         let is_cancelled = proposal.ended.is_none() && names.is_cancelled(action);
         let mut all_reasons = earlier_rejections(state, names, proposal);
-        all_reasons.extend(reasons(names, proposal));
+        all_reasons.extend(reasons(&|node| names.person(node), proposal));
         Self {
-            heading: match action.subject().filter(|_| is_about_system) {
-                Some(id) => names.system(&id),
-                None => view.summary.title.clone(),
-            },
+            heading: view.summary.title.clone(),
             effect: words::effect(state, names, proposal, &view.summary.preview.sentence),
             changes: changes.unwrap_or_default(),
+            consequences: consequences.iter().map(|text| names.plain(text)).collect(),
+            if_rejected,
+            outlook,
             needed,
             decisive,
             status: progress::named_freeze_status(state, proposal, state.at, &|node| {
@@ -184,16 +188,6 @@ impl Card {
                 .all(|reason| reason.decision != Decision::Reject)
     }
 
-    fn title(&self) -> Option<&str> {
-        let title = &self.view.summary.title;
-        // Titles that a form made from the name say nothing new.
-        let start = title.strip_suffix(&self.heading);
-        let is_generated = start.is_some_and(|start| {
-            ["", "Freeze ", "Renew ", "Revoke ", "Lift the freeze of "].contains(&start)
-        });
-        (!is_generated).then_some(title)
-    }
-
     fn count(&self) -> String {
         let summary = &self.view.summary;
         let against = match summary.reject_weight {
@@ -220,9 +214,28 @@ impl Card {
             .iter()
             .find(|reason| reason.decision == Decision::Approve);
         let reason = approval.map(|reason| shortened(&reason.text, BRIEF_CHARS));
+        // Titles that a form made from the name explain nothing.
+        let starts = [
+            "Freeze ",
+            "Renew ",
+            "Revoke ",
+            "Review of ",
+            "Lift the freeze of ",
+        ];
+        let is_generated = starts.iter().any(|start| self.heading.starts_with(start));
         self.why()
             .or(reason)
-            .or_else(|| self.title().map(str::to_owned))
+            .or_else(|| (!is_generated).then(|| self.heading.clone()))
+    }
+
+    /// The first reason that anyone gave against it.
+    pub fn objection(&self) -> Option<String> {
+        let mut objections = self
+            .reasons
+            .iter()
+            .filter(|reason| reason.decision == Decision::Reject);
+        let reason = objections.find(|reason| !reason.text.is_empty())?;
+        Some(shortened(&reason.line(), BRIEF_CHARS))
     }
 
     /// The card in a list of a server. `action` stands beside the tally.
@@ -276,16 +289,31 @@ impl Card {
             div.lede {
                 div {
                     h4 { (heading) }
-                    @if let Some(title) = self.title() { p.soft { "“" (parts::said(title)) "”, proposed by " (parts::said(&summary.proposer.name)) } }
-                    p.effect { (escaped(&self.effect)) }
+                    p.effect { (self.verdict()) (escaped(&self.effect)) }
                     @for change in &self.changes { p.soft { (escaped(&change.to_string())) } }
+                    @for consequence in &self.consequences { p.consequence { (escaped(consequence)) } }
                 }
                 @match summary.ended_at {
-                    Some(end) => p.when { (parts::status(summary.status)) small { (parts::utc(end)) } },
+                    Some(end) => p.when { (Outcome::of_summary(summary).badge()) small { (parts::utc(end)) } },
                     None => p.when.soon[is_soon] { "closes " (distance(self.now, summary.deadline)) small { (parts::utc(summary.deadline)) } },
                 }
             }
         }
+    }
+
+    /// On its own, the effect of a proposal that has not passed would read as a fact.
+    pub fn verdict(&self) -> &'static str {
+        match Outcome::of_summary(&self.view.summary) {
+            Outcome::Open => "Proposed: ",
+            Outcome::Passed => "Decided: ",
+            _ => "Not adopted: ",
+        }
+    }
+
+    /// The outlook, if the count alone suggests that the vote should be over.
+    fn why_still_open(&self) -> Option<&str> {
+        let has_enough = self.view.summary.approve_weight >= self.needed;
+        self.outlook.as_deref().filter(|_| has_enough)
     }
 
     fn tally(&self) -> Markup {
@@ -302,8 +330,8 @@ impl Card {
                     (self.count())
                     @if let Some(status) = &self.status { " · " strong { (escaped(status)) } }
                     @else if awaited > 0 { " · " (awaited) " yet to vote" }
-                    @if self.view.ended.is_none() && self.view.shortfalls.is_empty() { " · passes at the deadline as it stands" }
                 }
+                @if let Some(why) = self.why_still_open() { p.soft { (escaped(why)) } }
             }
         }
     }
@@ -328,7 +356,7 @@ impl Card {
         html! {
             details.terms {
                 summary { "Signed terms" }
-                p { (summary.preview.sentence) " Proposal " (summary.proposal_id.short()) ". " (NOT_ENFORCED) }
+                p { (summary.preview.sentence) " Proposal " (summary.proposal_id.short()) ", by " (parts::said(&summary.proposer.name)) ". " (NOT_ENFORCED) }
             }
         }
     }
@@ -336,19 +364,18 @@ impl Card {
     /// The card as plain text, for mail.
     pub fn text(&self) -> String {
         let summary = &self.view.summary;
-        let mut lines = vec![self.heading.clone()];
-        lines.extend(
-            self.title()
-                .map(|title| format!("“{title}”, proposed by {}", summary.proposer.name)),
-        );
-        lines.push(self.effect.clone());
+        let mut lines = vec![
+            format!("“{}”, proposed by {}", self.heading, summary.proposer.name),
+            format!("{}{}", self.verdict(), self.effect),
+        ];
         lines.extend(self.changes.iter().map(ToString::to_string));
+        lines.extend(self.consequences.iter().cloned());
         lines.extend(self.why().map(|why| format!("Why: {why}")));
         lines.push(match summary.ended_at {
             Some(end) => format!(
                 "{} · {} on {}",
                 self.count(),
-                summary.status,
+                Outcome::of_summary(summary).name(),
                 words::moment(end)
             ),
             None => format!(
@@ -357,13 +384,13 @@ impl Card {
                 words::moment(summary.deadline)
             ),
         });
-        lines.extend(self.status.clone());
+        lines.extend(self.status.clone().or_else(|| self.outlook.clone()));
+        lines.extend(self.if_rejected.clone());
         lines.extend(
             self.reasons
                 .iter()
                 .map(|reason| format!("- {}", reason.line())),
         );
-        lines.push(format!("Signed terms: {}", summary.preview.sentence));
         // Indenting keeps a member's line breaks from passing for lines of the card.
         lines
             .iter()
@@ -372,11 +399,23 @@ impl Card {
     }
 }
 
+/// A proposal's rejections in words, each with the entry that recorded it.
+pub fn objections(
+    proposal: &ProposalState,
+    name_of: &dyn Fn(NodeId) -> String,
+) -> Vec<(u64, String)> {
+    let all = reasons(name_of, proposal).into_iter();
+    let rejections = all.filter(|reason| reason.decision == Decision::Reject);
+    rejections
+        .map(|reason| (reason.entry, escaped_lines(&reason.line()).join(" ")))
+        .collect()
+}
+
 /// The rejections that were recorded after an entry, in words.
 pub fn objections_after(names: &Names<'_>, proposal: &ProposalState, entry: u64) -> Vec<String> {
-    let all = reasons(names, proposal).into_iter();
-    let new = all.filter(|reason| reason.decision == Decision::Reject && reason.entry > entry);
-    new.map(|reason| escaped_lines(&reason.line()).join(" "))
+    let all = objections(proposal, &|node| names.person(node)).into_iter();
+    all.filter(|(recorded, _)| *recorded > entry)
+        .map(|(_, text)| text)
         .collect()
 }
 
@@ -406,9 +445,11 @@ fn earlier_rejections(state: &State, names: &Names<'_>, proposal: &ProposalState
     };
     let (mut heard, mut found) = (voters(proposal), Vec::new());
     for vote in earlier {
-        let rejections = reasons(names, vote).into_iter().filter(|reason| {
-            reason.decision == Decision::Reject && !heard.contains(&reason.member)
-        });
+        let rejections = reasons(&|node| names.person(node), vote)
+            .into_iter()
+            .filter(|reason| {
+                reason.decision == Decision::Reject && !heard.contains(&reason.member)
+            });
         found.extend(rejections.map(|reason| Reason {
             occasion: Occasion::Earlier,
             ..reason
@@ -419,7 +460,7 @@ fn earlier_rejections(state: &State, names: &Names<'_>, proposal: &ProposalState
 }
 
 /// Objections first.
-fn reasons(names: &Names<'_>, proposal: &ProposalState) -> Vec<Reason> {
+fn reasons(name_of: &dyn Fn(NodeId) -> String, proposal: &ProposalState) -> Vec<Reason> {
     let mut reasons = Vec::new();
     for (node, elector) in &proposal.electorate {
         let votes = [
@@ -438,7 +479,7 @@ fn reasons(names: &Names<'_>, proposal: &ProposalState) -> Vec<Reason> {
             if decision == Decision::Reject || !text.is_empty() {
                 reasons.push(Reason {
                     member: *node,
-                    who: names.person(*node),
+                    who: name_of(*node),
                     decision,
                     text,
                     occasion,

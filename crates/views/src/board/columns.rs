@@ -4,11 +4,25 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use super::words::shortened;
+
 /// The rows that have content, each with the number that the spreadsheet shows.
 pub type Rows = Vec<(u64, Vec<String>)>;
 
 /// How many rows may stand above the header.
 const TITLE_ROWS: usize = 20;
+
+/// The cells that a sheet may have when it is turned, since turning fills in the empty ones.
+const MAX_TURNED_CELLS: usize = 1_000_000;
+/// The columns that are searched for a status, and the characters of a heading that count.
+const SEARCHED_COLUMNS: usize = 200;
+const HEADING_CHARS: usize = 2_000;
+
+/// What a formula that was never calculated reads as.
+const UNCALCULATED: &str = "#CALC!";
+const FORMULA_ERRORS: [&str; 8] = [
+    "#SPILL!", "#N/A", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "#NUM!", "#NULL!",
+];
 
 /// What a column can mean.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -217,6 +231,11 @@ impl Register {
         let (_, header) = rows.drain(..=index).next_back()?;
         // Concatenated files repeat their header.
         rows.retain(|(_, cells)| *cells != header);
+        let header = Vec::from_iter(
+            header
+                .iter()
+                .map(|heading| shortened(heading, HEADING_CHARS)),
+        );
         let mut positions = mapping.positions(&header);
         if !mapping.columns.contains_key(&Field::Status) && !positions.contains_key(&Field::Status)
         {
@@ -247,8 +266,7 @@ impl Register {
             return Ok(());
         };
         let found = self.header.iter().filter(|heading| !heading.is_empty());
-        let found =
-            Vec::from_iter(found.map(|heading| super::words::shortened(heading, 40))).join(", ");
+        let found = Vec::from_iter(found.map(|heading| shortened(heading, 40))).join(", ");
         Err(format!(
             "the column \"{missing}\" is missing: found {found}"
         ))
@@ -264,6 +282,54 @@ impl Register {
             .get(&field)
             .and_then(|column| cells.get(*column));
         cell.map_or("", String::as_str)
+    }
+
+    /// Why a row says nothing reliable about a system, if it does not.
+    pub(super) fn doubt(&self, cells: &[String]) -> Option<String> {
+        if self.is_header(cells) {
+            return Some("it looks like a second row of headings".to_owned());
+        }
+        cells.iter().enumerate().find_map(|(column, cell)| {
+            let heading = self.header.get(column).map_or("", String::as_str);
+            // Any uncalculated column could have been the one that says "retired".
+            if cell == UNCALCULATED {
+                let heading = shortened(heading, 40);
+                return Some(format!(
+                    "the formula under “{heading}” was never calculated; open the file in a spreadsheet program and save it"
+                ));
+            }
+            let matters = || {
+                self.positions.values().any(|read| *read == column) || Stage::is_asked_by(heading)
+            };
+            (FORMULA_ERRORS.contains(&cell.as_str()) && matters())
+                .then(|| format!("the formula under “{}” gives the error {cell}", shortened(heading, 40)))
+        })
+    }
+
+    /// Whether a row has a heading in place of a name, or headings in several of the columns that are read.
+    fn is_header(&self, cells: &[String]) -> bool {
+        let is_usual =
+            |field: Field, cell: &str| field.words().2.split(' ').any(|heading| heading == cell);
+        let name = plain(self.cell(cells, Field::Name));
+        if is_usual(Field::Name, &name)
+            || self
+                .heading(Field::Name)
+                .is_some_and(|heading| plain(heading) == name)
+        {
+            return true;
+        }
+        let read = self
+            .positions
+            .keys()
+            .map(|field| plain(self.cell(cells, *field)));
+        let headings =
+            read.filter(|cell| Field::ALL.into_iter().any(|field| is_usual(field, cell)));
+        // One alone may be a value, such as the purpose "Summary".
+        headings.count() >= 2
+            || self
+                .cell(cells, Field::Name)
+                .to_lowercase()
+                .ends_with(" name")
     }
 
     fn is_sheet_out_of_use(&self) -> bool {
@@ -317,6 +383,7 @@ fn likely_status(header: &[String], rows: &Rows, read: &BTreeMap<Field, usize>) 
     let unread = header
         .iter()
         .enumerate()
+        .take(SEARCHED_COLUMNS)
         .filter(|(column, _)| !read.values().any(|read| read == column));
     let fits = unread.map(|(column, heading)| {
         let cells = rows.iter().filter_map(|(_, cells)| cells.get(column));
@@ -338,7 +405,7 @@ fn turn(rows: &Rows) -> Option<Rows> {
         .iter()
         .map(|(_, cells)| cells.len())
         .max()
-        .filter(|_| rows.len() <= 100)?;
+        .filter(|width| rows.len() <= 100 && width * rows.len() <= MAX_TURNED_CELLS)?;
     let columns = (0..width).zip(1..).map(|(column, number)| {
         let cells = rows
             .iter()
@@ -399,6 +466,13 @@ impl Stage {
             (_, false) if asks_use => Some((Self::Retired, "not in use")),
             _ => None,
         }
+    }
+
+    /// Whether a yes or no under this heading would say that a system is out of use.
+    fn is_asked_by(heading: &str) -> bool {
+        ["yes", "no"]
+            .into_iter()
+            .any(|answer| Self::answered(heading, answer).is_some())
     }
 
     /// The cell or heading, if it suggests that a system is not in use.

@@ -8,9 +8,11 @@ use super::columns::{Field, Register, Stage};
 use super::facts::{FactChange, SystemFacts, parameters};
 use super::hazards::Hazard;
 use super::inventory::{short_name, system_kind};
+use super::outcome::Outcome as VoteOutcome;
 use super::register::{approved_facts, current_grant, same_again};
+use super::review;
 use super::subjects::{slug, subject_for, subject_of};
-use super::words::shortened;
+use super::words::{self, shortened};
 use crate::input;
 use crate::text::{escaped, plural};
 use crate::uses::date;
@@ -19,14 +21,81 @@ use althing::rules::action::RevocationTerms;
 use althing::rules::state::ProposalState;
 use althing::values::display_text;
 use althing::values::label::{Prose, Title};
-use althing::{Action, GrantKind, GrantTerms, NodeId, ProposalStatus, State, Subject, Timestamp};
+use althing::{
+    Action, GrantKind, GrantTerms, NodeId, ProposalStatus, Scope, State, Subject, Timestamp,
+};
 
 /// Daily statements that an import leaves unused, so that the member can still act in an incident.
 const RESERVE: u32 = 20;
 const MAX_CELL_CHARS: usize = 2_000;
-const FORMULA_ERRORS: [&str; 9] = [
-    "#SPILL!", "#CALC!", "#N/A", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "#NUM!", "#NULL!",
-];
+/// A member's daily statements, for an import whose signer is not known yet.
+const DAILY_STATEMENTS: u32 = 100;
+
+/// How many proposals an import may make today, if `member` signs them.
+pub fn daily_allowance(state: &State, member: Option<NodeId>, now: Timestamp) -> usize {
+    let left = match member {
+        Some(node) => state
+            .members
+            .present(node)
+            .map_or(0, |member| member.statements_left(now)),
+        None => DAILY_STATEMENTS,
+    };
+    left.saturating_sub(RESERVE) as usize
+}
+
+/// What an import's new systems are approved for.
+#[derive(Debug, Clone)]
+pub struct ImportTerms {
+    pub scope: Scope,
+    /// For the rows that have no review date of their own.
+    pub review_date: Timestamp,
+}
+
+impl ImportTerms {
+    /// Without limits, and to be reviewed in a year.
+    pub fn usual(now: Timestamp) -> Self {
+        Self {
+            scope: Scope::unrestricted(),
+            review_date: now.saturating_add(review::INTERVAL),
+        }
+    }
+
+    /// Reads limits such as `environment=prod`, or the word `everywhere`.
+    ///
+    /// # Errors
+    /// A message for the user.
+    pub fn read_scope(text: &str) -> Result<Scope, String> {
+        match text.trim() {
+            word if word.eq_ignore_ascii_case("everywhere") => Ok(Scope::unrestricted()),
+            limits if limits.contains('=') => crate::forms::read_scope(limits),
+            _ => Err("expected limits such as environment=prod, or the word everywhere".to_owned()),
+        }
+    }
+
+    /// Reads a review date.
+    ///
+    /// # Errors
+    /// A message for the user, also if the date has passed.
+    pub fn read_review_date(text: &str, now: Timestamp) -> Result<Timestamp, String> {
+        let day = input::time(text)?;
+        if date(day) < date(now) {
+            return Err(format!("{} has passed already", date(day)));
+        }
+        Ok(day)
+    }
+
+    fn effect(&self) -> String {
+        let mut text = format!(
+            "A new system, if approved, may run {}, with no end date. Unless its row has a review date, it is reviewed on {}.",
+            words::limits(&self.scope),
+            words::day(self.review_date)
+        );
+        if !self.scope.is_unrestricted() {
+            text += " Programs must state these limits when they check.";
+        }
+        text
+    }
+}
 
 /// Why a row is proposed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,13 +117,14 @@ impl Change {
         }
     }
 
-    const fn effect(self) -> &'static str {
-        match self {
-            Self::New => "A new system, if approved, may run everywhere, with no end date.",
+    fn effect(self, terms: &ImportTerms) -> String {
+        let effect = match self {
+            Self::New => return terms.effect(),
             Self::Again => "A system whose vote ran out is proposed again on the same terms.",
             Self::Facts => "A changed system keeps its limits and its end date.",
             Self::Retired => "A retired system that is still approved is proposed for revocation.",
-        }
+        };
+        effect.to_owned()
     }
 }
 
@@ -102,8 +172,14 @@ enum Outcome {
 }
 
 impl ImportPlan {
-    /// Plans an import by `member`.
-    pub fn new(state: &State, (member, now): (NodeId, Timestamp), register: &Register) -> Self {
+    /// Plans an import that `member` signs, or that is prepared for any member.
+    pub fn new(
+        state: &State,
+        member: Option<NodeId>,
+        now: Timestamp,
+        register: &Register,
+        terms: &ImportTerms,
+    ) -> Self {
         let dates = register.positions.get(&Field::ReviewDate);
         let day_first = input::is_day_first(
             register
@@ -111,10 +187,7 @@ impl ImportPlan {
                 .iter()
                 .filter_map(|(_, cells)| cells.get(*dates?)),
         );
-        let left = state
-            .members
-            .present(member)
-            .map_or(0, |member| member.statements_left(now));
+        let allowance = daily_allowance(state, member, now);
         let history = History::of(state, now);
         let mut seen = BTreeMap::<String, (String, Option<SystemFacts>)>::new();
         let mut plan = Self {
@@ -129,7 +202,9 @@ impl ImportPlan {
         );
         // A retired row must not revoke a system that another row lists as in use, even an unreadable one.
         let mut unreadable = BTreeMap::new();
-        rows.sort_by_key(|((stage, _), ..)| *stage == Stage::Retired);
+        rows.sort_by_cached_key(|((stage, _), _, cells)| {
+            *stage == Stage::Retired && register.doubt(cells).is_none()
+        });
         for ((stage, said), place, cells) in rows {
             let status = shortened(said, 40);
             let row = Row::read(register, cells, day_first)
@@ -137,6 +212,15 @@ impl ImportPlan {
             let names =
                 [Field::Name, Field::Subject].map(|field| slug(register.cell(cells, field)));
             let mut names = names.into_iter().filter(|name| !name.is_empty());
+            if let Some(doubt) = register.doubt(cells) {
+                unreadable.extend(names.map(|name| (name, place.clone())));
+                let standing = row.as_ref().map_or("", |row| history.standing(row));
+                plan.skipped.push(format!(
+                    "{place}: {doubt}{}",
+                    standing.replacen(", but", "; meanwhile", 1)
+                ));
+                continue;
+            }
             if row.is_err() && stage != Stage::Retired {
                 unreadable.extend(names.clone().map(|name| (name, place.clone())));
             }
@@ -178,7 +262,7 @@ impl ImportPlan {
                     }
                     continue;
                 }
-                _ => Some(history.update(&row)),
+                _ => Some(history.update(&row, &terms.scope)),
             };
             seen.insert(row.key(), (place.clone(), Some(row.facts.clone())));
             match outcome.unwrap_or_else(|| {
@@ -189,13 +273,13 @@ impl ImportPlan {
             }) {
                 Outcome::Known => plan.known += 1,
                 Outcome::Skip(reason) => plan.skipped.push(format!("{place}: {reason}")),
-                Outcome::Propose(..)
-                    if plan.today.len() >= left.saturating_sub(RESERVE) as usize =>
-                {
-                    plan.deferred += 1
-                }
+                Outcome::Propose(..) if plan.today.len() >= allowance => plan.deferred += 1,
                 Outcome::Propose(change, action, changes) => {
-                    let facts = std::mem::take(&mut row.facts);
+                    let mut facts = std::mem::take(&mut row.facts);
+                    if matches!(change, Change::New | Change::Again) && facts.review_date.is_empty()
+                    {
+                        facts.review_date = date(terms.review_date);
+                    }
                     let parameters = if change == Change::Retired {
                         Default::default()
                     } else {
@@ -221,12 +305,16 @@ impl ImportPlan {
     }
 
     /// What to know before signing. Under an unknown heading such as "Type", agents would silently become models.
-    pub fn notice(&self) -> String {
+    pub fn notice(&self, terms: &ImportTerms) -> String {
         let changes = [Change::New, Change::Again, Change::Facts, Change::Retired].into_iter();
-        let present = changes.filter(|change| self.today.iter().any(|row| row.change == *change));
-        let mut sentences: Vec<&str> = present.map(Change::effect).collect();
-        sentences.push(&self.reading);
+        let present = changes.filter(|change| self.has(*change));
+        let mut sentences: Vec<String> = present.map(|change| change.effect(terms)).collect();
+        sentences.push(self.reading.clone());
         sentences.join(" ")
+    }
+
+    pub fn has(&self, change: Change) -> bool {
+        self.today.iter().any(|row| row.change == change)
     }
 
     pub fn summary(&self) -> String {
@@ -316,9 +404,11 @@ impl Row {
         cells: &[String],
         day_first: Option<bool>,
     ) -> Result<Self, String> {
-        let cell = |field| match register.cell(cells, field) {
-            failed if FORMULA_ERRORS.contains(&failed) => String::new(),
-            text => shortened(&unguarded(&one_line(text)), MAX_CELL_CHARS),
+        let cell = |field| {
+            shortened(
+                &unguarded(&one_line(register.cell(cells, field))),
+                MAX_CELL_CHARS,
+            )
         };
         let facts = SystemFacts {
             name: cell(Field::Name),
@@ -495,9 +585,12 @@ impl<'a> History<'a> {
         Some(Outcome::Propose(Change::Retired, action, Vec::new()))
     }
 
-    fn update(&self, row: &Row) -> Outcome {
+    fn update(&self, row: &Row, scope: &Scope) -> Outcome {
         let Some(latest) = self.latest.get(&row.subject) else {
-            let terms = GrantTerms::unlimited(row.subject.clone());
+            let terms = GrantTerms {
+                scope: scope.clone(),
+                ..GrantTerms::unlimited(row.subject.clone())
+            };
             let action = match row.kind {
                 GrantKind::Model => Action::AuthorizeModel(terms),
                 _ => Action::AuthorizeAgent(terms),
@@ -542,8 +635,7 @@ impl<'a> History<'a> {
         }
         let action = &latest.content.action;
         let was_approved = !self.state.grants.of(row.kind, &row.subject).is_empty();
-        if latest.status == ProposalStatus::Rejected
-            && !is_voted_down(latest)
+        if VoteOutcome::of(latest) == VoteOutcome::Lapsed
             && self.outlasts_vote(action)
             && !was_approved
         {
@@ -558,10 +650,5 @@ impl<'a> History<'a> {
 
 /// Whether objections defeated it, rather than too few votes.
 fn is_voted_down(proposal: &ProposalState) -> bool {
-    let count = proposal
-        .ended
-        .as_ref()
-        .and_then(|end| end.decision.as_ref());
-    proposal.status == ProposalStatus::Rejected
-        && count.is_some_and(|count| count.approve < 2 * count.reject)
+    VoteOutcome::of(proposal) == VoteOutcome::Rejected
 }

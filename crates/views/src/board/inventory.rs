@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::SystemFacts;
+use super::outcome::Outcome;
 use crate::text::csv_line;
 use crate::uses::date;
 use althing::authorization::{Authorizer, LocalDenial, Question};
@@ -10,9 +11,7 @@ use althing::records::UseCounts;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::scope::ScopeDimension;
-use althing::{
-    Context, Decision, Grant, GrantId, GrantKind, NodeId, ProposalStatus, State, Timestamp,
-};
+use althing::{Context, Decision, Grant, GrantId, GrantKind, NodeId, State, Timestamp};
 
 /// Where a system stands. Of several grants, the one with the first status counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,6 +26,7 @@ pub enum Status {
     Revoked,
     Pending,
     Rejected,
+    Lapsed,
     Withdrawn,
     Unregistered,
 }
@@ -44,6 +44,7 @@ impl Status {
             Self::Revoked => "revoked",
             Self::Pending => "pending",
             Self::Rejected => "rejected",
+            Self::Lapsed => "lapsed",
             Self::Withdrawn => "withdrawn",
             Self::Unregistered => "never proposed",
         }
@@ -203,9 +204,10 @@ impl<'a> System<'a> {
     }
 
     fn add_proposal(&mut self, proposal: &ProposalState, at: Timestamp) {
-        let status = match proposal.status {
+        let status = match Outcome::of(proposal) {
             _ if proposal.ended.as_ref().is_none_or(|end| end.at > at) => Status::Pending,
-            ProposalStatus::Withdrawn => Status::Withdrawn,
+            Outcome::Withdrawn => Status::Withdrawn,
+            Outcome::Lapsed => Status::Lapsed,
             _ => Status::Rejected,
         };
         if status == Status::Pending || status <= self.status {

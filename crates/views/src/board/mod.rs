@@ -2,17 +2,23 @@
 
 pub mod card;
 pub mod columns;
+pub mod consequences;
 pub mod facts;
 pub mod hazards;
 pub mod import;
 pub mod integrity;
 pub mod inventory;
 pub mod names;
+pub mod notices;
+pub mod outcome;
 pub mod progress;
 pub mod register;
 pub mod report;
+pub mod review;
 mod servers;
+pub mod story;
 pub(crate) mod subjects;
 pub mod table;
+pub mod timeline;
 pub mod today;
 pub mod words;

@@ -16,6 +16,7 @@ use super::progress::offered_key;
 use super::subjects::subject_for;
 use super::words;
 use crate::input;
+use althing::rules::preview::Preview;
 use althing::values::label::Name;
 use althing::values::slug::Slug;
 use althing::{Action, Digest, GrantKind, NodeId, ProposalStatus, State, Timestamp};
@@ -34,18 +35,70 @@ impl FromStr for PersonName {
         let typed = Vec::from_iter(text.split_whitespace()).join(" ");
         let shown = String::from_iter(typed.nfc()).parse::<Name>();
         let shown = shown.map_err(|error| error.to_string())?;
-        let letters = typed.nfd().filter(|letter| !is_combining_mark(*letter));
-        let ascii =
-            letters.filter(|letter| letter.is_ascii_alphanumeric() || " .-".contains(*letter));
-        let name = input::name(&String::from_iter(ascii)).or_else(|_| {
-            let hash = Digest::of(shown.as_str().as_bytes()).short();
-            input::name(&format!("member-{hash}"))
-        })?;
+        let ascii = ascii_letters(&typed);
+        // "Dr. 王芳" and "Dr. Ольга" have the same ASCII letters.
+        let loses_a_word = typed
+            .split([' ', '.', '-'])
+            .any(|word| word.contains(char::is_alphanumeric) && ascii_letters(word).is_empty());
+        let name = match input::name(&ascii) {
+            Ok(name) if !loses_a_word => name,
+            _ => with_hash(&ascii, &shown)?,
+        };
         Ok(Self {
             display_name: (shown.as_str() != name.as_str()).then_some(shown),
             name,
         })
     }
+}
+
+impl PersonName {
+    /// The name as it was typed.
+    pub fn shown(&self) -> &str {
+        self.display_name
+            .as_ref()
+            .map_or(self.name.as_str(), Name::as_str)
+    }
+
+    /// Whether someone who is shown as `other` is this person, rather than a namesake without the accents.
+    pub fn is_shown_as(&self, other: &str) -> bool {
+        let folded = |name: &str| name.to_lowercase().replace(' ', "-");
+        folded(self.shown()) == folded(other)
+    }
+
+    /// The same person under a member name of their own, for when someone else has the usual one.
+    #[must_use]
+    pub fn made_distinct(mut self) -> Self {
+        if let Some(shown) = &self.display_name
+            && let Ok(name) = with_hash(&ascii_letters(shown.as_str()), shown)
+        {
+            self.name = name;
+        }
+        self
+    }
+
+    /// Whether a member's name is one that an invitation derives from this display name.
+    pub fn spells(shown: &Name, name: &Slug) -> bool {
+        let Ok(person) = shown.as_str().parse::<Self>() else {
+            return false;
+        };
+        person.name == *name || person.made_distinct().name == *name
+    }
+}
+
+fn ascii_letters(text: &str) -> String {
+    let letters = text.nfd().filter(|letter| !is_combining_mark(*letter));
+    letters
+        .filter(|letter| letter.is_ascii_alphanumeric() || " .-".contains(*letter))
+        .collect()
+}
+
+fn with_hash(ascii: &str, shown: &Name) -> Result<Slug, String> {
+    let start = match ascii.trim_matches([' ', '.', '-']) {
+        "" => "member",
+        start => start,
+    };
+    let hash = Digest::of(shown.as_str().as_bytes()).short();
+    input::name(&format!("{start:.50}-{hash}"))
 }
 
 /// The display names of a group's systems and members.
@@ -164,18 +217,42 @@ impl<'a> Names<'a> {
         let Some(name) = self.people.get(&node) else {
             return unique;
         };
-        let is_shared = self.state.members.iter().any(|(other, member)| {
-            let shown = self
-                .people
-                .get(&other)
-                .map_or(member.name.as_str(), String::as_str);
-            other != node && shown.eq_ignore_ascii_case(name)
-        });
-        if is_shared {
+        if self.is_taken(name, node) {
             format!("{name} ({unique})")
         } else {
             name.clone()
         }
+    }
+
+    /// Whether a member other than `node` goes by this name.
+    pub fn is_taken(&self, name: &str, node: NodeId) -> bool {
+        let name = lower_case(name);
+        self.state.members.iter().any(|(other, member)| {
+            let shown = self
+                .people
+                .get(&other)
+                .map_or(member.name.as_str(), String::as_str);
+            other != node && lower_case(shown) == name
+        })
+    }
+
+    /// The members' display names, to build other [`Names`] from.
+    pub fn people(&self) -> BTreeMap<NodeId, String> {
+        self.people.clone()
+    }
+
+    /// The display name for a word such as `asa-lind`. Without a hyphen, it may be an ordinary word.
+    fn person_named(&self, word: &str) -> Option<String> {
+        if !word.contains('-') {
+            return None;
+        }
+        let mut named = self
+            .state
+            .members
+            .ever()
+            .filter(|(_, member)| member.name.as_str() == word);
+        let (node, _) = self.state.members.named(word).or_else(|| named.next())?;
+        Some(self.person(node))
     }
 
     /// A system's name. Its identifier follows unless the name spells it, so that a name can't hide what is meant.
@@ -200,18 +277,30 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// A sentence of the library, with names for identifiers and dates for timestamps.
+    /// Puts the warnings and changes of a preview into [plain](Self::plain) words.
+    pub fn reword(&self, preview: &mut Preview) {
+        for warning in &mut preview.warnings {
+            *warning = self.plain(warning);
+        }
+        for change in &mut preview.changes {
+            change.what = self.plain(&change.what);
+        }
+    }
+
+    /// A sentence of the library, with names for identifiers and members, and dates for timestamps.
     pub fn plain(&self, sentence: &str) -> String {
         let reworded = sentence.split(' ').map(|word| {
             let core = match self.systems().names.contains_key(word) {
                 true => word,
-                false => word.strip_suffix([',', '.', ':']).unwrap_or(word),
+                false => word.strip_suffix([',', '.', ':', ';']).unwrap_or(word),
             };
             let end = &word[core.len()..];
             if self.systems().names.contains_key(core) || short_name(core) != core {
                 self.system(core) + end
             } else if let Ok(at) = core.parse::<Timestamp>() {
                 words::moment(at) + end
+            } else if let Some(person) = self.person_named(core) {
+                person + end
             } else {
                 word.to_owned()
             }

@@ -3,8 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use super::consequences;
 use super::hazards::Hazard;
+use super::outcome::Outcome;
 use super::servers::has_own_server;
+use crate::SettledState;
+use crate::proposals::ProposalView;
 use crate::text::plural;
 use crate::uses::date;
 use althing::ledger::signing::ProposalDraft;
@@ -88,6 +92,44 @@ pub fn has_enough_approvals(state: &State, proposal: &ProposalState) -> bool {
     shortfalls
         .iter()
         .all(|shortfall| matches!(shortfall, Shortfall::Assent { .. }))
+}
+
+/// The members whose votes an open proposal waits for.
+pub fn awaited(state: &State, proposal: &ProposalState) -> Vec<NodeId> {
+    let view = ProposalView::of(&SettledState::at_hand(state, state, state.now), proposal);
+    let awaited = view.votes.iter().filter(|vote| vote.is_awaited);
+    awaited.map(|vote| vote.voter.id).collect()
+}
+
+/// Whether an open vote can pass only if a member takes back a rejection.
+pub fn is_defeated(state: &State, proposal: &ProposalState) -> bool {
+    let tally = state.tally(proposal);
+    let (needed, _) = thresholds(state, proposal, tally.total);
+    tally.reject > 0 && needed > tally.total.saturating_sub(tally.reject)
+}
+
+/// What becomes of an open vote if nobody else votes, and why it is still open if it has enough approvals.
+pub fn outlook(state: &State, proposal: &ProposalState) -> String {
+    let tally = state.tally(proposal);
+    let (needed, decisive) = thresholds(state, proposal, tally.total);
+    let shortfalls = state.shortfalls(proposal, OtherVotes::AsCast);
+    if shortfalls.is_empty() {
+        let why = match decisive {
+            Some(_) => "the members who have not approved could still defeat it",
+            None => "the policy requires the full voting period",
+        };
+        return format!(
+            "It has enough approvals and passes at the deadline. It stays open because {why}."
+        );
+    }
+    if tally.approve >= needed {
+        let missing = Vec::from_iter(shortfalls.iter().map(ToString::to_string)).join("; ");
+        return format!("It has enough votes, but not from the members that it needs: {missing}.");
+    }
+    match Outcome::counted(ProposalStatus::Rejected, tally.approve, tally.reject) {
+        Outcome::Rejected => "As it stands, it is rejected at the deadline.".to_owned(),
+        _ => "Without more approvals, it lapses at the deadline.".to_owned(),
+    }
 }
 
 /// Until when the member's approval of a freeze counts only as part of a majority.
@@ -328,6 +370,13 @@ pub(super) fn caveat(state: &State, proposal: &ProposalState) -> Option<String> 
 
 /// What to know before signing, beyond the preview of the action itself.
 pub fn warning(state: &State, action: &Action, at: Timestamp) -> Option<String> {
+    let mut sentences = consequences::of_passing(state, action, at);
+    sentences.extend(caution(state, action, at));
+    (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
+/// The part of [`warning`] that a card does not show by itself.
+pub fn caution(state: &State, action: &Action, at: Timestamp) -> Option<String> {
     match action {
         Action::EmergencyFreeze { .. } => Some(freeze_rule(state, at)),
         _ => replica_warning(state, action)

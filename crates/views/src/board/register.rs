@@ -1,19 +1,12 @@
-//! The facts on record about approved systems: changing them, and reviewing them in time.
+//! The facts on record about approved systems, and changing them.
 
 use std::collections::BTreeSet;
 
 use super::facts::SystemFacts;
-use super::words;
-use crate::input;
-use crate::status::{StatusItem, StatusSubject};
 use althing::rules::grants::CheckReason;
-use althing::values::time::Seconds;
 use althing::{
     Action, Grant, GrantId, GrantKind, GrantTerms, ProposalId, State, Subject, Timestamp,
 };
-
-/// How long before its date a review is due.
-pub const NOTICE: Seconds = Seconds::days(30);
 
 /// The facts that the group has approved, in the decisions before `before` if that is one of them.
 pub fn approved_facts(
@@ -73,62 +66,4 @@ pub fn keeps_terms(state: &State, action: &Action, proposal: Option<ProposalId>)
                 && same_again(*id, grant) == *action
         })
     })
-}
-
-/// The review date of a system that is approved.
-pub struct Review<'a> {
-    pub grant: GrantId,
-    pub subject: &'a Subject,
-    pub date: Timestamp,
-    pub owner: String,
-}
-
-impl<'a> Review<'a> {
-    /// The reviews with a date up to `until`, the earliest first.
-    pub fn all(state: &'a State, at: Timestamp, until: Timestamp) -> Vec<Self> {
-        let reviews = state.grants.iter().filter_map(|(id, grant)| {
-            let subject = &grant.terms.subject;
-            grant.ended.is_none().then_some(())?;
-            current_grant(state, grant.kind, subject, at).filter(|(current, _)| *current == id)?;
-            let facts = approved_facts(state, grant.kind, subject, None);
-            let date = input::time(&facts.review_date)
-                .ok()
-                .filter(|date| *date <= until)?;
-            Some(Self {
-                grant: id,
-                subject,
-                date,
-                owner: facts.owner,
-            })
-        });
-        let mut reviews = Vec::from_iter(reviews);
-        reviews.sort_by_key(|review| review.date);
-        reviews
-    }
-
-    pub fn is_overdue(&self, at: Timestamp) -> bool {
-        self.date.saturating_add(Seconds::DAY) <= at
-    }
-
-    /// The review among the things that wait. Its label changes when it is overdue, so that mail tells of it again.
-    pub fn item(&self, at: Timestamp) -> StatusItem {
-        StatusItem {
-            sentence: format!("Review {} by {}.", self.subject, words::day(self.date)),
-            subject: StatusSubject::Grant(self.grant),
-            since: self.date.min(at),
-            time: Some((
-                if self.is_overdue(at) {
-                    "overdue"
-                } else {
-                    "due"
-                },
-                self.date,
-            )),
-            remark: match self.owner.as_str() {
-                "" => String::new(),
-                owner => format!("Owner: {owner}."),
-            },
-            remedy: None,
-        }
-    }
 }

@@ -6,8 +6,9 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::card::Card;
 use super::integrity::Integrity;
-use super::inventory::systems;
+use super::inventory::{System, systems};
 use super::names::Names;
+use super::outcome::Outcome;
 use super::table::{COLUMNS, sort, table};
 use crate::SettledState;
 use crate::pages::parts::{self, said};
@@ -121,11 +122,15 @@ impl Report<'_> {
         let headings = html! { @for (_, heading) in COLUMNS { th scope="col" { (heading) } } };
         html! {
             div.report {
-                p { (plural(systems.len(), "system")) " and " (plural(decided.len(), "decision")) ". Made on " (time(self.authorizer.now())) ". All times are UTC." }
+                p { "Made on " (time(self.authorizer.now())) ". All times are UTC." }
                 @if let Some(warning) = self.authorizer.health().warning() { p.notice.bad { (escaped(&warning)) } }
                 @for problem in self.integrity.iter().flat_map(|it| it.failure.iter().chain(&it.warnings)) {
                     p.notice.bad { strong { "Warning: " } (escaped(problem)) "." }
                 }
+                h3 { "Summary" }
+                (self.summary(&systems, &decided))
+                h3 { "Members" }
+                (self.members(&decided))
                 h3 { "Inventory on " (date(last)) }
                 (table(self.names, &systems, &headings, false))
                 h3 { "Decisions" }
@@ -146,6 +151,60 @@ impl Report<'_> {
                 (self.head())
             }
         }
+    }
+
+    fn summary(&self, systems: &[System<'_>], decided: &[Decided<'_>]) -> Markup {
+        let last = self.period.last;
+        let passed = decided
+            .iter()
+            .filter(|(_, proposal)| proposal.status == ProposalStatus::Passed);
+        let stops = passed.filter_map(|(_, proposal)| match &proposal.content.action {
+            Action::EmergencyFreeze { .. } => Some("frozen"),
+            action => action.revokes().map(|_| "revoked"),
+        });
+        let statuses = systems.iter().map(|system| system.status.name());
+        let outcomes = decided
+            .iter()
+            .map(|(_, proposal)| Outcome::of(proposal).name());
+        let is_overdue = |system: &&System<'_>| {
+            let review = &system.approved.review_date;
+            !system.grants.is_empty() && !review.is_empty() && *review < date(last)
+        };
+        html! {
+            dl.facts #summary {
+                dt { "Systems" } dd { (counted(statuses)) }
+                dt { "Decisions" } dd { (counted(outcomes)) }
+                dt { "Stops" } dd { (counted(stops)) }
+                dt { "Reviews overdue" } dd { (systems.iter().filter(is_overdue).count()) }
+            }
+        }
+    }
+
+    /// Everyone who was a member at some time in the period.
+    fn members(&self, decided: &[Decided<'_>]) -> Markup {
+        let Period { first, last } = self.period;
+        let members = self.authorizer.state().members.ever();
+        let members = members.filter(|(_, member)| {
+            member.joined_at <= last && member.left_at.is_none_or(|left| left >= first)
+        });
+        let rows = html! {
+            @for (node, member) in members {
+                @let seats = Vec::from_iter(decided.iter().filter_map(|(_, proposal)| proposal.electorate.get(&node)));
+                tr {
+                    th scope="row" { (said(&self.names.person(node))) }
+                    // Weights change, so this is the one that they last voted with.
+                    td { (seats.last().map_or(member.weight, |seat| seat.weight)) }
+                    td { (date(member.joined_at)) }
+                    td { @if let Some(left) = member.left_at.filter(|left| *left <= last) { (date(left)) } }
+                    td { (seats.iter().filter(|seat| seat.vote.is_some()).count()) " of " (plural(seats.len(), "decision")) }
+                }
+            }
+        };
+        listed(
+            "Members",
+            &["Member", "Weight", "Joined", "Left", "Voted on"],
+            &rows,
+        )
     }
 
     fn stops(&self, decided: &[Decided<'_>]) -> Markup {
@@ -210,7 +269,7 @@ impl Report<'_> {
                     td { (time(proposal.opened_at)) }
                     td { (time(at)) }
                     td { (elapsed(proposal.opened_at, at)) }
-                    td { @if let Some(outcome) = self.outcomes.get(&proposal.id) { (outcome) } }
+                    td { @if let Some(outcome) = self.outcomes.get(&proposal.id) { (escaped(&self.names.plain(&outcome.to_string()))) } }
                     td { @if self.uses.is_some() { (denied) } @else { "not included" } }
                 }
             });
@@ -241,6 +300,19 @@ impl Report<'_> {
                 "On this installation, " code { "althing records verify" } " checks the records of use."
             }
         }
+    }
+}
+
+/// "5 (2 lapsed, 3 passed)".
+fn counted<'a>(words: impl Iterator<Item = &'a str>) -> String {
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for word in words {
+        *counts.entry(word).or_default() += 1;
+    }
+    let parts = Vec::from_iter(counts.iter().map(|(word, count)| format!("{count} {word}")));
+    match counts.values().sum::<usize>() {
+        0 => "none".to_owned(),
+        total => format!("{total} ({})", parts.join(", ")),
     }
 }
 

@@ -66,7 +66,7 @@ pub fn status(status: Status) -> Markup {
     let tone = match status {
         Status::Approved => "good",
         Status::Pending | Status::Scheduled | Status::Unknown => "open",
-        Status::Expired | Status::Rejected | Status::Withdrawn => "over",
+        Status::Expired | Status::Rejected | Status::Lapsed | Status::Withdrawn => "over",
         _ => "bad",
     };
     badge(tone, status.name())

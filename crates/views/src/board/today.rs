@@ -1,130 +1,134 @@
 //! *Today* on a server: what waits for the reader, and for everyone.
 
-use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 
 use super::card::Card;
 use super::names::Names;
-use super::progress::{can_be_proposed_again, is_outgrown};
-use super::register::{NOTICE, Review};
+use super::notices::{Notice, Topic};
+use super::progress::is_outgrown;
+use super::timeline::{Event, Timeline};
 use super::words;
 use crate::SettledState;
-use crate::forms::ProposalForm;
+use crate::evidence::EvidenceList;
 use crate::pages::{LinkStyle, parts, uses};
-use crate::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusView};
+use crate::status::{NOTHING_WAITS, StatusItem, StatusSection};
 use crate::text::{distance, escaped, plural};
-use althing::rules::action::FreezeTarget;
-use althing::rules::state::{ProposalState, VoteEnd};
-use althing::values::time::Seconds;
-use althing::{NodeId, ProposalId, ProposalKind, Timestamp};
+use crate::uses::UnauthorizedUse;
+use althing::{NodeId, ProposalId};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
 /// The rows of one list. A link leads to the rest.
 const MOST: usize = 6;
+/// The alarms that are shown in full.
+const ALARMS: usize = 20;
 
-/// The page. `status` is for the reader, if that is a member. Its ended votes are not used, because the page shows
-/// only a few of them, and describing a thousand is most of the work.
 pub struct Today<'a> {
     pub state: &'a SettledState<'a>,
     pub names: &'a Names<'a>,
-    pub status: &'a StatusView,
+    /// The member that the reader votes as.
+    pub reader: Option<NodeId>,
+    pub unauthorized: &'a [UnauthorizedUse],
     /// What only this server knows, such as pending stops.
-    pub notices: Markup,
+    pub local: Markup,
+    /// What a secretary has prepared.
+    pub drafts: Markup,
     /// How far a stop has come, counting the approvals that the ledger does not show.
     pub unrecorded: &'a dyn Fn(ProposalId) -> Option<String>,
 }
 
+/// The open votes, each in one list.
+#[derive(Default)]
+struct OpenVotes {
+    /// Approved by the reader, and rejected by a colleague.
+    disputed: Vec<ProposalId>,
+    awaiting_reader: Vec<ProposalId>,
+    others: Vec<ProposalId>,
+}
+
 impl Today<'_> {
     pub fn page(&self) -> Markup {
-        let ((tasks, waiting), status) = (self.tasks(), self.status);
-        let mut open = Vec::from_iter(status.votes.iter().filter(|vote| {
-            let proposal = self.state.proposals.get(vote.proposal.proposal_id);
-            proposal.is_some_and(|proposal| !is_outgrown(self.state, proposal))
-        }));
-        open.sort_by_key(|vote| vote.proposal.kind != ProposalKind::EmergencyFreeze);
-        let (mut mine, mut others) = (Vec::new(), Vec::new());
-        for vote in open {
-            let list = if vote.own.as_ref().is_some_and(|own| own.is_awaited) {
-                &mut mine
-            } else {
-                &mut others
-            };
-            list.push(vote.proposal.proposal_id);
-        }
-        let ended = self.ended();
-        let decided = Vec::from_iter(ended.iter().map(|(proposal, _)| proposal.id));
-        let alerts = self.alerts();
+        let timeline = Timeline::of(self.state, self.state.at);
+        let notices = timeline.notices();
+        let votes = self.open_votes(&notices);
+        let recent = Vec::from_iter(timeline.recent_decisions());
+        let decided = Vec::from_iter(recent.iter().map(|event| event.proposal.id));
+        let others = if votes.awaiting_reader.is_empty() {
+            "Open votes"
+        } else {
+            "Other open votes"
+        };
+        let alerts = self.alerts(&notices);
+        let waiting = html! {
+            (self.cards("A colleague objects to what you approved", &votes.disputed, "/proposals?status=open"))
+            (self.cards(StatusSection::YOURS, &votes.awaiting_reader, "/review"))
+            (self.drafts)
+            (self.tasks(&notices))
+            (self.cards(others, &votes.others, "/proposals?status=open"))
+        };
         html! {
             (alerts)
             div.columns.today {
                 div {
-                    @if alerts.0.is_empty() && mine.is_empty() && others.is_empty() && tasks.is_empty() { p.card.calm { (NOTHING_WAITS) } }
-                    (self.cards(StatusSection::YOURS, &mine, "/review"))
-                    (list("Somebody has to act", &tasks, waiting, "/authorizations?sort=review"))
-                    (self.cards(if mine.is_empty() { "Open votes" } else { "Other open votes" }, &others, "/proposals?status=open"))
+                    @if alerts.0.is_empty() && waiting.0.is_empty() { p.card.calm { (NOTHING_WAITS) } }
+                    (waiting)
                     (self.cards("Decided in the last 30 days", &decided, "/proposals"))
                 }
                 div {
                     p.propose {
-                        @if mine.len() > 1 { a href="/review" { "Review all " (mine.len()) } }
+                        @if votes.awaiting_reader.len() > 1 { a href="/review" { "Review all " (votes.awaiting_reader.len()) } }
                         a href="/propose" { "Propose something" }
                         a.stop href="/stop" { "Stop a system" }
                     }
                     (self.unauthorized())
-                    (figures(&ended))
+                    (figures(&recent))
                 }
             }
         }
     }
 
-    /// The votes that ended in the last 30 days, the latest first.
-    fn ended(&self) -> Vec<(&ProposalState, &VoteEnd)> {
-        let proposals = self.state.proposals.iter();
-        let ended = proposals.filter_map(|proposal| Some((proposal, proposal.ended.as_ref()?)));
-        let mut recent = Vec::from_iter(ended.filter(|(_, end)| self.is_recent(end.at)));
-        recent.sort_by_key(|(_, end)| Reverse(end.entry));
-        recent
-    }
-
-    fn is_recent(&self, at: Timestamp) -> bool {
-        self.state.at < at.saturating_add(Seconds::days(30))
+    fn open_votes(&self, notices: &[Notice]) -> OpenVotes {
+        let is_for_reader =
+            |notice: &Notice| self.reader.is_some_and(|member| notice.concerns(member));
+        let objections = notices
+            .iter()
+            .filter(|notice| notice.topic == Topic::Objection && is_for_reader(notice));
+        let disputed = BTreeSet::from_iter(objections.map(|notice| notice.proposal_id));
+        let mut votes = OpenVotes::default();
+        for notice in notices.iter().filter(|notice| notice.topic == Topic::Vote) {
+            let id = notice.proposal_id;
+            if disputed.contains(&id) {
+                votes.disputed.push(id);
+            } else if is_for_reader(notice) {
+                votes.awaiting_reader.push(id);
+            } else if self
+                .state
+                .proposals
+                .get(id)
+                .is_some_and(|vote| !is_outgrown(self.state, vote))
+            {
+                votes.others.push(id);
+            }
+        }
+        votes
     }
 
     fn card(&self, id: ProposalId) -> Option<Card> {
         let proposal = self.state.proposals.get(id)?;
         let card = Card::of(self.state, self.names, proposal);
-        Some(
-            card.with_status((self.unrecorded)(id))
-                .read_by(self.reader()),
-        )
+        Some(card.with_status((self.unrecorded)(id)).read_by(self.reader))
     }
 
-    fn reader(&self) -> Option<NodeId> {
-        self.status.node.as_ref().map(|node| node.id)
-    }
-
-    fn alerts(&self) -> Markup {
+    fn alerts(&self, notices: &[Notice]) -> Markup {
+        let alarms = Vec::from_iter(notices.iter().filter(|notice| notice.topic.is_alarm()));
+        let evidence = EvidenceList::of(self.state).evidence;
         html! {
-            (self.notices)
-            @for freeze in &self.status.freezes {
-                div.alert {
-                    p {
-                        a href=(LINKS.proposal(freeze.by)) { strong {
-                            @match &freeze.target {
-                                FreezeTarget::Everything => "Everything",
-                                FreezeTarget::Subject(subject) => (parts::said(&self.names.system(subject.as_str()))),
-                            }
-                            " is frozen"
-                        } }
-                        " until " (parts::utc(freeze.until)) " (" (distance(self.state.at, freeze.until)) "). "
-                        @if let Some(cause) = self.card(freeze.by).and_then(|card| card.cause()) { span.soft { (parts::prose(&cause)) } }
-                    }
-                    (button(&ProposalForm::lift(&freeze.target).link(), "Propose to lift"))
-                }
-            }
-            @for found in &self.status.evidence {
-                div.alert { p { (escaped(&found.sentence)) } (button(&LINKS.evidence(found.seq), "See the conflict")) }
+            (self.local)
+            @for notice in alarms.iter().take(ALARMS) { (alarm(self.state, self.names, notice)) }
+            @if alarms.len() > ALARMS { p { a href="/authorizations?sort=status" { (alarms.len() - ALARMS) " more" } } }
+            @for found in evidence.iter().filter(|found| !found.is_judged) {
+                div.alert { p { (escaped(&self.names.plain(&found.sentence))) } (button(&LINKS.evidence(found.seq), "See the conflict")) }
             }
         }
     }
@@ -132,72 +136,61 @@ impl Today<'_> {
     fn cards(&self, title: &str, ids: &[ProposalId], rest: &str) -> Markup {
         let rows = ids.iter().take(MOST).filter_map(|id| self.card(*id)).map(|card| {
             let link = LINKS.proposal(card.view.summary.proposal_id);
-            card.brief(&html! { @if card.waits_for(self.reader()) { (button(&link, "Review and vote")) } })
+            card.brief(&html! { @if card.waits_for(self.reader) { (button(&link, "Review and vote")) } })
         });
         list(title, &Vec::from_iter(rows), ids.len(), rest)
     }
 
-    /// Votes that must be proposed again, grants that end soon, and reviews: the first of them, and their number.
-    fn tasks(&self) -> (Vec<Markup>, usize) {
-        let (state, now) = (self.state, self.state.at);
-        let lost = Vec::from_iter(state.proposals.iter().filter(|proposal| {
-            self.is_recent(proposal.deadline)
-                && can_be_proposed_again(state, proposal)
-                && !self.names.is_cancelled(&proposal.content.action)
-        }));
-        let mut tasks = Vec::from_iter(lost.iter().take(MOST).map(|proposal| {
-            Card::of(state, self.names, proposal)
-                .brief(&button(&LINKS.proposal(proposal.id), "Propose again"))
-        }));
-        let reviews = Review::all(state, now, now.saturating_add(NOTICE));
-        let count = lost.len() + self.status.ending.len() + reviews.len();
-        for grant in self.status.ending.iter().take(MOST) {
-            let (name, end) = (
-                self.names.system(grant.terms.subject.as_str()),
-                grant.expires_at.unwrap_or(now),
-            );
-            tasks.push(task(
-                (
-                    &LINKS.grant(grant.id),
-                    &format!("{name} loses its approval"),
-                ),
-                "Without a renewal, it may not be used after that.",
-                &html! { p.when.soon { (distance(now, end)) small { (parts::utc(end)) } } },
-                &button(&ProposalForm::renew(grant).link(), "Propose renewal"),
-            ));
+    /// Votes that must be proposed again, grants that end or start, and reviews.
+    fn tasks(&self, notices: &[Notice]) -> Markup {
+        let is_task = |notice: &&Notice| match notice.topic {
+            Topic::ProposeAgain => {
+                let proposal = self.state.proposals.get(notice.proposal_id);
+                proposal.is_some_and(|proposal| !self.names.is_cancelled(&proposal.content.action))
+            }
+            Topic::Expired | Topic::Expiring | Topic::ReviewDue | Topic::Starting => true,
+            _ => false,
+        };
+        let tasks = Vec::from_iter(notices.iter().filter(is_task));
+        let rows = Vec::from_iter(
+            tasks
+                .iter()
+                .take(MOST)
+                .filter_map(|notice| self.task(notice)),
+        );
+        list(
+            "Somebody has to act",
+            &rows,
+            tasks.len(),
+            "/authorizations?sort=review",
+        )
+    }
+
+    fn task(&self, notice: &Notice) -> Option<Markup> {
+        if notice.topic == Topic::ProposeAgain {
+            return Some(self.card(notice.proposal_id)?.brief(&remedies(notice)));
         }
-        for review in reviews.iter().take(MOST) {
-            let replaces_it = |action: &althing::Action| {
-                action
-                    .grants()
-                    .is_some_and(|(_, terms)| terms.replaces.contains(&review.grant))
-            };
-            let is_overdue = review.is_overdue(now);
-            let when = match distance(now, review.date) {
-                since if is_overdue => since.replace("ago", "overdue"),
-                _ if review.date <= now => "today".to_owned(),
-                until => until,
-            };
-            let action = match state
-                .proposals
-                .open()
-                .find(|open| replaces_it(&open.content.action))
-            {
-                Some(open) => button(&LINKS.proposal(open.id), "Go to the vote"),
-                None => button(&format!("/propose?review={}", review.grant), "Review it"),
-            };
-            tasks.push(task(
-                (&LINKS.grant(review.grant), &format!("{} is due for review", self.names.system(review.subject.as_str()))),
-                &format!("It stays approved meanwhile. {}", review.item(now).remark),
-                &html! { p.when.soon[!is_overdue].late[is_overdue] { (when) small { (words::day(review.date)) } } },
-                &action,
-            ));
-        }
-        (tasks, count)
+        let now = self.state.at;
+        let is_review = notice.topic == Topic::ReviewDue;
+        let is_late = notice.label == "overdue" || notice.topic == Topic::Expired;
+        let when = match distance(now, notice.at) {
+            since if is_review && is_late => since.replace("ago", "overdue"),
+            _ if is_review && notice.at <= now => "today".to_owned(),
+            distance => distance,
+        };
+        Some(html! {
+            div.lede {
+                div { h4 { a href=(notice.link()) { (parts::said(&self.names.plain(&notice.headline))) } } }
+                p.when.soon[!is_late].late[is_late] {
+                    (when) small { @if is_review { (words::day(notice.at)) } @else { (parts::utc(notice.at)) } }
+                }
+            }
+            div.standing { p.soft { (escaped(&notice.detail)) } (remedies(notice)) }
+        })
     }
 
     fn unauthorized(&self) -> Markup {
-        let found = &self.status.unauthorized;
+        let found = self.unauthorized;
         html! {
             @if !found.is_empty() {
                 div.card {
@@ -214,9 +207,44 @@ impl Today<'_> {
     }
 }
 
-fn figures(ended: &[(&ProposalState, &VoteEnd)]) -> Markup {
-    let mut hours = Vec::from_iter(ended.iter().map(|(proposal, end)| {
-        (end.at.as_micros()).saturating_sub(proposal.opened_at.as_micros()) / 3_600_000_000 + 1
+/// A freeze, its end, or a failed review, with the reason that members gave and what to do about it.
+pub fn alarm(state: &SettledState<'_>, names: &Names<'_>, notice: &Notice) -> Markup {
+    let card = state
+        .proposals
+        .get(notice.proposal_id)
+        .map(|proposal| Card::of(state, names, proposal));
+    let reason = card.and_then(|card| match notice.topic {
+        Topic::ReviewFailed => card.objection(),
+        _ => card
+            .cause()
+            .map(|cause| format!("Reason for the freeze: {cause}")),
+    });
+    let when = html! { (parts::utc(notice.at)) " (" (distance(state.at, notice.at)) ")" };
+    html! {
+        div.alert data-topic=(notice.topic.name()) {
+            p {
+                a href=(notice.link()) { strong { (parts::said(&names.plain(&notice.headline))) } }
+                @match notice.topic {
+                    Topic::Frozen | Topic::FreezeEnding => { " until " (when) },
+                    Topic::FreezeEnded => { " since " (when) },
+                    _ => {},
+                }
+                ". " (escaped(&notice.detail)) " "
+                @if let Some(reason) = reason { span.soft { (parts::prose(&reason)) } }
+            }
+            (remedies(notice))
+        }
+    }
+}
+
+fn remedies(notice: &Notice) -> Markup {
+    html! { div.remedies { @for remedy in &notice.remedies { (button(&remedy.link, remedy.label)) } } }
+}
+
+fn figures(ended: &[&Event<'_>]) -> Markup {
+    let mut hours = Vec::from_iter(ended.iter().map(|event| {
+        (event.at.as_micros()).saturating_sub(event.proposal.opened_at.as_micros()) / 3_600_000_000
+            + 1
     }));
     hours.sort_unstable();
     html! {
@@ -234,13 +262,6 @@ fn figures(ended: &[(&ProposalState, &VoteEnd)]) -> Markup {
 
 fn button(link: &str, label: &str) -> Markup {
     html! { a.button href=(link) { (label) } }
-}
-
-fn task((link, heading): (&str, &str), text: &str, when: &Markup, action: &Markup) -> Markup {
-    html! {
-        div.lede { div { h4 { a href=(link) { (parts::said(heading)) } } } (when) }
-        div.standing { p.soft { (escaped(text)) } (action) }
-    }
 }
 
 fn list(title: &str, rows: &[Markup], all: usize, rest: &str) -> Markup {

@@ -1,10 +1,12 @@
 //! What a proposal does, in everyday words. They are made from the signed terms, never from the title.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Map, Value};
 
 use super::facts::member_name;
 use super::inventory::short_name;
-use super::names::Names;
+use super::names::{Names, PersonName};
 use super::register::keeps_terms;
 use crate::text::time;
 use althing::ledger::signing::ProposalDraft;
@@ -12,6 +14,9 @@ use althing::rules::preview::duration;
 use althing::rules::state::ProposalState;
 use althing::values::scope::{Scope, ScopeDimension};
 use althing::{Action, GrantKind, GrantTerms, State, Timestamp};
+
+/// The scope key of a model's weights.
+pub(crate) const ARTIFACT: &str = "artifact";
 
 const MONTHS: [&str; 12] = [
     "January",
@@ -50,6 +55,20 @@ pub fn shortened(text: &str, most: usize) -> String {
         Some((end, _)) => format!("{}…", text[..end].trim_end()),
         None => text.to_owned(),
     }
+}
+
+/// "a, b and c", or "a, b, c and 4 others"; `None` for nobody.
+pub fn listed(names: impl Iterator<Item = String>) -> Option<String> {
+    let mut names = Vec::from_iter(names);
+    if names.len() > 4 {
+        let others = names.split_off(3).len();
+        names.push(format!("{others} others"));
+    }
+    let last = names.pop()?;
+    if names.is_empty() {
+        return Some(last);
+    }
+    Some(format!("{} and {last}", names.join(", ")))
 }
 
 /// The effect of a proposal if it passes. `signed` is the library's sentence for it.
@@ -115,12 +134,19 @@ fn described(
     let shown_as = member_name(parameters);
     let node = match (action, &shown_as) {
         (Action::AddNode(new), Some(name)) => {
-            return signed.replacen(new.name.as_str(), &format!("{name} ({})", new.name), 1);
+            // A display name must not disguise the name in the ledger, or pass for a member's.
+            let is_plain = PersonName::spells(name, &new.name)
+                && !names.is_taken(name.as_str(), new.keys.node);
+            let shown = match is_plain {
+                true => name.to_string(),
+                false => format!("{name} ({})", new.name),
+            };
+            return signed.replacen(new.name.as_str(), &shown, 1);
         }
         (Action::AddNode(_), None) => return signed.to_owned(),
         (Action::ChangeNode(change), Some(name)) => {
-            let member = state.members.name_of(change.node);
-            return format!("{signed} {member} is shown as “{name}”.");
+            let member = names.person(change.node);
+            return format!("{} {member} is shown as “{name}”.", names.plain(signed));
         }
         (Action::ChangeNode(change), None) => change.node,
         (Action::RemoveNode { node }, _) => *node,
@@ -170,9 +196,35 @@ fn granted(names: &Names<'_>, kind: GrantKind, terms: &GrantTerms) -> String {
     text + "."
 }
 
-fn limits(scope: &Scope) -> String {
+/// The digests of the weights that a scope allows.
+pub(super) fn weights(scope: &Scope) -> BTreeSet<&str> {
+    let mut digests = BTreeSet::new();
+    for (key, dimension) in scope.dimensions() {
+        if let (ARTIFACT, ScopeDimension::Values(values)) = (key.as_str(), dimension) {
+            // The other values say how the files of those weights are named.
+            digests.extend(
+                values
+                    .iter()
+                    .map(String::as_str)
+                    .filter(|value| !value.starts_with("layout:")),
+            );
+        }
+    }
+    digests
+}
+
+/// Enough of each digest to tell versions apart. The signed terms have all of it.
+pub(super) fn short_digests<'a>(digests: impl IntoIterator<Item = &'a str>) -> String {
+    Vec::from_iter(digests.into_iter().map(|digest| shortened(digest, 20))).join(" or ")
+}
+
+/// "everywhere", or "where environment is prod".
+pub fn limits(scope: &Scope) -> String {
     let limits = scope.dimensions().map(|(key, dimension)| match dimension {
         ScopeDimension::Limit(limit) => format!("{key} is {limit}"),
+        ScopeDimension::Values(_) if key.as_str() == ARTIFACT => {
+            format!("the weights are {}", short_digests(weights(scope)))
+        }
         ScopeDimension::Values(values) => {
             format!(
                 "{key} is {}",

@@ -55,6 +55,30 @@ fn list(grants: &[GrantView], links: LinkStyle) -> Markup {
 /// The form in which a server is asked about a subject: `why` was answered, in circumstances that were `given`.
 #[must_use]
 pub fn question(why: Option<&WhyView>, given: &[String]) -> Markup {
+    let subject = html! {
+        label { "Name " input type="text" name="subject" autocomplete="off" spellcheck="false"
+            required placeholder="triage" value=[why.map(|it| it.check.subject.as_str())]; }
+        label { "Kind " select name="kind" {
+            @for it in GrantKind::ALL {
+                option value=(it) selected[why.is_some_and(|why| why.check.kind == *it)] { (it) }
+            }
+        } }
+    };
+    question_form(&subject, why, given)
+}
+
+/// As [`question`], on the page of the subject itself.
+#[doc(hidden)]
+#[must_use]
+pub fn question_about(why: &WhyView, given: &[String]) -> Markup {
+    let subject = html! {
+        input type="hidden" name="subject" value=(why.check.subject);
+        input type="hidden" name="kind" value=(why.check.kind);
+    };
+    question_form(&subject, Some(why), given)
+}
+
+fn question_form(subject: &Markup, why: Option<&WhyView>, given: &[String]) -> Markup {
     let action = LinkStyle::Paths.place(NavItem::Authorizations);
     let choices = why.map(choices).unwrap_or_default();
     let is_choice = |pair: &&String| choices.values().any(|pairs| pairs.contains(*pair));
@@ -62,13 +86,7 @@ pub fn question(why: Option<&WhyView>, given: &[String]) -> Markup {
     let others = others.map(String::as_str).chain([""]);
     html! {
         form.filters.question method="get" action=(action) autocapitalize="none" autocorrect="off" aria-label="May it run?" {
-            label { "Name " input type="text" name="subject" autocomplete="off" spellcheck="false"
-                required placeholder="triage" value=[why.map(|it| it.check.subject.as_str())]; }
-            label { "Kind " select name="kind" {
-                @for it in GrantKind::ALL {
-                    option value=(it) selected[why.is_some_and(|why| why.check.kind == *it)] { (it) }
-                }
-            } }
+            (subject)
             @for (key, pairs) in &choices {
                 label { (key) " " select name="context" {
                     option value="" { "not given" }

@@ -8,6 +8,8 @@ use serde_json::json;
 use super::parts;
 use super::signing::{ServerSigner, Signing};
 use crate::SettledState;
+use crate::board::consequences;
+use crate::board::names::Names;
 use crate::proposals::ProposalView;
 use althing::{Decision, NodeId, ProposalStatus, Timestamp};
 
@@ -17,6 +19,7 @@ pub struct BallotForm<'a> {
     proposal: &'a ProposalView,
     signing: Signing,
     voter: Option<NodeId>,
+    if_rejected: String,
 }
 
 impl<'a> BallotForm<'a> {
@@ -37,6 +40,11 @@ impl<'a> BallotForm<'a> {
             proposal,
             signing: Signing::new(state, signer),
             voter: signer.map(|signer| signer.node),
+            if_rejected: Names::of(state).plain(&consequences::of_rejecting(
+                state,
+                &proposal.action,
+                state.at,
+            )),
         })
     }
 
@@ -67,7 +75,7 @@ pub fn form(form: &BallotForm<'_>) -> Markup {
                         (parts::said(&own.voter.name)) " has voted: " strong { (decision) } ". You can change that until the vote ends."
                     }
                 }
-                (form.signing.form(&path, &choice(form.proposal, false), "vote"))
+                (form.signing.form(&path, &choice(form.proposal, &form.if_rejected, false), "vote"))
             }
         }
     }
@@ -86,7 +94,7 @@ pub fn data(proposal: &ProposalView) -> String {
 
 /// The fields of one ballot. As one of several, it can be skipped, and its fields end in the proposal's id.
 #[doc(hidden)]
-pub fn choice(proposal: &ProposalView, is_one_of_several: bool) -> Markup {
+pub fn choice(proposal: &ProposalView, if_rejected: &str, is_one_of_several: bool) -> Markup {
     let id = if is_one_of_several {
         format!(".{}", proposal.summary.proposal_id)
     } else {
@@ -101,6 +109,7 @@ pub fn choice(proposal: &ProposalView, is_one_of_several: bool) -> Markup {
                 }
                 @if is_one_of_several { label { input type="radio" name={ "decision" (id) } value="" checked; " Later" } }
             }
+            p.soft.if-rejected { (crate::text::escaped(if_rejected)) }
             label.field {
                 "Reason (optional, stays on the record)"
                 textarea name={ "rationale" (id) } rows=(if is_one_of_several { 1 } else { 3 }) maxlength="4000" {}

@@ -8,6 +8,8 @@ use super::markdown::{address, markdown};
 use super::parts;
 use crate::board::card::{NOT_ENFORCED, objections_first};
 use crate::board::facts::{Citation, FactChange, SystemFacts};
+use crate::board::outcome::Outcome;
+use crate::board::words;
 use crate::proposals::{MemberVote, ProposalEnd, ProposalSummary, ProposalView};
 use crate::text::escaped_lines;
 use althing::Ballot;
@@ -21,8 +23,12 @@ pub struct Extras {
     pub changes: Vec<FactChange>,
     /// The form to vote.
     pub ballot: Markup,
-    /// See [`thresholds`](crate::board::progress::thresholds).
-    pub thresholds: Option<(u64, Option<u64>)>,
+    /// What it does, in everyday words.
+    pub effect: Markup,
+    /// The approving weight that it needs.
+    pub needed: Option<u64>,
+    /// See [`outlook`](crate::board::progress::outlook).
+    pub outlook: Option<String>,
     /// Every ballot on the proposal, including replaced ones, the oldest first.
     pub ballots: Vec<Ballot>,
 }
@@ -43,11 +49,13 @@ pub fn page(view: &ProposalView, extras: &Extras, links: LinkStyle) -> Markup {
 pub(super) fn detail(view: &ProposalView, extras: &Extras, links: LinkStyle) -> Markup {
     let summary = &view.summary;
     let terms = serde_json::json!({"action": view.action, "parameters": view.parameters});
-    let case = html! { (parts::changes(&summary.preview)) (fact_changes(&extras.changes)) (case(&view.description, &view.parameters, links)) };
+    let case = html! { (extras.effect) (parts::changes(&summary.preview)) (fact_changes(&extras.changes)) (case(&view.description, &view.parameters, links)) };
     html! {
         p {
-            "Proposed by " (parts::node(&summary.proposer, links)) " as “" (parts::said(&summary.title)) "” "
-            (parts::status(summary.status))
+            "Proposed by " (parts::node(&summary.proposer, links))
+            // A server's page has the title as its heading.
+            @if extras.effect.0.is_empty() { " as “" (parts::said(&summary.title)) "” " } @else { " on " (words::day(summary.opened_at)) " · " }
+            (Outcome::of_summary(summary).badge())
         }
         (extras.notices)
         div.columns {
@@ -59,10 +67,10 @@ pub(super) fn detail(view: &ProposalView, extras: &Extras, links: LinkStyle) -> 
                 (extras.ballot)
                 div.card {
                     h3.label { "Where it stands" }
-                    (tally(view, extras.thresholds.map(|(needed, _)| needed)))
+                    (tally(view, extras.needed))
                     @match &view.ended {
                         Some(end) => (ended(end, links)),
-                        None => (open(view, extras.thresholds.and_then(|(_, early)| early))),
+                        None => (open(view, extras.outlook.as_deref())),
                     }
                 }
             }
@@ -151,20 +159,21 @@ fn tally(view: &ProposalView, needed: Option<u64>) -> Markup {
     }
 }
 
-fn open(view: &ProposalView, early: Option<u64>) -> Markup {
+fn open(view: &ProposalView, outlook: Option<&str>) -> Markup {
     let summary = &view.summary;
+    let as_it_stands = if view.shortfalls.is_empty() {
+        "As it stands, it passes then."
+    } else {
+        "As it stands, it does not pass."
+    };
     html! {
-        p {
-            "If nobody else votes, it " @if view.shortfalls.is_empty() { "passes" } @else { "is rejected" }
-            " on " (parts::utc(summary.deadline)) "."
-            @if let Some(early) = early.filter(|early| view.can_pass && *early > summary.approve_weight) {
-                " It can pass sooner with " (early) " of " (summary.total_weight) " votes."
-            }
-        }
-        @if !view.shortfalls.is_empty() { ul.plain.quiet { @for missing in &view.shortfalls { li { (missing) } } } }
+        p.outlook { "Voting closes on " (parts::utc(summary.deadline)) ". " (outlook.unwrap_or(as_it_stands)) }
         details.more {
             summary { "The rules of this vote" }
-            ul.plain { @for need in &view.needs { li { (need) } } }
+            ul.plain {
+                @for need in &view.needs { li { (need) } }
+                @for missing in &view.shortfalls { li { "Not met: " (missing) } }
+            }
             @if view.votes.iter().all(|vote| vote.decision.is_none() || vote.voter == summary.proposer) {
                 p {
                     "Until someone else votes, " (parts::said(&summary.proposer.name)) " can withdraw it: "
@@ -178,9 +187,10 @@ fn open(view: &ProposalView, early: Option<u64>) -> Markup {
 fn ended(end: &ProposalEnd, links: LinkStyle) -> Markup {
     html! {
         p { "Ended " (parts::utc(end.at)) @if let Some(seq) = end.seq { ", " (parts::entry(seq, links)) } "." }
-        ul.plain.quiet {
-            @for reason in &end.reasons { li { (reason) } }
-            @if let Some(later) = end.superseded_by { li { a href=(links.proposal(later)) { "The later decision" } } }
+        @if let Some(later) = end.superseded_by { p { a href=(links.proposal(later)) { "The later decision" } } }
+        details.more {
+            summary { "How it was counted" }
+            ul.plain { @for reason in &end.reasons { li { (reason) } } }
         }
     }
 }

@@ -8,11 +8,11 @@ use crate::SettledState;
 use crate::authorizations::FreezeView;
 use crate::board::names::Names;
 use crate::forms::rows::{FILE, HAS_RULES, RULE, RULE_KINDS, Row};
-use crate::forms::{FieldInput, FormField, ProposalForm, fields, invitation};
+use crate::forms::{FieldInput, FormField, NARROWS, ProposalForm, fields, invitation};
 use crate::text::escaped;
 
 /// The whole form, filled in. It is posted, because a draft can be longer than a proxy's limit for URLs.
-pub(super) fn form(state: &SettledState<'_>, form: &ProposalForm) -> Markup {
+pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalForm) -> Markup {
     let form = &form.with_policy_rows(&state.policy);
     // A change of facts keeps the terms, so they are folded away.
     let replaced = form
@@ -24,22 +24,34 @@ pub(super) fn form(state: &SettledState<'_>, form: &ProposalForm) -> Markup {
     let (all, is_filled) = (fields(form.kind), |field: &FormField| {
         !form.value(field.name).is_empty()
     });
-    let keeps_terms = replaced.is_some_and(|same| {
-        let mut terms = all
-            .iter()
-            .filter(|field| field.is_rare || is_term(field.name));
-        terms.all(|field| form.value(field.name) == same.value(field.name))
+    let narrows = !form.value(NARROWS).is_empty();
+    let keeps_terms = !narrows
+        && replaced.is_some_and(|same| {
+            let mut terms = all
+                .iter()
+                .filter(|field| field.is_rare || is_term(field.name));
+            terms.all(|field| form.value(field.name) == same.value(field.name))
+        });
+    // Keys and identifiers that a page has filled in are not for people to read.
+    let is_prefilled = |field: &FormField| match field.name {
+        "key" | "parent" | "replaces" => is_filled(field),
+        "subject" => form.value("subject").starts_with("urn:"),
+        _ => false,
+    };
+    let (rare, usual): (Vec<_>, Vec<_>) = all.into_iter().partition(|field| {
+        field.is_rare || is_prefilled(field) || keeps_terms && is_term(field.name)
     });
-    let (rare, usual): (Vec<_>, Vec<_>) = all
-        .into_iter()
-        .partition(|field| field.is_rare || keeps_terms && is_term(field.name));
-    let has_rare = !keeps_terms && rare.iter().any(is_filled);
+    let has_rare = !keeps_terms
+        && rare
+            .iter()
+            .any(|field| is_filled(field) && !is_prefilled(field));
     html! {
         form.draft method="post" action="/propose/preview" autocapitalize="none" autocorrect="off" autocomplete="off"
             aria-label=(invitation(form.kind)) {
             input type="hidden" name="kind" value=(form.kind);
+            @if narrows { input type="hidden" name=(NARROWS) value="on"; }
             @for field in &usual {
-                @if field.name == "policy" { (policy(form)) } @else { (input(state, form, field)) }
+                @if field.name == "policy" { (policy(form)) } @else { (input(state, names, form, field)) }
             }
             details open[!form.rows(FILE, 0).is_empty()] {
                 summary { "Cite files" }
@@ -49,7 +61,7 @@ pub(super) fn form(state: &SettledState<'_>, form: &ProposalForm) -> Markup {
             @if !rare.is_empty() {
                 details open[has_rare] {
                     summary { "More terms" }
-                    @for field in &rare { (input(state, form, field)) }
+                    @for field in &rare { (input(state, names, form, field)) }
                 }
             }
             p { button type="submit" { "Preview" } }
@@ -58,17 +70,20 @@ pub(super) fn form(state: &SettledState<'_>, form: &ProposalForm) -> Markup {
 }
 
 /// The values and labels of a field that is chosen from a list.
-fn choices(state: &SettledState<'_>, field: &FormField) -> Option<Vec<(String, String)>> {
-    let names = || Names::of(state);
+fn choices(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    field: &FormField,
+) -> Option<Vec<(String, String)>> {
     Some(match field.input {
         FieldInput::Member => state
             .members
             .iter()
-            .map(|(id, member)| (id.to_string(), member.name.to_string()))
+            .map(|(id, _)| (id.to_string(), names.person(id)))
             .collect(),
         FieldInput::Freeze => FreezeView::all(state, None)
             .into_iter()
-            .map(|freeze| (freeze.target.to_string(), names().plain(&freeze.sentence)))
+            .map(|freeze| (freeze.target.to_string(), names.plain(&freeze.sentence)))
             .collect(),
         _ if field.name == "target" => {
             let subjects: BTreeSet<_> = state
@@ -76,7 +91,6 @@ fn choices(state: &SettledState<'_>, field: &FormField) -> Option<Vec<(String, S
                 .iter()
                 .map(|(_, grant)| &grant.terms.subject)
                 .collect();
-            let names = names();
             let subjects = subjects
                 .into_iter()
                 .map(|subject| (subject.to_string(), names.system(subject.as_str())));
@@ -88,7 +102,12 @@ fn choices(state: &SettledState<'_>, field: &FormField) -> Option<Vec<(String, S
     })
 }
 
-fn input(state: &SettledState<'_>, form: &ProposalForm, field: &FormField) -> Markup {
+fn input(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    form: &ProposalForm,
+    field: &FormField,
+) -> Markup {
     let FormField {
         name,
         label,
@@ -103,7 +122,7 @@ fn input(state: &SettledState<'_>, form: &ProposalForm, field: &FormField) -> Ma
     html! {
         label.field {
             (label) @if !is_needed { span.quiet { " (optional)" } }
-            @if let Some(choices) = choices(state, field) {
+            @if let Some(choices) = choices(state, names, field) {
                 select name=(name) required[is_needed] {
                     option value="" { "Choose…" }
                     @for (id, text) in choices { option value=(id) selected[id == value] { (escaped(&text)) } }

@@ -8,6 +8,7 @@ use super::links::{LinkStyle, NavItem, proposal_anchor};
 use super::lists::ListPage;
 
 use super::parts;
+use crate::board::outcome::Outcome;
 use crate::proposals::{ProposalSummary, ProposalView};
 
 use althing::ProposalStatus;
@@ -26,7 +27,7 @@ pub fn page(proposals: &[ProposalView], links: LinkStyle) -> Markup {
             @let summary = &proposal.summary;
             article.proposal id=(proposal_anchor(summary.proposal_id)) {
                 details open[!folds || summary.status == ProposalStatus::Open] {
-                    summary { h3 { (summary.preview.sentence) } " " (parts::status(summary.status)) }
+                    summary { h3 { (summary.preview.sentence) } " " (Outcome::of_summary(summary).badge()) }
                     (decision::detail(proposal, &Extras::default(), links))
                 }
             }
@@ -48,7 +49,7 @@ pub fn cut(
             label { "Status " select name="status" {
                 option value="" { "any" }
                 @for status in ProposalStatus::ALL {
-                    option value=(status) selected[wanted == Some(*status)] { (status) }
+                    option value=(status) selected[wanted == Some(*status)] { (status) @if *status == ProposalStatus::Rejected { " or lapsed" } }
                 }
             } }
             span.do { button type="submit" { "Show" } " "
@@ -79,7 +80,7 @@ fn list<'a>(summaries: impl Iterator<Item = &'a ProposalSummary>, links: LinkSty
                                 a href=(links.proposal(summary.proposal_id)) { (crate::text::escaped(&summary.preview.sentence)) }
                                 br; small { (parts::said(&summary.title)) }
                             }
-                            td { (parts::status(summary.status)) }
+                            td { (Outcome::of_summary(summary).badge()) }
                             td { (parts::time(summary.ended_at.unwrap_or(summary.deadline))) }
                             td.number { (summary.approve_weight) } td.number { (summary.reject_weight) }
                             td.number { (summary.total_weight) }

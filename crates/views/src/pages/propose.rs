@@ -59,15 +59,27 @@ impl<'a> ProposalDesk<'a> {
         form: &'a ProposalForm,
         signer: Option<ServerSigner>,
     ) -> Self {
+        Self::with_signing(state, &Names::of(state), form, Signing::new(state, signer))
+    }
+
+    /// As [`of`](Self::of), with the names that an installation knows and its reader's way to sign.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_signing(
+        state: &SettledState<'_>,
+        names: &Names<'_>,
+        form: &'a ProposalForm,
+        signing: Signing,
+    ) -> Self {
         let draft = || {
             let draft = form
                 .draft_in(state)
                 .map_err(|problem| problem.to_string())?;
-            CheckedDraft::of(state, draft, signer)
+            CheckedDraft::of(state, names, &draft, signing)
         };
         Self {
             form,
-            inputs: inputs::form(state, form),
+            inputs: inputs::form(state, names, form),
             // A template that was just opened has yet to get its title.
             draft: (!form.value("title").is_empty()).then(draft),
         }
@@ -84,44 +96,68 @@ impl<'a> ProposalDesk<'a> {
     }
 }
 
+/// Asks the rules and the guards whether `proposer`, or else anybody, can propose a draft.
+///
+/// # Errors
+/// The reason why not, for people.
+#[doc(hidden)]
+pub fn check(
+    state: &SettledState<'_>,
+    draft: &ProposalDraft,
+    proposer: Option<NodeId>,
+) -> Result<(), String> {
+    let everybody: Vec<NodeId> = state.members.iter().map(|(id, _)| id).collect();
+    let mut found = Err("no member can submit a proposal".to_owned());
+    for proposer in proposer.map_or(everybody, |proposer| vec![proposer]) {
+        found = proposal_by(state, draft, proposer);
+        if found.is_ok() {
+            break;
+        }
+    }
+    found?;
+    Hazard::check_draft(state, &draft.action, &draft.parameters)
+        .map_err(|refusal| format!("{refusal}: {}.", refusal.hint))
+}
+
+/// What a draft would do, in everyday words, and the case for it.
+#[doc(hidden)]
+#[must_use]
+pub fn describe(
+    state: &SettledState<'_>,
+    known: &Names<'_>,
+    draft: &ProposalDraft,
+) -> (Preview, Markup) {
+    let mut preview = state.preview(&draft.action);
+    preview
+        .warnings
+        .extend(progress::warning(state, &draft.action, state.at));
+    let mut names = Names::of(state).with_people(known.people());
+    let facts = SystemFacts::of(&draft.parameters);
+    let changes = draft.action.grants().map(|(kind, terms)| {
+        names.propose(terms.subject.as_str(), &facts.name);
+        approved_facts(state, kind, &terms.subject, None).replaced_by(&facts)
+    });
+    let terms = std::mem::take(&mut preview.sentence);
+    preview.sentence = words::drafted(state, &names, draft, &terms);
+    names.reword(&mut preview);
+    let case = html! {
+        (decision::fact_changes(&changes.unwrap_or_default()))
+        (decision::case(draft.description.as_str(), &draft.parameters, LinkStyle::Anchors))
+        details.terms { summary { "Terms to sign" } p { (terms) } }
+    };
+    (preview, case)
+}
+
 impl CheckedDraft {
-    /// Asks the rules whether the member who will sign, or else anybody, can propose this.
     fn of(
         state: &SettledState<'_>,
-        draft: ProposalDraft,
-        signer: Option<ServerSigner>,
+        names: &Names<'_>,
+        draft: &ProposalDraft,
+        mut signing: Signing,
     ) -> Result<Self, String> {
-        let everybody: Vec<NodeId> = state.members.iter().map(|(id, _)| id).collect();
-        let proposers = signer
-            .filter(|signer| signer.is_reader)
-            .map_or(everybody, |signer| vec![signer.node]);
-        let mut found = Err("no member can submit a proposal".to_owned());
-        for proposer in proposers {
-            found = proposal_by(state, &draft, proposer);
-            if found.is_ok() {
-                break;
-            }
-        }
-        found?;
-        Hazard::check_draft(state, &draft.action, &draft.parameters)
-            .map_err(|refusal| format!("{refusal}: {}.", refusal.hint))?;
-        let mut signing = Signing::new(state, signer);
-        signing.propose(&draft);
-        let mut preview = state.preview(&draft.action);
-        preview
-            .warnings
-            .extend(progress::warning(state, &draft.action, state.at));
-        let mut names = Names::of(state);
-        let facts = SystemFacts::of(&draft.parameters);
-        let changes = draft.action.grants().map(|(kind, terms)| {
-            names.propose(terms.subject.as_str(), &facts.name);
-            approved_facts(state, kind, &terms.subject, None).replaced_by(&facts)
-        });
-        let terms = std::mem::take(&mut preview.sentence);
-        preview.sentence = words::drafted(state, &names, &draft, &terms);
-        for warning in &mut preview.warnings {
-            *warning = names.plain(warning);
-        }
+        check(state, draft, signing.server_member()).map_err(|problem| names.plain(&problem))?;
+        signing.propose(draft);
+        let (preview, case) = describe(state, names, draft);
         let rules = state.constitution.rules(&state.policy, &draft.action);
         let same = state
             .proposals
@@ -131,11 +167,7 @@ impl CheckedDraft {
             preview,
             needs: rules.iter().map(ToString::to_string).collect(),
             same: same.map(|it| it.id),
-            case: html! {
-                (decision::fact_changes(&changes.unwrap_or_default()))
-                (decision::case(draft.description.as_str(), &draft.parameters, LinkStyle::Anchors))
-                details.terms { summary { "Terms to sign" } p { (terms) } }
-            },
+            case,
             signing,
         })
     }
@@ -190,7 +222,7 @@ fn checked(form: &ProposalForm, draft: &CheckedDraft) -> Markup {
     let link = form.shared_link();
     let fields = html! {
         @for (name, value) in form.pairs() { input type="hidden" name=(name) value=(value); }
-        p { label { input type="checkbox" name="approve" checked; " Also vote for it" } }
+        @if !draft.signing.is_for_secretary() { p { label { input type="checkbox" name="approve" checked; " Also vote for it" } } }
     };
     html! {
         section.ballot aria-labelledby="preview" {
@@ -203,9 +235,13 @@ fn checked(form: &ProposalForm, draft: &CheckedDraft) -> Markup {
             }
             p.label { "It needs" }
             ul.plain { @for need in &draft.needs { li { (need) } } }
-            (draft.signing.form(&link, &fields, "propose"))
-            p.label { "No vote of your own? Send this draft to a member" }
-            (parts::share(&link, "Link to this draft"))
+            @if draft.signing.is_for_secretary() {
+                (Signing::hand_over("/drafts/proposal", &html! { input type="hidden" name="kind" value=(form.kind); (fields) }))
+            } @else {
+                (draft.signing.form(&link, &fields, "propose"))
+                p.label { "No vote of your own? Send this draft to a member" }
+                (parts::share(&link, "Link to this draft"))
+            }
         }
     }
 }

@@ -23,7 +23,7 @@ pub struct LedgerHeading<'a> {
 pub struct PageShell<'a> {
     /// The ledger, where anything is to be told of it.
     pub ledger: Option<LedgerHeading<'a>>,
-    /// The page's title, never the words of a proposer.
+    /// The page's title.
     pub title: &'a str,
     /// The page that it is, or belongs to.
     pub place: Option<NavItem>,
@@ -156,7 +156,7 @@ pub fn login(problem: Option<&str>, to: &str) -> Markup {
     html! {
         @if let Some(problem) = problem { p.notice.bad role="alert" #wrong { (escaped(problem)) } }
         div.card.slim.account.needs-script hidden data-to=(to) {
-            h3 { "Members" }
+            h3 { "Members and secretaries" }
             p { button #login-passkey type="button" { "Use my passkey" } }
             details.more {
                 summary { "Use a key file instead" }

@@ -39,6 +39,8 @@ pub struct Signing {
     entries: u64,
     #[serde(skip)]
     server: Option<(ServerSigner, String)>,
+    #[serde(skip)]
+    is_for_secretary: bool,
 }
 
 impl Signing {
@@ -55,6 +57,35 @@ impl Signing {
             block: None,
             entries: state.recorded.entries,
             server: signer.map(|signer| (signer, state.members.name_of(signer.node))),
+            is_for_secretary: false,
+        }
+    }
+
+    /// For a reader who has no vote, and so can't sign.
+    #[must_use]
+    pub const fn for_secretary(mut self, is_secretary: bool) -> Self {
+        self.is_for_secretary = is_secretary;
+        self
+    }
+
+    pub const fn is_for_secretary(&self) -> bool {
+        self.is_for_secretary
+    }
+
+    /// The member that the server signs for, if the reader may have it sign.
+    pub(super) fn server_member(&self) -> Option<NodeId> {
+        let (signer, _) = self.server.as_ref()?;
+        signer.is_reader.then_some(signer.node)
+    }
+
+    /// The form with which a secretary leaves proposals for a member to sign.
+    pub fn hand_over(path: &str, fields: &Markup) -> Markup {
+        html! {
+            form method="post" action=(path) {
+                (fields)
+                p { button type="submit" { "Send to the members" } }
+                p { small { "Any member can then sign it from Today. Nothing is proposed until one does." } }
+            }
         }
     }
 
@@ -75,6 +106,9 @@ impl Signing {
     /// The form with the button "Sign and `verb`". If the server signs, it is posted to `path`, which is also
     /// where a login leads back to.
     pub fn form(&self, path: &str, fields: &Markup, verb: &str) -> Markup {
+        if self.is_for_secretary {
+            return html! { p.notice { "A member has to sign this. As the secretary, you have no vote." } };
+        }
         html! {
             div.signing data-entries=(self.entries) {
                 @if let Some((ServerSigner { is_reader: true, .. }, name)) = &self.server {

@@ -21,7 +21,7 @@ use crate::pages::LinkStyle;
 use crate::search::search;
 use crate::status::StatusView;
 
-fn propose(group: &mut TestGroup, action: Action, parameters: Value) -> ProposalId {
+pub(super) fn propose(group: &mut TestGroup, action: Action, parameters: Value) -> ProposalId {
     let proposal = Proposal {
         parameters: serde_json::from_value(parameters).unwrap(),
         ..group.draft(0, action)
@@ -31,7 +31,7 @@ fn propose(group: &mut TestGroup, action: Action, parameters: Value) -> Proposal
     group.state.proposals.iter().next_back().unwrap().id
 }
 
-fn card(group: &TestGroup, id: ProposalId) -> Card {
+pub(super) fn card(group: &TestGroup, id: ProposalId) -> Card {
     Card::of(
         &settled(group),
         &Names::of(&group.state),
@@ -39,7 +39,13 @@ fn card(group: &TestGroup, id: ProposalId) -> Card {
     )
 }
 
-fn vote(group: &mut TestGroup, member: usize, on: ProposalId, decision: Decision, reason: &str) {
+pub(super) fn vote(
+    group: &mut TestGroup,
+    member: usize,
+    on: ProposalId,
+    decision: Decision,
+    reason: &str,
+) {
     let ballot = Ballot {
         rationale: reason.parse().unwrap(),
         ..group.ballot(member, on, decision).content().clone()
@@ -48,14 +54,15 @@ fn vote(group: &mut TestGroup, member: usize, on: ProposalId, decision: Decision
     group.submit(&Command::Vote(signed)).unwrap();
 }
 
-fn today(group: &TestGroup) -> String {
+pub(super) fn today(group: &TestGroup) -> String {
     let (state, names) = (settled(group), Names::of(&group.state));
-    let status = StatusView::of(&state, Some(group.id(1)), None);
     Today {
         state: &state,
         names: &names,
-        status: &status,
-        notices: maud::html! {},
+        reader: Some(group.id(1)),
+        unauthorized: &[],
+        local: maud::html! {},
+        drafts: maud::html! {},
         unrecorded: &|_| None,
     }
     .page()
@@ -91,10 +98,7 @@ fn a_card_has_the_name_the_effect_and_objections_first() {
     let text = card.text();
     assert!(text.contains("1 for, 1 against · 3 of 5 needed"), "{text}");
     assert!(text.contains("- member-3 rejects: Untested.\n    Signed terms: none\n- member-0 approves: Works well.\n"), "{text}");
-    assert!(
-        text.contains("\nSigned terms: The model urn:model:fr%c3%bc"),
-        "{text}"
-    );
+    assert!(!text.contains("urn:"), "{text}");
     assert!(!card.allows_bulk_approval());
     assert!(today(&group).contains("Untested."));
 }
@@ -160,6 +164,9 @@ fn people_get_display_names_that_can_not_pass_for_another_member() {
             .as_str()
             .starts_with("member-")
     );
+    let names = ["Dr. 王芳", "Dr. Ольга Иванова", "Dr. محمد", "Dr."]
+        .map(|typed| typed.parse::<PersonName>().unwrap().name);
+    assert_eq!(std::collections::BTreeSet::from(names).len(), 4);
     let mut group = TestGroup::of(&[1, 1]);
     for (shown, expected) in [
         ("Åsa Lind", "Åsa Lind"),

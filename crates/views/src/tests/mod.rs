@@ -9,6 +9,7 @@ mod pages;
 mod proposals;
 mod shapes;
 mod status;
+mod timeline;
 
 use althing::rules::statements::Proposal;
 use althing::testing::TestGroup;

@@ -10,7 +10,6 @@ use althing::values::time::Seconds;
 use althing::{Action, GrantKind, GrantTerms};
 
 use super::{approve, contradict, propose_as, settled};
-use crate::board::names::Names;
 use crate::feeds::{atom, calendar};
 use crate::nodes::NodeList;
 use crate::pages::{LinkStyle, today};
@@ -75,14 +74,13 @@ fn what_ended_since_an_entry_comes_in_the_order_of_its_end() {
     assert_eq!(ended(seen), [later, slow]);
 }
 
-/// A renewal that begins today may take the seven days that a vote on a grant has.
 #[test]
-fn a_grant_is_named_while_it_can_still_be_renewed_in_time() {
+fn a_grant_is_named_five_weeks_and_a_vote_before_it_ends() {
     for (days, waited, is_named) in [
-        (30, 0, false),
-        (30, 22, false),
-        (30, 23, true),
-        (30, 30, false),
+        (60, 0, false),
+        (60, 17, false),
+        (60, 18, true),
+        (60, 60, false),
     ] {
         let mut group = TestGroup::of(&[1, 1]);
         let terms = GrantTerms {
@@ -300,18 +298,18 @@ fn every_front_says_the_same_of_the_same_things() {
         },
     );
     let status = StatusView::of(&state, Some(group.id(0)), None).with_uses(&state, Ok(&uses));
-    let sections = status.sections();
+    let sections = status.sections_in(&state);
     let titles: Vec<_> = sections.iter().map(|it| it.title).collect();
     let expected = [
         "Frozen",
         "Conflicting signatures",
+        "Used without being allowed",
         "Waiting for your vote",
         "Expiring soon",
-        "Used without being allowed",
         "Recently decided",
     ];
     assert_eq!(titles, expected);
-    let page = today::page(&status, LinkStyle::Paths).into_string();
+    let page = today::page_with(&status, &sections, LinkStyle::Paths).into_string();
     let feed = atom(&status, &group.state);
     let calendar = calendar(&status, &group.state);
     let lines = calendar.split_terminator("\r\n");
@@ -322,21 +320,25 @@ fn every_front_says_the_same_of_the_same_things() {
     );
     let unfolded = calendar.replace("\r\n ", "");
     let all = sections.iter();
-    for (title, item) in all.flat_map(|it| it.items.iter().map(move |item| (it.title, item))) {
+    for item in all.flat_map(|it| &it.items) {
         let sentence = item.sentence.as_str();
         assert!(
             page.contains(sentence) && feed.contains(sentence),
             "{sentence}"
         );
         assert!(feed.contains(&item.lasting_note()), "{sentence}");
-        let ends = item.time.is_some_and(|(_, at)| at > status.at);
-        let value = Names::of(&group.state)
-            .plain(sentence)
-            .replace(',', "\\,")
-            .replace(';', "\\;");
-        let summary = format!("SUMMARY:{title}: {value}\r\n");
-        assert_eq!(unfolded.contains(&summary), ends, "{sentence}");
     }
+    let summaries = unfolded
+        .lines()
+        .filter_map(|line| line.strip_prefix("SUMMARY:"));
+    assert_eq!(
+        Vec::from_iter(summaries),
+        [
+            "Freeze ends: fast",
+            "Approval ends: ends\\,soon\\;",
+            "Vote closes: The model open may run everywhere\\, with no end date.",
+        ]
+    );
     let ids = feed.split("<id>").filter_map(|it| it.split("</id>").next());
     let (count, distinct) = (
         feed.matches("<id>").count(),

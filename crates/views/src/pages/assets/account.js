@@ -61,7 +61,7 @@
   }
 
   onUse("join-passkey", (data) =>
-    votingKeys.use(passkeys.create(`${data.name} (${data.group})`, `/join/${data.secret}/passkey`), (key) => join(key, data)));
+    votingKeys.use(passkeys.create(`${data.shown ?? data.name} (${data.group})`, `/join/${data.secret}/passkey`), (key) => join(key, data)));
   onUse("join-download", ({ name = "" }) => votingKeys.use(votingKeys.generate(), async (key) => key.download(name)));
   // Joining with the saved file proves that the download worked.
   onUse("join-file", (data) => votingKeys.use(chosenKey("#join-file"), (key) => {
@@ -165,8 +165,8 @@
    * @param {DOMStringMap} data
    */
   async function logIn(opening, { to = "/" }) {
-    const { member } = await votingKeys.use(opening, votingKeys.logIn);
-    if (!member && !to.startsWith("/join/")) throw new Error("The group has not accepted this key yet. Your invitation link shows what to do next.");
+    const { member, is_secretary: isSecretary } = await votingKeys.use(opening, votingKeys.logIn);
+    if (!member && !isSecretary && !to.startsWith("/join/")) throw new Error("The group has not accepted this key yet. Your invitation link shows what to do next.");
     // Reloading keeps a draft in the fragment. It would post an interrupted form again, which forms.js restores instead.
     if (location.pathname.endsWith("/login") || sessionStorage.getItem("interrupted")) location.assign(home + to + location.hash);
     else location.reload();

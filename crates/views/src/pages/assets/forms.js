@@ -73,7 +73,7 @@
 
   // Nobody should sign a preview of other columns than those shown.
   document.getElementById("columns")?.addEventListener("input", () => {
-    document.getElementById("preview-rows")?.replaceChildren(notice("plain", "The columns have changed. Update the preview before you sign."));
+    document.getElementById("preview-rows")?.replaceChildren(notice("plain", "The choices have changed. Update the preview before you sign."));
   });
 
   // A form that meets an expired login is kept for this tab, and comes back after the login.

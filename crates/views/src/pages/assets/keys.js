@@ -93,7 +93,7 @@ const votingKeys = (() => {
 
   /**
    * @param {VotingKey} key
-   * @returns {Promise<{member: string | null}>}
+   * @returns {Promise<{member: string | null, is_secretary: boolean}>}
    */
   async function logIn(key) {
     const { challenge } = await postJson("/login/challenge", "{}");

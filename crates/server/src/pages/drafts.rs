@@ -1,0 +1,264 @@
+//! A secretary hands a draft over, and a member signs it.
+
+use axum::Json;
+use axum::extract::Path;
+use axum::response::Response;
+use maud::{Markup, html};
+use serde_json::json;
+
+use super::{Content, PageContent, PageSource, login, proposing};
+use crate::drafts::{Draft, Drafts};
+use crate::error::HttpError;
+use crate::group::Answer;
+use crate::invitations::Invitations;
+use crate::parameters::{Parameters, Posted};
+use crate::service::Asker;
+use crate::submit::VoteRequest;
+use althing::NodeId;
+use althing::ledger::signing::ProposalDraft;
+use althing_views::SettledState;
+use althing_views::board::facts::SystemFacts;
+use althing_views::board::import::daily_allowance;
+use althing_views::board::progress::offered_key;
+use althing_views::board::words::shortened;
+use althing_views::forms::ProposalForm;
+use althing_views::pages::signing::Signing;
+use althing_views::pages::{NavItem, parts, propose};
+use althing_views::text::{escaped, plural};
+
+/// The proposals of one draft that are shown with their whole case. More would exceed the page budget.
+const IN_FULL: usize = 5;
+
+pub(crate) fn link(draft: &str) -> String {
+    format!("/drafts/{draft}")
+}
+
+/// A draft's unsigned proposals, by whether they can be signed now.
+#[derive(Default)]
+struct Checked {
+    ready: Vec<ProposalDraft>,
+    /// Each with the reason.
+    refused: Vec<(ProposalDraft, String)>,
+}
+
+impl Checked {
+    fn of(asker: &Asker, state: &SettledState<'_>, draft: &Draft, member: Option<NodeId>) -> Self {
+        let invitations = Invitations::new(&asker.service.dir, state, state.at);
+        let proposals = draft.unsigned(state);
+        // Only an import is large enough to use up the signatures that a member needs in an incident.
+        let allowance = match proposals.len() {
+            1 => 1,
+            _ => daily_allowance(state, member, state.at),
+        };
+        let mut checked = Self::default();
+        for proposal in proposals {
+            let refusal = if draft.is_overtaken(state, &proposal.action) {
+                Some(
+                    "another proposal about this system has been made since; prepare it again"
+                        .to_owned(),
+                )
+            } else if checked.ready.len() >= allowance {
+                Some("it must wait for another member, or until midnight UTC, so that you keep signatures for today".to_owned())
+            } else if let Err(hazard) = invitations.check_key(&proposal.action) {
+                Some(hazard.to_string())
+            } else {
+                propose::check(state, &proposal, member).err()
+            };
+            match refusal {
+                Some(reason) => checked.refused.push((proposal, reason)),
+                None => checked.ready.push(proposal),
+            }
+        }
+        checked
+    }
+}
+
+/// The drafts on *Today*.
+pub(super) fn waiting(source: &PageSource<'_>) -> Markup {
+    if source.asker.require_preparer().is_err() {
+        return html! {};
+    }
+    let drafts = match Drafts::new(&source.asker.service.dir, &source.state, source.state.at).list()
+    {
+        Ok(drafts) => drafts,
+        // Today must still show what is frozen.
+        Err(problem) => {
+            return html! { p.notice.bad { "The drafts can't be read: " (escaped(&problem.detail)) } };
+        }
+    };
+    let (heading, button) = match source.member {
+        Some(_) => ("Prepared for your signature", "Read and sign"),
+        None => ("Waiting for a member's signature", "Open"),
+    };
+    html! {
+        @if !drafts.is_empty() {
+            h3.label { (heading) " — " (drafts.len()) }
+            div.cards #drafts {
+                @for draft in &drafts {
+                    article {
+                        div.lede { div { h4 { a href=(link(&draft.id)) { (parts::said(&source.names.plain(&draft.title))) } } } }
+                        div.standing { p.soft { (origin(draft)) } a.button href=(link(&draft.id)) { (button) } }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn origin(draft: &Draft) -> Markup {
+    html! { "Prepared by " (parts::said(&draft.prepared_by)) " on " (parts::utc(draft.prepared_at)) "." }
+}
+
+pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+    source.asker.require_preparer()?;
+    let state = &source.state;
+    let draft = Drafts::new(&source.asker.service.dir, state, state.at)
+        .get(&parameters.require::<String>("id")?)?;
+    let Checked { ready, refused } = Checked::of(source.asker, state, &draft, source.member);
+    let path = link(&draft.id);
+    let mut signing = source.signing();
+    signing.proposals_from = source
+        .member
+        .map(|member| format!("{path}/proposals?member={member}"));
+    let fields = html! { p { label { input type="checkbox" name="approve" checked; " Also vote for " (if ready.len() == 1 { "it" } else { "them" }) } } };
+    let body = html! {
+        p #origin { (origin(&draft)) " Nothing is proposed until a member signs it." }
+        div.wide {
+            @if !refused.is_empty() {
+                details.more open[refused.len() <= IN_FULL] {
+                    summary { (plural(refused.len(), "proposal")) " can't be signed now" }
+                    ul.plain { @for (proposal, reason) in &refused {
+                        li { (parts::said(&source.names.plain(proposal.title.as_str()))) ": " (escaped(&source.names.plain(reason))) }
+                    } }
+                }
+            }
+            @if !ready.is_empty() {
+                div.cards { @for proposal in &ready { (card(source, proposal, ready.len() <= IN_FULL)) } }
+                section.ballot aria-label="Sign" { (signing.form(&path, &fields, "propose")) }
+            }
+            form method="post" action={ (path) "/discard" } { p { button.second type="submit" { "Discard this draft" } } }
+        }
+    };
+    Ok(PageContent::titled(
+        source.names.plain(&draft.title),
+        NavItem::Proposals,
+        body,
+    ))
+}
+
+fn card(source: &PageSource<'_>, proposal: &ProposalDraft, is_in_full: bool) -> Markup {
+    let (preview, case) = propose::describe(&source.state, &source.names, proposal);
+    let node = &source.asker.service.node;
+    html! {
+        article {
+            p { strong { "If it passes: " } (escaped(&preview.sentence)) }
+            (parts::changes(&preview))
+            @if let Some(warning) = node.cluster_warning(&source.state, &proposal.action) { p.notice.open { (escaped(&warning)) } }
+            @if offered_key(&proposal.action).is_some() {
+                p.notice.open { "You rely on the secretary for whose key this is. To check it yourself, type the invitee's fingerprint under Members." }
+            }
+            @if is_in_full { (case) } @else { p.soft { (escaped(&facts_in_brief(proposal))) } }
+        }
+    }
+}
+
+fn facts_in_brief(proposal: &ProposalDraft) -> String {
+    let facts = SystemFacts::of(&proposal.parameters);
+    let stated = facts
+        .stated()
+        .map(|(label, value)| format!("{label}: {}", shortened(value, 60)));
+    Vec::from_iter(stated).join(" · ")
+}
+
+/// Stores proposals under the secretary's name, and leads to their page.
+pub(super) async fn hand_over(
+    asker: &Asker,
+    title: String,
+    proposals: Vec<ProposalDraft>,
+) -> Result<Response, HttpError> {
+    let prepared_by = asker.require_secretary()?;
+    let authorizer = asker.service.authorizer().await?;
+    let dir = asker.service.dir.clone();
+    let add = move || {
+        Drafts::new(&dir, authorizer.state(), authorizer.now()).add(title, prepared_by, proposals)
+    };
+    Ok(login::see(&link(&asker.read(add).await?)))
+}
+
+/// Takes a previewed form from a secretary.
+pub(super) async fn add(
+    asker: Asker,
+    Posted(mut parameters): Posted,
+) -> Result<Response, HttpError> {
+    let form = ProposalForm::from_pairs(parameters.require("kind")?, parameters.rest());
+    let draft = form.draft_in(asker.service.authorizer().await?.state());
+    let draft = draft.map_err(|problem| HttpError::bad_request("request.query", problem))?;
+    hand_over(&asker, draft.title.to_string(), vec![draft]).await
+}
+
+pub(super) async fn discard(asker: Asker, Path(id): Path<String>) -> Result<Response, HttpError> {
+    asker.require_preparer()?;
+    let authorizer = asker.service.authorizer().await?;
+    let dir = asker.service.dir.clone();
+    asker
+        .read(move || Drafts::new(&dir, authorizer.state(), authorizer.now()).discard(&id))
+        .await?;
+    Ok(login::see("/"))
+}
+
+/// The proposals of a draft that `member` can sign now, and what a browser needs to sign them.
+async fn ready(
+    asker: &Asker,
+    id: String,
+    member: NodeId,
+) -> Result<(Vec<ProposalDraft>, Signing), HttpError> {
+    asker.require_preparer()?;
+    let authorizer = asker.service.authorizer().await?;
+    let reader = asker.clone();
+    let find = move || {
+        let state = SettledState::at_hand(
+            &authorizer.view().state,
+            authorizer.state(),
+            authorizer.now(),
+        );
+        let draft = Drafts::new(&reader.service.dir, &state, state.at).get(&id)?;
+        let ready = Checked::of(&reader, &state, &draft, Some(member)).ready;
+        if ready.is_empty() {
+            let problem = "nothing in this draft can be signed now";
+            return Err(
+                HttpError::conflict("draft.outdated", problem).hint("reload the page to see why")
+            );
+        }
+        Ok((ready, Signing::new(&state, None)))
+    };
+    asker.read(find).await
+}
+
+/// The proposals for a browser to sign. Their full texts would make the page too large.
+pub(super) async fn proposals(
+    asker: Asker,
+    Path(id): Path<String>,
+    mut parameters: Parameters,
+) -> Answer {
+    let (ready, mut signing) = ready(&asker, id, parameters.require("member")?).await?;
+    for proposal in &ready {
+        signing.propose(proposal);
+    }
+    Ok(Json(json!(signing)))
+}
+
+/// Has the server sign a draft.
+pub(super) async fn sign(
+    asker: Asker,
+    Path(id): Path<String>,
+    Posted(mut parameters): Posted,
+) -> Result<Response, HttpError> {
+    let approves = parameters.flag("approve");
+    let view = asker.service.view().await?;
+    let member = asker.service.signer()?.lock().await.member(&view.state)?;
+    let (ready, _) = ready(&asker, id, member).await?;
+    for proposal in ready {
+        proposing::open(&asker, proposal, approves.then(VoteRequest::approval)).await?;
+    }
+    Ok(login::see("/proposals"))
+}

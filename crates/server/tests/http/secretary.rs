@@ -1,0 +1,166 @@
+//! A secretary prepares, and only a member signs.
+
+use althing::ledger::signing::claim;
+use althing::testing::actions;
+use althing_server::TokenScope;
+use serde_json::json;
+
+use super::board::{OWN_PAGE, log_in, new_key, post};
+use super::harness::{Answer, Group, Server};
+
+/// Someone with a login.
+struct Person<'a> {
+    server: &'a Server,
+    cookie: String,
+}
+
+impl Person<'_> {
+    fn get(&self, path: &str) -> Answer {
+        self.server
+            .ask("GET", path, &[("cookie", &self.cookie)], "")
+    }
+
+    fn post(&self, path: &str, body: &str) -> Answer {
+        self.server
+            .ask("POST", path, &[("cookie", &self.cookie), OWN_PAGE], body)
+    }
+}
+
+fn member<'a>(server: &'a Server, group: &Group, index: usize) -> Person<'a> {
+    let cookie = log_in(server, &group.keys[index].key);
+    Person { server, cookie }
+}
+
+fn after<'a>(text: &'a str, start: &str, length: usize) -> &'a str {
+    &text.split_once(start).unwrap().1[..length]
+}
+
+/// Returns the invitee, who has accepted, and their fingerprint.
+fn invite_secretary<'a>(group: &Group, chair: &Person<'a>) -> (Person<'a>, String) {
+    let page = chair
+        .post("/invitations", "name=Sam+Ito&secretary=on")
+        .is(200)
+        .text();
+    let link = format!("/join/{}", after(&page, "/join/", 32));
+    let (key, server) = (new_key(), chair.server);
+    let ledger = group.ledger.view().unwrap().state.ledger;
+    post(
+        server,
+        &link,
+        &json!(claim(&key, None, key.node_id(), ledger).unwrap()),
+    )
+    .is(200);
+    let cookie = log_in(server, &key);
+    let invitee = Person { server, cookie };
+    let fingerprint =
+        after(&invitee.get(&link).text(), "class=\"fingerprint\">", 29).replace(' ', "");
+    (invitee, fingerprint)
+}
+
+fn confirm(person: &Person<'_>, fingerprint: &str) -> Answer {
+    person.post(
+        "/invitations/confirm",
+        &format!("name=sam-ito&fingerprint={fingerprint}"),
+    )
+}
+
+#[test]
+fn a_secretary_is_confirmed_by_a_local_member_and_never_signs() {
+    let group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let (chair, guest) = (member(&server, &group, 0), member(&server, &group, 2));
+    guest.post("/invitations", "name=Sam&secretary=on").is(401);
+    let (sam, fingerprint) = invite_secretary(&group, &chair);
+    confirm(&guest, &fingerprint).is(401);
+    confirm(&chair, "0000").is(200);
+    sam.get("/").is(401);
+    confirm(&chair, &fingerprint).is(200);
+
+    assert!(sam.get("/").is(200).text().contains("Sam Ito, secretary"));
+    sam.post("/invitations", "name=Nina").is(200);
+    sam.post("/invitations", "name=Other&secretary=on").is(401);
+    sam.post("/secretaries/dismiss", "name=sam-ito").is(401);
+    for path in [
+        "/v1/statements",
+        "/propose",
+        "/review",
+        "/stop",
+        "/drafts/1",
+    ] {
+        sam.post(path, "").is(403);
+    }
+    assert_eq!(group.ledger.view().unwrap().head.seq, 1);
+
+    // After a lost phone, the old key works until the new one is confirmed.
+    let (new_phone, fingerprint) = invite_secretary(&group, &chair);
+    sam.get("/").is(200);
+    confirm(&chair, &fingerprint).is(200);
+    sam.get("/").is(401);
+    new_phone.get("/").is(200);
+    chair.post("/secretaries/dismiss", "name=sam-ito").is(200);
+    new_phone.get("/").is(401);
+}
+
+#[test]
+fn a_draft_is_signed_once_and_never_undoes_a_later_decision() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let (sam, fingerprint) = invite_secretary(&group, &chair);
+    confirm(&chair, &fingerprint).is(200);
+    let prepare = |subject: &str| {
+        let form = format!("kind=authorize-model&subject={subject}&title=Allow+{subject}");
+        chair.post("/drafts/proposal", &form).is(401);
+        let answer = sam.post("/drafts/proposal", &form).is(303);
+        answer.header("location").unwrap().to_owned()
+    };
+    let (scribe, triage) = (prepare("scribe"), prepare("triage"));
+    assert_eq!(prepare("scribe"), scribe);
+    assert!(
+        chair
+            .get("/")
+            .text()
+            .contains("Prepared for your signature — 2")
+    );
+
+    let token = group.token(&[TokenScope::Sign]);
+    server.post(&scribe, &token, "approve=on").is(303);
+    assert_eq!(
+        server.post(&scribe, &token, "").outcome().1,
+        "draft.unknown"
+    );
+    group.pass(actions::revoke("triage"));
+    assert_eq!(
+        server.post(&triage, &token, "").outcome().1,
+        "draft.outdated"
+    );
+    assert!(chair.get(&triage).text().contains("has been made since"));
+    chair.post(&format!("{triage}/discard"), "").is(303);
+    assert!(!chair.get("/").text().contains("Prepared for"));
+    assert_eq!(
+        group.ledger.view().unwrap().state.proposals.iter().count(),
+        2
+    );
+}
+
+#[test]
+fn a_reader_can_not_upload_a_spreadsheet() {
+    let group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let piece = json!({"content": "bmFtZQpzY3JpYmUK"}).to_string();
+    let file = member(&server, &group, 1)
+        .post("/inventory/upload", &piece)
+        .is(200)
+        .json();
+    let preview = format!(
+        "/inventory/proposals?file={}",
+        file["file"].as_str().unwrap()
+    );
+    let reader = group.token(&[TokenScope::Read, TokenScope::Submit]);
+    for path in ["/inventory/upload", &preview] {
+        assert_eq!(
+            server.post(path, &reader, &piece).outcome(),
+            (401, "access.member".to_owned())
+        );
+    }
+}
