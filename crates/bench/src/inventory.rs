@@ -1,4 +1,4 @@
-//! The inventory page with many systems, against the page budget.
+//! The inventory, *Today* and one system's page with many systems, against the page budget.
 
 use althing::rules::statements::{hash_of, id_of};
 use althing::testing::{SignatureMode, TestGroup, actions};
@@ -12,19 +12,23 @@ pub fn show() -> Outcome {
     for systems in [1_000, 10_000] {
         let dir = new_dir()?;
         let address = served(dir.path(), approved(systems)?.writer_in(dir.path()))?;
-        for (view, query) in [
-            ("the inventory", ""),
-            ("the filtered, sorted inventory", "?words=ward&sort=-risk"),
+        let all = format!("{systems} systems");
+        for (view, path, expected) in [
+            ("the inventory", "/authorizations", all.as_str()),
+            (
+                "the filtered, sorted inventory",
+                "/authorizations?words=ward&sort=-risk",
+                &all,
+            ),
+            ("Today", "/", "Somebody has to act"),
+            ("one page", "/authorizations?subject=7", "Its history"),
         ] {
-            let (name, path) = (
-                format!("shows {view} of {systems} systems"),
-                format!("/authorizations{query}"),
-            );
-            if !page(address, &path)?.contains(&format!("{systems} systems")) {
-                return Err("the inventory is incomplete".into());
+            let name = format!("shows {view} of {all}");
+            if !page(address, path)?.contains(expected) {
+                return Err(format!("{view} is incomplete").into());
             }
             compare(
-                &mut [(&name, &mut || timed(|| page(address, &path)))],
+                &mut [(&name, &mut || timed(|| page(address, path)))],
                 &mut [("the limit of 100 ms", &mut || Ok(0.1))],
             )?;
         }
@@ -44,7 +48,7 @@ fn approved(systems: usize) -> Outcome<TestGroup> {
         let mut proposal = group.draft(number % 2, actions::authorize(&number.to_string()));
         let risk = ["high", "limited", "minimal"][number % 3];
         let facts = json!({"name": format!("System {number}"), "owner": format!("Ward {}", number % 40), "risk": risk,
-            "purpose": "Orders the reading list by urgency", "review_date": "2027-03-31"});
+            "purpose": "Orders the reading list by urgency", "review_date": "2026-01-31"});
         proposal.parameters.insert("system".to_owned(), facts);
         let signed = group.signers[number % 2].sign(proposal);
         let id = id_of(&hash_of(&signed.statement));
