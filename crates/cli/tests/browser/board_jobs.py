@@ -33,7 +33,7 @@ def visitor_votes_in_the_demo(site):
     says(page, "37 calls denied", "#stopped")
     site.inspect(page, "revoked")
     page.click("nav >> text=Today")
-    page.click("h4 a:has-text('sepsis')")
+    page.click("article:has-text('sepsis') h4 a")
     says(page, "3 of 4 needed")
     site.inspect(page, "decision")
     page.check("[value=approve]")
@@ -77,7 +77,7 @@ def join_and_vote(site, operator):
     member.click("text=Log out")
     site.inspect(member, "login")
     member.click("#login-passkey")
-    member.click("h4 a:has-text('refill')")
+    member.click("article:has-text('refill') h4 a")
     says(member, "opened before you joined")
 
     member.route(
