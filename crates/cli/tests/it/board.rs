@@ -469,6 +469,10 @@ fn headings_and_unknown_cells_neither_approve_nor_revoke() {
             "new scribe, skipped row 2",
         ),
         (
+            "System,Owner\nName of the AI system,Who\nscribe,Ward",
+            "new scribe, skipped row 2",
+        ),
+        (
             "Name,In use?\nscribe,#N/A\nporter,yes",
             "new porter, skipped row 2",
         ),

@@ -72,7 +72,11 @@ impl Letter {
     pub(super) fn subject(&self, group: &str) -> String {
         if self.is_urgent() {
             let named = &self.alarms[..self.alarms.len().min(IN_SUBJECT)];
-            return format!("URGENT: {} ({group})", named.join("; "));
+            let rest = match self.alarms.len() - named.len() {
+                0 => String::new(),
+                more => format!("; and {more} more"),
+            };
+            return format!("URGENT: {}{rest} ({group})", named.join("; "));
         }
         let counts = self
             .sections

@@ -325,11 +325,8 @@ impl Register {
         let headings =
             read.filter(|cell| Field::ALL.into_iter().any(|field| is_usual(field, cell)));
         // One alone may be a value, such as the purpose "Summary".
-        headings.count() >= 2
-            || self
-                .cell(cells, Field::Name)
-                .to_lowercase()
-                .ends_with(" name")
+        let typed = self.cell(cells, Field::Name).to_lowercase();
+        headings.count() >= 2 || typed.ends_with(" name") || typed.starts_with("name of ")
     }
 
     fn is_sheet_out_of_use(&self) -> bool {

@@ -76,9 +76,6 @@ fn stopped_by_replacement(old: &Grant, new: &GrantTerms, now: Timestamp) -> Opti
 
 fn revoked_weights(state: &State, terms: &GrantTerms) -> Vec<String> {
     let proposed = words::weights(&terms.scope);
-    if proposed.is_empty() {
-        return Vec::new();
-    }
     let mut told = BTreeSet::new();
     let mut found = Vec::new();
     for (_, grant) in state.grants.iter().rev() {
@@ -86,11 +83,24 @@ fn revoked_weights(state: &State, terms: &GrantTerms) -> Vec<String> {
             continue;
         };
         let was_replaced = state.grants.get(by).is_some();
-        if was_replaced || words::weights(&grant.terms.scope).is_disjoint(&proposed) {
+        let revoked = words::weights(&grant.terms.scope);
+        if was_replaced || revoked.is_empty() {
             continue;
         }
         let subject = &grant.terms.subject;
-        if told.insert(subject) {
+        let is_proposed = |digest: &&str| {
+            proposed
+                .iter()
+                .any(|other| other.eq_ignore_ascii_case(digest))
+        };
+        if proposed.is_empty() && *subject == terms.subject && told.insert(subject) {
+            found.push(format!(
+                "The group revoked weights of {subject} on {}, in decision {}. This proposal names no weights, \
+                 so it does not keep those from running again.",
+                words::day(at),
+                by.short()
+            ));
+        } else if revoked.iter().any(is_proposed) && told.insert(subject) {
             let name = if *subject == terms.subject {
                 "the same name"
             } else {

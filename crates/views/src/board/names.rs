@@ -217,7 +217,7 @@ impl<'a> Names<'a> {
         let Some(name) = self.people.get(&node) else {
             return unique;
         };
-        if self.is_taken(name, node) {
+        if self.is_taken(name, node) || mixes_alphabets(name) {
             format!("{name} ({unique})")
         } else {
             name.clone()
@@ -307,4 +307,12 @@ impl<'a> Names<'a> {
         });
         Vec::from_iter(reworded).join(" ")
     }
+}
+
+/// Whether a word has both Latin and Greek or Cyrillic letters, with which one name can pass for another.
+fn mixes_alphabets(name: &str) -> bool {
+    let is_greek_or_cyrillic = |letter: char| ('\u{370}'..='\u{52f}').contains(&letter);
+    name.split(|c: char| !c.is_alphabetic()).any(|word| {
+        word.chars().any(|letter| letter.is_ascii()) && word.chars().any(is_greek_or_cyrillic)
+    })
 }

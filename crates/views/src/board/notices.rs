@@ -11,8 +11,8 @@ use super::card::objections;
 use super::consequences::covers;
 use super::outcome::Outcome;
 use super::progress::{self, OUTGROWN, awaited};
-use super::register::approved_facts;
-use super::review::{self, is_review};
+use super::register::{approved_facts, keeps_terms};
+use super::review::{self, is_limit, is_review};
 use super::timeline::{Event, EventKind, Standing, Timeline, system_of};
 use super::words::{listed, moment};
 use crate::SettledState;
@@ -23,7 +23,7 @@ use crate::status::{StatusItem, StatusSection, StatusSubject};
 use althing::rules::action::{FreezeTarget, Matter};
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{Action, Grant, NodeId, ProposalId, Subject, Timestamp};
+use althing::{Action, Grant, GrantId, NodeId, ProposalId, Subject, Timestamp};
 
 /// The longest gap between two monthly meetings.
 const MEETING: Seconds = Seconds::days(35);
@@ -450,7 +450,10 @@ impl<'a> Timeline<'a> {
     /// Rejecting a review ends no grant, so the notice stays until the group has decided what to do instead.
     fn failed_review(&self, event: &Event<'_>, outcome: Outcome) -> Option<Notice> {
         let (state, proposal) = (self.state, event.proposal);
-        if outcome != Outcome::Rejected || !is_review(state, proposal) {
+        // Members may reject a limit because the system is fine as it is.
+        let would_continue =
+            |vote: &ProposalState| is_review(state, vote) && !is_limit(state, vote);
+        if outcome != Outcome::Rejected || !would_continue(proposal) {
             return None;
         }
         if !event.is_past && !progress::is_defeated(state, proposal) {
@@ -458,13 +461,11 @@ impl<'a> Timeline<'a> {
         }
         let (_, terms) = proposal.content.action.grants()?;
         let mut valid = self.valid_grants(&terms.subject, self.now);
-        if !valid.any(|(id, _)| terms.replaces.contains(&id)) {
-            return None;
-        }
+        let (grant, _) = valid.find(|(id, _)| self.carries_on(*id, &terms.replaces))?;
         // The group has refused to revoke it, or a later failure has its own notice.
         let is_settled = |(later, outcome): (&ProposalState, Outcome)| {
             outcome == Outcome::Rejected
-                && (later.content.action.revokes().is_some() || is_review(state, later))
+                && (later.content.action.revokes().is_some() || would_continue(later))
         };
         if self.votes_after(event).any(is_settled) {
             return None;
@@ -473,14 +474,37 @@ impl<'a> Timeline<'a> {
         let label = if event.is_past { "closed" } else { "closes" };
         let mut notice = Notice::new(Topic::ReviewFailed, label, event, headline);
         notice.key = format!("review-failed:{}", proposal.id);
-        notice.detail = "Rejecting a review stops nothing. It stays in use until the group revokes or limits it.".to_owned();
+        notice.detail = match self.standing(&terms.subject, self.now) {
+            Standing::Frozen => "It is frozen now, but may run again when the freeze ends, unless the group revokes it.",
+            _ => "Rejecting a review stops nothing. It may run until the group revokes or limits it.",
+        }
+        .to_owned();
         self.offer_revocation(&mut notice, &terms.subject);
-        if event.is_past
-            && let Some(grant) = terms.replaces.first()
-        {
-            notice.offer("Review it again", review::link(*grant));
+        if event.is_past {
+            notice.offer("Review it again", review::link(grant));
         }
         Some(notice)
+    }
+
+    /// Whether a grant is one of `reviewed`, or took its place only to change facts such as the owner.
+    fn carries_on(&self, mut grant: GrantId, reviewed: &BTreeSet<GrantId>) -> bool {
+        while !reviewed.contains(&grant) {
+            let Some(proposal) = self.state.proposals.get(grant) else {
+                return false;
+            };
+            let action = &proposal.content.action;
+            if is_review(self.state, proposal) || !keeps_terms(self.state, action, Some(grant)) {
+                return false;
+            }
+            match action
+                .grants()
+                .and_then(|(_, terms)| terms.replaces.first())
+            {
+                Some(earlier) => grant = *earlier,
+                None => return false,
+            }
+        }
+        true
     }
 
     /// When a vote on the same terms would end, if it were proposed `lead` from now.

@@ -4,6 +4,7 @@ use std::str::FromStr;
 
 use maud::{Markup, html};
 
+use super::consequences::covers;
 use super::facts::SystemFacts;
 use super::names::Names;
 use super::register::{approved_facts, current_grant};
@@ -124,6 +125,15 @@ pub fn is_review(state: &State, proposal: &ProposalState) -> bool {
     let proposed = SystemFacts::of(&proposal.content.parameters).review_date;
     let before = approved_facts(state, kind, &terms.subject, Some(proposal.id)).review_date;
     !proposed.is_empty() && proposed != before
+}
+
+/// Whether a proposal replaces a grant by one with narrower limits.
+pub(super) fn is_limit(state: &State, proposal: &ProposalState) -> bool {
+    let Some((_, terms)) = proposal.content.action.grants() else {
+        return false;
+    };
+    let mut replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
+    replaced.any(|old| !covers(&terms.scope, &old.terms.scope))
 }
 
 /// The form that revokes a system, if it has a grant.

@@ -171,6 +171,8 @@ fn people_get_display_names_that_can_not_pass_for_another_member() {
     for (shown, expected) in [
         ("Åsa Lind", "Åsa Lind"),
         ("Member-0", "Member-0 (member-1)"),
+        ("Ольга Berg", "Ольга Berg"),
+        ("\u{41c}ember-0", "\u{41c}ember-0 (member-1)"),
     ] {
         let form = ProposalForm::change(althing::ProposalKind::ChangeNode, group.id(1));
         let draft = form

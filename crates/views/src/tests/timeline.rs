@@ -21,6 +21,7 @@ use crate::board::consequences;
 use crate::board::names::Names;
 use crate::board::notices::{Notice, Topic, unsent};
 use crate::board::outcome::Outcome;
+use crate::board::register::same_again;
 use crate::board::review::Conclusion;
 use crate::board::story::Story;
 use crate::board::timeline::{Standing, Timeline};
@@ -312,6 +313,33 @@ fn a_failed_review_offers_the_revocation_until_the_group_decides() {
 }
 
 #[test]
+fn a_failed_review_outlasts_a_change_of_facts_but_not_a_review_that_passes() {
+    let mut group = TestGroup::of(&[1; 5]);
+    let mut grant = approved_with_review(&mut group);
+    let reject = |group: &mut TestGroup, vote| {
+        for member in 1..4 {
+            group.vote(member, vote, Decision::Reject).unwrap();
+        }
+        group.wait_days(8);
+    };
+    let has_failed = |group: &TestGroup| topics(group).contains(&Topic::ReviewFailed);
+    let limit = conclude(&mut group, grant, Conclusion::Limit, Some("ward=icu")).unwrap();
+    reject(&mut group, limit);
+    assert!(!has_failed(&group), "a rejected limit is no failed review");
+    let review = conclude(&mut group, grant, Conclusion::Continue, None).unwrap();
+    reject(&mut group, review);
+    for owner in ["IT", "Informatics"] {
+        let action = same_again(grant, group.state.grants.get(grant).unwrap());
+        grant = propose(&mut group, action, json!({"system": {"owner": owner}}));
+        approve(&mut group, &[0, 1, 2, 3], grant);
+        assert!(has_failed(&group), "{owner}");
+    }
+    let review = conclude(&mut group, grant, Conclusion::Continue, None).unwrap();
+    approve(&mut group, &[0, 1, 2, 3], review);
+    assert!(!has_failed(&group));
+}
+
+#[test]
 fn a_limit_replaces_every_wider_grant_and_must_narrow() {
     let mut group = TestGroup::of(&[1; 5]);
     group.pass(&[0, 1, 2, 3], actions::authorize("sepsis"));
@@ -360,7 +388,17 @@ fn voters_hear_of_weights_that_stop_or_were_revoked() {
     }
     assert_eq!(told(&[two], &[]), "");
     assert_eq!(told(&[one, two], &[running]), "");
-    assert!(told(&[("artifact", "bad")], &[]).contains("under another name: urn:model:unsafe"));
+    for digest in ["bad", "BAD"] {
+        assert!(
+            told(&[("artifact", digest)], &[]).contains("under another name: urn:model:unsafe")
+        );
+    }
+    let any_weights =
+        consequences::of_passing(&group.state, &actions::authorize("unsafe"), group.now);
+    assert!(
+        any_weights[0].contains("names no weights"),
+        "{any_weights:?}"
+    );
 }
 
 /// A proposal, the number of its approvals out of five, and the hours that then pass.
