@@ -52,7 +52,8 @@ class Board:
             f'#!/bin/sh\nexec msmtp --host=127.0.0.1 --port={smtp.port} --read-envelope-from "$@"\n',
         )
         sendmail.chmod(0o755)
-        self.port, phones = found(site, list(MEMBERS.values()), "--mail", "board@clinic.example", "--sendmail", sendmail)
+        options = "--mail", "board@clinic.example", "--sendmail", sendmail
+        self.port, phones = found(site, list(MEMBERS.values()), *options)
         self.phones = dict(zip(MEMBERS, phones, strict=True))
 
     def go_to_day(self, day):
@@ -115,7 +116,7 @@ class Board:
         return phone
 
     def sign_draft(self, member, picture):
-        """The secretary sends the form that is open, and the member signs it. Returns the address that this leads to."""
+        """The secretary sends the form that is open, and the member signs it. Returns where this leads."""
         self.phones["sam"].click("text=Send to the members")
         says(self.phones["sam"], "A member has to sign this")
         page = self.open(member)

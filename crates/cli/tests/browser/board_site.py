@@ -19,7 +19,8 @@ GUIDE = Path(__file__).parents[4] / "docs/server.md"
 JARGON = """() => {
     const copy = document.body.cloneNode(true);
     for (const details of copy.querySelectorAll("details, textarea")) details.remove();
-    return copy.textContent.match(/.{0,40}(merkle|member-[0-9a-f]{8}|\\{"|\\bdid:|urn:|bearer|json|%[c-f][0-9a-f]%).{0,40}/i)?.[0];
+    const jargon = /.{0,40}(merkle|member-[0-9a-f]{8}|\\{"|\\bdid:|urn:|bearer|json|%[c-f][0-9a-f]%).{0,40}/i;
+    return copy.textContent.match(jargon)?.[0];
 }"""
 
 
