@@ -1,307 +1,307 @@
 //! Finds the calls in a row: none, one or several. Each becomes a record.
 
 use std::borrow::Cow;
+use std::cell::OnceCell;
+use std::rc::Rc;
 
-use super::LogMember::{self, Model, Time, Tool};
+use super::layout::{Layout, Shape};
 use super::log_line::{LoggedMember, fields_of, unquoted};
-use super::paths::{first, for_all_elements, select, split, step};
-use super::presets::{ACTOR, CALL, Layout, MARKED_TOOL_LISTS, RESULTS, TOOL_LISTS};
-use super::report::{Problem, excerpt};
-use super::row::Row;
-use super::subjects::known_subject;
-use super::{LogOptions, LogReport, Preset, RecordKind, RecordMark, missed_calls};
-use crate::rules::state::State;
+use super::mapping::rules::{CallRule, List};
+use super::paths::{children, first, list_of, select, split};
+use super::presets::{CALL, DISTINCT};
+use super::report::Problem;
+use super::row::{Doubt, Row};
+use super::{LogMember, LogOptions, LogReport, Preset, RecordKind};
 use crate::values::time::Timestamp;
 
 /// The most bytes that the calls of one row may have together, since each repeats the rest of the row.
 const MAX_SPLIT_BYTES: usize = 16 << 20;
 
-/// How to read one call.
-#[derive(Clone, Copy)]
-pub(super) struct Call<'a> {
+/// What the calls of one row have in common.
+pub(super) struct RowType<'a> {
     pub(super) kind: RecordKind,
-    pub(super) layout: Option<&'static Layout>,
+    pub(super) layout: &'a Layout,
+    pub(super) shape: Rc<Shape>,
     pub(super) is_span: bool,
-    /// The role and the path by which the row was split.
-    pub(super) listed: Option<(LogMember, &'a str)>,
 }
+
+/// One call in a row. Values are JSON.
+#[derive(Default)]
+pub(super) struct Call {
+    /// The path of the list that holds the call; empty if the row itself is the call.
+    pub(super) list: String,
+    /// The row without the list's other items.
+    copy: Option<String>,
+    pub(super) tool: Option<String>,
+    pub(super) arguments: Vec<String>,
+    id: Option<String>,
+}
+
+impl Call {
+    /// Returns whether this is an earlier call in another place. APIs list calls twice, in their own form and a common one.
+    fn repeats(&self, earlier: &Self) -> bool {
+        let parsed = |call: &Self| -> Vec<Option<serde_json::Value>> {
+            let texts = call.arguments.iter().map(|json| unquoted(json));
+            texts.map(|text| serde_json::from_str(&text).ok()).collect()
+        };
+        let has_other_id = self.id.is_some() && earlier.id.is_some() && self.id != earlier.id;
+        self.list != earlier.list
+            && self.tool == earlier.tool
+            && !has_other_id
+            && (self.arguments.is_empty() || parsed(self) == parsed(earlier))
+    }
+}
+
+/// The calls of a row would exceed [`MAX_SPLIT_BYTES`].
+struct TooMany;
 
 pub(super) struct CallReader<'a> {
-    pub(super) options: &'a LogOptions,
-    /// `None` for a preview, which shows every call.
-    pub(super) state: Option<&'a State>,
-    pub(super) now: Timestamp,
+    options: &'a LogOptions,
+    now: Timestamp,
+    layouts: [OnceCell<Box<Layout>>; DISTINCT.len()],
 }
 
-impl CallReader<'_> {
-    /// Shows each call in a line, or counts the line as skipped.
+impl<'a> CallReader<'a> {
+    pub(super) fn new(options: &'a LogOptions, now: Timestamp) -> Self {
+        Self {
+            options,
+            now,
+            layouts: Default::default(),
+        }
+    }
+
+    /// Shows each call in a line. `see` returns whether it takes the call; a line without any counts as skipped.
     pub(super) fn read<E>(
         &self,
         line: &str,
         report: &mut LogReport,
-        mut see: impl FnMut(Row<'_>, &mut LogReport) -> Result<(), E>,
+        mut see: impl FnMut(&mut Row<'_>, &mut LogReport) -> Result<bool, E>,
     ) -> Result<(), E> {
         report.rows += 1;
-        let (options, parsed) = (self.options, fields_of(line));
+        let parsed = fields_of(line);
         let fields = parsed.as_deref().unwrap_or_default();
-        let Some(call) = self.call_in(fields, report) else {
-            report.skipped += 1;
-            return Ok(());
+        let row_type = self.type_of(fields);
+        let rules = &row_type.layout.rules;
+        let found = match row_type.kind {
+            RecordKind::Action => self.tool_calls(line, fields, &row_type),
+            RecordKind::Prediction => self.model_calls(line, fields, &row_type),
+            _ => Ok(None),
         };
-        let Some((role, path)) = self.list_in(line, fields, call) else {
-            if !self.passes_filters(fields) {
-                report.skipped += 1;
+        let is_too_many = found.is_err();
+        let mut is_taken = false;
+        let mut show = |call: &Call| {
+            let copy = call.copy.as_deref().and_then(fields_of);
+            let fields = copy.as_deref().unwrap_or(fields);
+            if !rules.filter.all_hold(fields) || rules.skip.find(fields).is_some() {
                 return Ok(());
             }
-            let missed = self.missed_call(line, fields, call, None);
-            let mut row = Row::read(options, line, parsed, call, self.now, report);
-            if let Some(problem) = missed {
-                row.conflict("call", report, || problem);
-            }
-            return see(row, report);
-        };
-        let Some(copies) = split(line, &path, &mut { MAX_SPLIT_BYTES }) else {
-            let mut row = Row::read(options, line, parsed, call, self.now, report);
-            row.marks = row.marks.with(RecordMark::Conflict, true);
-            report.note(Problem::Malformed, "calls", || {
-                format!(
-                    "{} holds too many calls to judge; log one in each row",
-                    excerpt(&path)
-                )
-            });
-            return see(row, report);
-        };
-        let listed = copies
-            .iter()
-            .map(|copy| (copy.as_str(), Some((role, &*path))));
-        let own = self
-            .has_unlisted_tool(fields, &path)
-            .then_some((line, None));
-        let mut is_skipped = true;
-        if let Some(problem) = self.missed_call(line, fields, call, Some((role, &path)))
-            && self.passes_filters(fields)
-        {
-            is_skipped = false;
-            let mut row = Row::read(options, line, fields_of(line), call, self.now, report);
-            row.conflict("call", report, || problem);
-            see(row, report)?;
-        }
-        for (copy, listed) in own.into_iter().chain(listed) {
-            let fields = fields_of(copy);
-            let own = fields.as_deref().unwrap_or_default();
-            if self.passes_filters(own) && !(role == Tool && missed_calls::is_result(own, &path)) {
-                is_skipped = false;
-                let row = Row::read(
-                    options,
-                    copy,
-                    fields,
-                    Call { listed, ..call },
-                    self.now,
+            let text = call.copy.as_deref().unwrap_or(line);
+            let mut row = Row::new(self.options, &row_type, call, text, fields, self.now);
+            row.read(parsed.is_some(), report);
+            if is_too_many {
+                let why = "the row holds too many calls to judge";
+                row.doubt(
+                    Doubt::Grant,
+                    Problem::Malformed,
+                    why,
+                    "log one in each row",
                     report,
                 );
-                see(row, report)?;
             }
+            is_taken |= see(&mut row, report)?;
+            Ok(())
+        };
+        match found.unwrap_or(None) {
+            Some(calls) => calls.iter().try_for_each(show)?,
+            None => show(&Call::default())?,
         }
-        report.skipped += u64::from(is_skipped);
+        report.skipped += u64::from(!is_taken);
         Ok(())
     }
 
-    /// Returns `None` if the row is not a call that this log records.
-    fn call_in(
-        &self,
-        fields: &[LoggedMember<'_>],
-        report: &mut LogReport,
-    ) -> Option<Call<'static>> {
-        let (form, layout) = (&self.options.form, self.options.preset.layout(fields));
-        let stated = fields.first().filter(|field| field.name == CALL);
-        let kind = stated.and_then(|field| unquoted(field.value).parse().ok());
-        let kind = kind.filter(|kind: &RecordKind| kind.is_judged() && form.kind.is_judged());
-        let call = Call {
-            kind: kind.unwrap_or(form.kind),
-            layout,
-            is_span: stated.is_some(),
-            listed: None,
-        };
-        if call.kind == form.kind {
-            return (layout.is_none_or(|layout| layout.is_call(fields))).then_some(call);
-        }
-        // The log's own subject is of the other kind, and guessing one would record false violations.
-        let is_known = |name: Cow<'_, str>| {
-            (self.state).is_none_or(|state| {
-                known_subject(form, state, call.kind, &unquoted(&name)).is_some()
-            })
-        };
-        if form.subject.is_none() && first(fields, ACTOR).is_some_and(is_known) {
-            return Some(call);
-        }
-        report.note(Problem::OtherKind, "", || {
-            let (calls, actor, command) = match call.kind {
-                RecordKind::Action => ("tool calls", "agent", "`althing record action`"),
-                _ => ("model calls", "model", "`althing record prediction`"),
-            };
-            format!(
-                "{calls} were skipped; to judge them, run {command} on this log, \
-                 with --subject or --subjects if the group has another name for the {actor}"
-            )
-        });
-        None
+    fn layout(&self, preset: Preset) -> &Layout {
+        self.layouts[preset.index()].get_or_init(|| Box::new(Layout::new(self.options, preset)))
     }
 
-    /// Describes a call that would go unjudged if the row were split at `list`, or read as one call.
-    fn missed_call(
-        &self,
-        line: &str,
-        fields: &[LoggedMember<'_>],
-        call: Call<'_>,
-        list: Option<(LogMember, &str)>,
-    ) -> Option<String> {
-        if let Some((Tool | Model, path)) = list
-            && missed_calls::has_unnamed(fields, path)
-        {
-            return Some(format!(
-                "a call has no name at {}, so it can't be judged; log each call with its name in that place",
-                excerpt(path)
-            ));
-        }
+    pub(super) fn type_of(&self, fields: &[LoggedMember<'_>]) -> RowType<'_> {
         let options = self.options;
-        if call.kind != RecordKind::Action || call.is_span {
-            return None;
+        let stated = fields.first().filter(|field| field.name == CALL);
+        let preset = match options.preset {
+            _ if options.mapping.is_some() => Preset::None,
+            Preset::Auto | Preset::None => Preset::None,
+            _ if stated.is_some() => Preset::Otel,
+            named => named,
+        };
+        let mut layout = self.layout(preset);
+        let mut shape = layout.shape(fields);
+        if shape.may_be_preset && options.preset == Preset::Auto && options.mapping.is_none() {
+            layout = self.layout(Preset::detect(fields));
+            shape = layout.shape(fields);
         }
-        let mut skipped: Vec<&str> = options.inputs.iter().map(String::as_str).collect();
-        let mut judged = Vec::from_iter(own_tool(fields));
-        let named = options.form.members.get(&Tool);
-        judged.extend(named.into_iter().flat_map(|path| select(fields, path)));
-        let mut listed = Vec::new();
-        match list {
-            Some((Tool, path)) => {
-                judged.extend(select(fields, path));
-                listed = missed_calls::items(fields, path);
-            }
-            _ if self.options.is_tool_given() => return None,
-            // A program that reports its own call puts whatever that returned there.
-            _ if judged.is_empty() => skipped.extend((!options.is_imported).then_some("output")),
-            // The result of a row's one call can have any shape.
-            _ => {
-                let holds_call = |name| named.is_some_and(|path| step(path, name).is_some());
-                skipped.extend(RESULTS.into_iter().filter(|name| !holds_call(name)));
-            }
+        let kind = stated.and_then(|field| unquoted(field.value).parse().ok());
+        let own = options.form.kind;
+        RowType {
+            kind: kind
+                .filter(|kind: &RecordKind| kind.is_judged() && own.is_judged())
+                .unwrap_or(own),
+            layout,
+            shape,
+            is_span: stated.is_some(),
         }
-        let path = for_all_elements(&missed_calls::elsewhere(line, &judged, &listed, &skipped)?);
-        Some(format!(
-            "the tool call at {0} would not be judged; pass --tool with a path that reaches all calls, \
-             give each call its own row, or pass --input {0} if it did not run",
-            excerpt(&path)
-        ))
     }
 
-    /// Returns whether a row names a tool of its own beside a chat API's list of other calls.
-    fn has_unlisted_tool(&self, fields: &[LoggedMember<'_>], list: &str) -> bool {
-        (TOOL_LISTS.contains(&list) || MARKED_TOOL_LISTS.iter().any(|(_, path)| *path == list))
-            && !self.options.form.members.contains_key(&Tool)
-            && own_tool(fields).is_some_and(|own| !select(fields, list).contains(&own))
-    }
-
-    /// A field must have one of the values that its filters name.
-    fn passes_filters(&self, fields: &[LoggedMember<'_>]) -> bool {
-        self.options.filters.iter().all(|(path, wanted)| {
-            (select(fields, path).iter()).any(|value| wanted.contains(&*unquoted(value)))
-        })
-    }
-
-    /// Returns the path of a list of calls, if the row may have one.
-    fn list_in(
+    /// Splits a row at each list that holds names of models or times. Returns `None` if it has no such list.
+    fn model_calls(
         &self,
         line: &str,
         fields: &[LoggedMember<'_>],
-        call: Call<'_>,
-    ) -> Option<(LogMember, String)> {
-        let members = &self.options.form.members;
-        if !call.kind.is_judged() || fields.is_empty() {
-            return None;
+        row_type: &RowType<'_>,
+    ) -> Result<Option<Vec<Call>>, TooMany> {
+        let (mut calls, mut budget) = (Vec::<Call>::new(), MAX_SPLIT_BYTES);
+        let is_named = self.options.form.members.contains_key(&LogMember::Model);
+        if row_type.is_span && !is_named {
+            return Ok(None);
         }
-        let as_list = |role, path: &str| {
-            let is_array = || first(fields, path).is_some_and(|value| value.starts_with('['));
-            if !path.contains('*') {
-                return is_array().then(|| (role, format!("{path}.*")));
+        let shape = &row_type.shape;
+        let hits = || shape.model.iter().chain(&shape.time);
+        for hit in hits() {
+            let is_names = |value: Cow<'_, str>| value.starts_with('[') && value.contains('"');
+            let list = match list_of(&hit.path) {
+                Some(list) => list.to_owned(),
+                None if (is_named || !hit.is_nested) && hit.values(fields).any(is_names) => {
+                    format!("{}.*", hit.path)
+                }
+                None => continue,
+            };
+            if calls.iter().any(|call| call.list == list) {
+                continue;
             }
-            // A row without a tool is no action, but a row without a model or a time is still a call.
-            let is_tool = role == Tool && call.kind == RecordKind::Action;
-            (is_tool || first(fields, path).is_some()).then(|| (role, path.to_owned()))
-        };
-        let named = members.iter().filter(|(role, path)| {
-            matches!(role, Tool | Model) || **role == Time && path.contains('*')
-        });
-        // Reversed, tools come before times and models.
-        let named = named.filter(|_| call.kind == self.options.form.kind);
-        if let Some(list) = named.rev().find_map(|(role, path)| as_list(*role, path)) {
-            return Some(list);
-        }
-        if call.is_span {
-            return None;
-        }
-        if call.kind == RecordKind::Action && !members.contains_key(&Tool) {
-            if let Some(list) = as_list(Tool, "tool") {
-                return Some(list);
+            for copy in split(line, &list, &mut budget).ok_or(TooMany)? {
+                let own = fields_of(&copy).unwrap_or_default();
+                let mut paths = hits().filter(|other| list_of(&other.path) == list_of(&hit.path));
+                if paths.any(|other| other.values(&own).next().is_some()) {
+                    calls.push(Call {
+                        list: list.clone(),
+                        copy: Some(copy),
+                        ..Call::default()
+                    });
+                }
             }
-            // A chat log has rows without any tool call.
-            let is_chat = line.contains("\"tool_calls\"")
-                || call.layout.is_some_and(|layout| {
-                    matches!(
-                        layout.preset,
-                        Preset::LiteLlm | Preset::OpenAiBatch | Preset::AnthropicBatch
-                    )
-                });
-            let is_tool_given = self.options.is_tool_given();
-            let marked = MARKED_TOOL_LISTS
-                .into_iter()
-                .filter(|(word, _)| !is_tool_given && line.contains(word));
-            let lists = TOOL_LISTS.into_iter().filter(|_| is_chat);
-            let found = (lists.chain(marked.map(|(_, path)| path)))
-                .find(|path| first(fields, path).is_some());
-            let is_empty = is_chat
-                && (call.layout.is_some()
-                    || select(fields, "tool_calls")
-                        .iter()
-                        .any(|list| list == "[]" || list == "null"));
-            let is_text = || self.options.is_imported && !is_tool_given && is_text_turn(fields);
-            return found
-                .or_else(|| (is_empty || is_text()).then_some(TOOL_LISTS[0]))
-                .map(|path| (Tool, path.to_owned()));
         }
-        let lists_models = |field: &LoggedMember<'_>| {
-            field.value.starts_with('[')
-                && field.name.eq_ignore_ascii_case("model")
-                && field.value.contains('"')
-        };
-        if call.kind == RecordKind::Prediction
-            && !members.contains_key(&Model)
-            && fields.iter().any(lists_models)
-        {
-            return as_list(Model, "model");
-        }
-        // A whole trace gets here only without `althing-logs`, which also knows the spans' types.
-        let models = "data.spans.*.attributes.mlflow.spanInputs.model";
-        let is_trace = call
+        Ok((!calls.is_empty()).then_some(calls))
+    }
+
+    fn tool_calls(
+        &self,
+        line: &str,
+        fields: &[LoggedMember<'_>],
+        row_type: &RowType<'_>,
+    ) -> Result<Option<Vec<Call>>, TooMany> {
+        let (mut calls, mut budget) = (Vec::<Call>::new(), MAX_SPLIT_BYTES);
+        // A program that states its tool reports one call, whatever that returned.
+        let has_result = self.options.is_tool_given() && !self.options.is_imported;
+        for (rule, lists) in row_type
             .layout
-            .is_some_and(|layout| layout.preset == Preset::Mlflow);
-        (is_trace && select(fields, models).len() > 1).then(|| (Model, models.to_owned()))
+            .rules
+            .calls
+            .iter()
+            .zip(&row_type.shape.lists)
+        {
+            let mut found = Vec::new();
+            for list in lists.iter().map(|hit| &hit.path) {
+                if !(has_result && list.starts_with("output.")) {
+                    found.extend(listed_calls(rule, list, line, fields, &mut budget)?);
+                }
+            }
+            if let Some(own) = rule
+                .at
+                .is_empty()
+                .then(|| read_call(rule, line, fields))
+                .flatten()
+            {
+                match &own.tool {
+                    Some(tools) if tools.starts_with('[') => {
+                        let each = CallRule {
+                            name: List::from_iter(["."]),
+                            ..CallRule::default()
+                        };
+                        for list in rule.name.iter().map(|name| format!("{name}.*")) {
+                            found.extend(listed_calls(&each, &list, line, fields, &mut budget)?);
+                        }
+                        found
+                            .iter_mut()
+                            .for_each(|call| call.arguments.clone_from(&own.arguments));
+                    }
+                    None if !calls.is_empty() => {}
+                    _ => found.push(own),
+                }
+            }
+            for call in found {
+                if !calls.iter().any(|earlier| call.repeats(earlier)) {
+                    calls.push(call);
+                }
+            }
+        }
+        Ok(Some(calls))
     }
 }
 
-/// Returns whether a row is a model's answer that consists of text.
-fn is_text_turn(fields: &[LoggedMember<'_>]) -> bool {
-    let has_only = |path, kinds: [&str; 2]| {
-        let found = select(fields, path);
-        !found.is_empty() && found.iter().all(|kind| kinds.contains(&&*unquoted(kind)))
+/// Returns the calls among the items of a list.
+fn listed_calls(
+    rule: &CallRule,
+    list: &str,
+    line: &str,
+    fields: &[LoggedMember<'_>],
+    budget: &mut usize,
+) -> Result<Vec<Call>, TooMany> {
+    let read = |item: &str| {
+        let text = unquoted(item);
+        let call = read_call(rule, item, &children(text.trim()).unwrap_or_default())?;
+        // An item without a name is a call only if its type or its arguments say so.
+        let has_arguments = call.arguments.iter().any(|arguments| arguments != item);
+        (call.tool.is_some() || has_arguments || !rule.filter.0.is_empty()).then_some(call)
     };
-    let is_assistant = |path| first(fields, path).is_some_and(|role| role == "\"assistant\"");
-    own_tool(fields).is_none()
-        && (is_assistant("role") && has_only("content.*.type", ["text", "thinking"])
-            || is_assistant("output.*.role") && has_only("output.*.type", ["message", "reasoning"])
-            || has_only("choices.*.finish_reason", ["stop", "length"]))
+    let items = select(fields, list)
+        .into_iter()
+        .filter(|item| item != "null");
+    let calls: Vec<_> = items.map(|item| read(&item)).collect();
+    if calls.iter().all(Option::is_none) {
+        return Ok(Vec::new());
+    }
+    let copies = split(line, list, budget).ok_or(TooMany)?;
+    let calls = calls.into_iter().zip(copies).filter_map(|(call, copy)| {
+        Some(Call {
+            list: list.to_owned(),
+            copy: Some(copy),
+            ..call?
+        })
+    });
+    Ok(calls.collect())
 }
 
-fn own_tool<'a>(fields: &[LoggedMember<'a>]) -> Option<Cow<'a, str>> {
-    let mut names = ["tool", "tool_name"].into_iter();
-    names.find_map(|name| first(fields, name).filter(|tool| tool != "\"\""))
+/// Reads a row or an item as a call, unless the rule's conditions exclude it.
+fn read_call(rule: &CallRule, json: &str, fields: &[LoggedMember<'_>]) -> Option<Call> {
+    if !rule.filter.all_hold(fields) {
+        return None;
+    }
+    let values = |paths: &List| -> Vec<String> {
+        let found = paths.iter().filter_map(|path| match path.as_str() {
+            "." => Some(json.into()),
+            path => first(fields, path),
+        });
+        found
+            .filter(|value| value != "\"\"")
+            .map(Cow::into_owned)
+            .collect()
+    };
+    let tool = values(&rule.name).into_iter().next();
+    if tool.is_none() && rule.skip.find(fields).is_some() {
+        return None;
+    }
+    Some(Call {
+        tool,
+        arguments: values(&rule.arguments),
+        id: values(&rule.id).into_iter().next(),
+        ..Call::default()
+    })
 }

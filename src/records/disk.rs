@@ -13,7 +13,7 @@ use crate::storage::lock::LockError;
 use crate::storage::{AppendError, LockTimeout, files};
 
 pub(super) const FILE_MODE: u32 = 0o640;
-const DIR_MODE: u32 = 0o750;
+pub(super) const DIR_MODE: u32 = 0o750;
 const VERSION: u32 = 1;
 const MAX_BYTES: u64 = 64 << 20;
 

@@ -16,7 +16,7 @@ use crate::values::scope::Context;
 use crate::values::text::named_enum;
 use crate::values::time::Timestamp;
 
-const MAX_DETAIL_CHARS: usize = 1_024;
+pub(super) const MAX_DETAIL_CHARS: usize = 1_024;
 
 /// The number of stops, of running processes and of denial reports that a summary keeps for each subject.
 const MAX_TIMES: usize = 256;
@@ -44,6 +44,8 @@ named_enum! {
         Erased = "erased",
         /// This installation signed a confirmation of a stop.
         Confirmed = "confirmed",
+        /// An operator marked an import as mistaken. See [`Retraction`](super::Retraction).
+        Retracted = "retracted",
     }
 }
 
@@ -185,16 +187,20 @@ impl RecordEvent {
         let detail = self
             .detail()
             .map(|text| text.chars().take(MAX_DETAIL_CHARS).collect());
+        let shortened = Self {
+            detail,
+            ..self.clone()
+        };
+        self.draft_as(&serde_json::json!(shortened).to_string(), drafts);
+    }
+
+    pub(super) fn draft_as(&self, output: &str, drafts: &mut RecordDrafts) {
         let marks = Marks::default().with(RecordMark::Event, true);
         drafts.push(&RecordDraft {
             // Released readers accept this kind and do not count it as a use.
             kind: RecordKind::FollowUp,
             happened_at: self.at,
-            output: &serde_json::json!(Self {
-                detail,
-                ..self.clone()
-            })
-            .to_string(),
+            output,
             about: None,
             input: None,
             person: None,

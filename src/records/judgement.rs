@@ -5,6 +5,7 @@ use std::ops::Range;
 use serde::Serialize;
 
 use super::marks::Marks;
+use super::row::Doubt;
 use super::{RecordKind, RecordMark};
 use crate::authorization::{Authorizer, LocalDenial, Question, Unavailable};
 use crate::rules::grants::CheckReason;
@@ -32,6 +33,20 @@ pub(super) struct Ruling {
     pub(super) unavailable: Option<Unavailable>,
     /// The times for which the same question has the same answer.
     pub(super) period: Range<Timestamp>,
+}
+
+impl Ruling {
+    /// Makes the call unjudged if a doubt reaches its verdict. Released readers know only
+    /// verdicts, so the stored one is never `granted`.
+    pub(super) fn with_doubt(mut self, doubt: Option<Doubt>) -> Self {
+        if doubt.is_some_and(|doubt| doubt.reaches(self.judgement.reason)) {
+            self.marks = self.marks.with(RecordMark::Unjudged, true);
+            if self.judgement.reason == CheckReason::Granted {
+                self.judgement.reason = CheckReason::OutOfScope;
+            }
+        }
+        self
+    }
 }
 
 /// Returns the kinds of grant that can allow a record. An agent may also act by delegation.
@@ -81,12 +96,7 @@ impl Judgement {
         match question.map(|question| authorizer.authorize_at(question, at)) {
             Some(Ok(answer)) => {
                 ruling.judgement.grant = answer.verdict().grant;
-                ruling.judgement.reason = match answer.verdict().reason {
-                    CheckReason::Granted if marks.has(RecordMark::Conflict) => {
-                        CheckReason::OutOfScope
-                    }
-                    reason => reason,
-                };
+                ruling.judgement.reason = answer.verdict().reason;
                 ruling.marks = marks
                     .with(
                         RecordMark::Blocked,

@@ -9,8 +9,8 @@ use super::persons::PersonKeys;
 use super::settings::Settings;
 use super::verifying::verify_chain;
 use super::{
-    LOG, OpenedRecord, RecordMark, RecordQuery, RecordsError, StoredRecord, VerifiedRecords,
-    restored, spelling,
+    LOG, OpenedRecord, RecordAudit, RecordMark, RecordQuery, RecordsError, StoredRecord,
+    VerifiedRecords, restored, spelling,
 };
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
@@ -36,7 +36,7 @@ pub enum VerifyLogError {
 /// The records in a ledger directory. To add to them, use [`Records`](super::Records).
 #[derive(Debug, Clone)]
 pub struct RecordLog {
-    ledger: PathBuf,
+    pub(super) ledger: PathBuf,
 }
 
 impl RecordLog {
@@ -106,10 +106,21 @@ impl RecordLog {
         owners: &[NodeId],
         name: Option<&Slug>,
     ) -> Result<VerifiedRecords, VerifyLogError> {
-        let (verified, memory) = (
-            verify_chain(&self.ledger, state)?,
-            AnchorMemory::load(&self.ledger),
-        );
+        Ok(self.audit(state, owners, name)?.verified)
+    }
+
+    /// As [`verify`](Self::verify), and also counts the records that are neither granted nor violations.
+    ///
+    /// # Errors
+    /// [`VerifyLogError`].
+    pub fn audit(
+        &self,
+        state: &State,
+        owners: &[NodeId],
+        name: Option<&Slug>,
+    ) -> Result<RecordAudit, VerifyLogError> {
+        let audit = verify_chain(&self.ledger, state)?;
+        let (verified, memory) = (&audit.verified, AnchorMemory::load(&self.ledger));
         let remembered = memory.latest(state, &verified.anchors);
         let remembered = remembered.filter(|anchor| name.is_none_or(|name| *name == anchor.log));
         let own = self.name(state)?;
@@ -127,8 +138,8 @@ impl RecordLog {
         {
             return Err(VerifyLogError::Anchor(Box::new(anchor.clone())));
         }
-        memory.update(&self.ledger, state, &verified);
-        Ok(verified)
+        memory.update(&self.ledger, state, verified);
+        Ok(audit)
     }
 
     /// Keeps this directory's records bound to a member's anchors after it has passed to another member.

@@ -17,17 +17,20 @@ use super::log_line::{lines_of, unquoted};
 use super::marks::Marks;
 use super::persons::{PersonKey, PersonKeys};
 use super::repeats::Repeats;
-use super::report::Problem;
-use super::row::Row;
-use super::row_context::ContextReader;
+use super::report::{Problem, excerpt};
+use super::row::{Doubt, Row};
+use super::row_context::{ContextReader, Question};
 use super::sealing::Sealer;
 use super::settings::Settings;
-use super::subject_keys::{RowValues, SubjectKeys};
-use super::{LogOptions, LogReport, RecordKind, RecordMark, RecordsError, is_late};
+use super::subject_keys::RowValues;
+use super::{
+    CallGroup, LogOptions, LogReport, RecordKind, RecordMark, RecordsError, is_late, mapping,
+};
 use crate::authorization::{Authorizer, Unavailable};
 use crate::rules::grants::CheckReason;
 use crate::values::digest::Digest;
 use crate::values::id::Subject;
+use crate::values::scope::ScopeKey;
 use crate::values::time::Timestamp;
 
 /// The most bytes of the records of one submission. With a batch that is nearly full they still fit into one write.
@@ -37,53 +40,129 @@ const MAX_SUBMISSION_BYTES: usize = 56 << 20;
 pub(super) struct Judged {
     fields: SharedMembers,
     hidden_context: Option<String>,
-    pub(super) reason: Option<CheckReason>,
+    reason: Option<CheckReason>,
+    is_unjudged: bool,
     unavailable: Option<Unavailable>,
 }
 
 /// Everything that a call's verdict depends on, besides its time.
-type CallKey = ([Option<String>; 4], RowValues, Marks, RecordKind);
+type CallKey = (
+    [Option<String>; 4],
+    RowValues,
+    (Marks, RecordKind, Option<Doubt>),
+);
 
 /// Judges the calls of one submission.
 pub(super) struct Judge<'a> {
     options: &'a LogOptions,
     authorizer: &'a Authorizer,
+    /// The id of the mapping that the records name.
+    mapping: Option<String>,
     answers: RecentAnswers<CallKey, Judged>,
 }
 
 impl<'a> Judge<'a> {
-    pub(super) const fn new(options: &'a LogOptions, authorizer: &'a Authorizer) -> Self {
+    pub(super) const fn new(
+        options: &'a LogOptions,
+        authorizer: &'a Authorizer,
+        mapping: Option<String>,
+    ) -> Self {
         Self {
             options,
             authorizer,
+            mapping,
             answers: RecentAnswers::new(),
         }
     }
 
-    pub(super) fn judge(
-        &mut self,
-        row: &Row<'_>,
-        keys: &SubjectKeys,
-        values: &RowValues,
-    ) -> &Judged {
-        let subject = keys.subject.as_ref().map(Subject::as_str);
+    fn judge(&mut self, row: &Row<'_>, question: &Question) -> &Judged {
+        let subject = question.keys.subject.as_ref().map(Subject::as_str);
         let actor = [row.get(Model), row.get(Version), row.get(Tool), subject];
+        let facts = (
+            row.marks,
+            row.kind,
+            row.doubt.as_ref().map(|(doubt, _)| *doubt),
+        );
         self.answers.answer(
-            |known| {
-                (known.2, known.3) == (row.marks, row.kind)
-                    && known.0.each_ref().map(Option::as_deref) == actor
-                    && known.1 == *values
+            |(known_actor, known_values, known_facts)| {
+                *known_facts == facts
+                    && known_actor.each_ref().map(Option::as_deref) == actor
+                    && *known_values == question.values
             },
             row.time.unwrap_or(self.authorizer.now()),
             || {
-                let actor = actor.map(|name| name.map(str::to_owned));
-                let question = (actor, values.clone(), row.marks, row.kind);
+                let key = (
+                    actor.map(|name| name.map(str::to_owned)),
+                    question.values.clone(),
+                    facts,
+                );
                 (
-                    question,
-                    judge(row, keys, values, self.options, self.authorizer),
+                    key,
+                    judge(
+                        row,
+                        question,
+                        self.options,
+                        self.authorizer,
+                        self.mapping.as_deref(),
+                    ),
                 )
             },
         )
+    }
+
+    /// Says what would become of a call, and why.
+    pub(super) fn explain(
+        &mut self,
+        kind: RecordKind,
+        row: &Row<'_>,
+        question: &Question,
+    ) -> CallGroup {
+        let (keys, given) = (&question.keys, &self.options.form.context);
+        let at = row.time.unwrap_or(self.authorizer.now());
+        let judged = self.judge(row, question);
+        let (reason, why) = match (judged.reason, &row.doubt) {
+            (None, _) => (
+                "denied-attempt",
+                "the log says that the call was refused".to_owned(),
+            ),
+            (_, Some((_, why))) if judged.is_unjudged => ("unjudged", why.clone()),
+            (Some(reason @ CheckReason::OutOfScope), _) => {
+                let (context, _) = keys.merge(given, &question.values, false);
+                let outside = keys
+                    .keys_outside(&context, at)
+                    .min_by_key(Vec::len)
+                    .unwrap_or_default();
+                let outside =
+                    Vec::from_iter(outside.into_iter().map(ScopeKey::as_str)).join(" and ");
+                let tool = row
+                    .get(Tool)
+                    .map(|tool| format!(", in a call of {}", excerpt(&unquoted(tool))));
+                (
+                    reason.name(),
+                    format!("outside the grant's {outside}{}", tool.unwrap_or_default()),
+                )
+            }
+            (Some(reason @ CheckReason::NoGrant), _) => {
+                match keys.grants.iter().map(|grant| grant.granted_at).min() {
+                    Some(first) => (
+                        reason.name(),
+                        format!("the call predates the first grant, of {first}"),
+                    ),
+                    None => (reason.name(), "the group has never approved it".to_owned()),
+                }
+            }
+            (Some(reason), _) => (reason.name(), String::new()),
+        };
+        let logged = || name(row.get(Model).unwrap_or_default()).into_owned();
+        CallGroup {
+            kind,
+            subject: keys
+                .subject
+                .as_ref()
+                .map_or_else(logged, ToString::to_string),
+            reason,
+            why,
+        }
     }
 }
 
@@ -142,22 +221,22 @@ impl<'a> LogReader<'a> {
         if let Some(repeats) = &mut repeats {
             repeats.catch_up(tip + count as u64, self.written, &self.persons)?;
         }
-        let (state, now, mut report) = (authorizer.state(), authorizer.now(), LogReport::default());
+        let (now, mut report) = (authorizer.now(), LogReport::default());
+        let text = options.mapping_text();
+        report.mapping = text
+            .map(|text| mapping::save(self.ledger, &text))
+            .transpose()?;
         let mut submission = Submission {
             options,
             now,
             contexts: ContextReader::judging(options, authorizer),
-            judge: Judge::new(options, authorizer),
+            judge: Judge::new(options, authorizer, report.mapping.clone()),
         };
-        let calls = CallReader {
-            options,
-            state: Some(state),
-            now,
-        };
+        let calls = CallReader::new(options, now);
         let read = lines_of(log).try_for_each(|line| {
             report.counts.latin1 += u64::from(matches!(line, Cow::Owned(_)));
-            calls.read(&line, &mut report, |mut row, report| {
-                self.add(&mut row, &mut submission, repeats.as_deref_mut(), report)
+            calls.read(&line, &mut report, |row, report| {
+                self.add(row, &mut submission, repeats.as_deref_mut(), report)
             })?;
             if self.drafts.bytes() - bytes > MAX_SUBMISSION_BYTES {
                 return Err(RecordsError::TooMany(report.rows));
@@ -171,33 +250,31 @@ impl<'a> LogReader<'a> {
         Ok(report)
     }
 
+    /// Returns whether the call belongs to this import, even if it is a repeat.
     fn add(
         &mut self,
         row: &mut Row<'_>,
         submission: &mut Submission<'_>,
         repeats: Option<&mut Repeats>,
         report: &mut LogReport,
-    ) -> Result<(), RecordsError> {
+    ) -> Result<bool, RecordsError> {
         let (options, now) = (submission.options, submission.now);
-        let (keys, values) = submission.contexts.read(row, report);
+        let Some(question) = submission.contexts.read(row, report) else {
+            return Ok(false);
+        };
         let owner = self.request_owner(row)?;
         if let Some(repeats) = repeats
-            && repeats.take(
-                row,
-                keys,
-                (&options.form.context, &values),
-                &mut self.persons,
-            )?
+            && repeats.take(row, &question, &options.form.context, &mut self.persons)?
         {
             report.repeated += 1;
-            return Ok(());
+            return Ok(true);
         }
         row.count(report);
         let (person, key) = self.protect(row, owner, options, now, report)?;
         row.marks = row.marks.with(RecordMark::Erasable, key.is_some());
         let (at, judged) = (
             row.time.unwrap_or(now),
-            submission.judge.judge(row, keys, &values),
+            submission.judge.judge(row, &question),
         );
         let (about, request) = (row.get(About).map(name), row.get(Request).map(name));
         let mut draft = RecordDraft {
@@ -219,7 +296,9 @@ impl<'a> LogReader<'a> {
         }
         is_kept &= self.drafts.push(&draft);
 
-        if let Some(reason) = judged
+        if judged.is_unjudged {
+            report.unjudged += 1;
+        } else if let Some(reason) = judged
             .reason
             .filter(|reason| *reason != CheckReason::Granted)
         {
@@ -233,14 +312,14 @@ impl<'a> LogReader<'a> {
         }
         report.counts.late += u64::from(is_late(at, now));
         report.counts.cut += u64::from(!is_kept);
-        Ok(())
+        Ok(true)
     }
 
     /// Returns the key slot of the erasable request that a follow-up is about. The follow-up is as
     /// personal as that request, and its `user` is then only its author.
     fn request_owner(&mut self, row: &mut Row<'_>) -> Result<Option<u64>, RecordsError> {
-        let request =
-            (row.kind == RecordKind::FollowUp).then(|| row.get(About).or(row.get(Request)));
+        let request = (row.kind == RecordKind::FollowUp && !row.is_event())
+            .then(|| row.get(About).or(row.get(Request)));
         let owner = match request.flatten() {
             None => return Ok(None),
             Some(request) if self.settings.has_erasable => {
@@ -264,7 +343,7 @@ impl<'a> LogReader<'a> {
         now: Timestamp,
         report: &mut LogReport,
     ) -> Result<(Option<Digest>, Option<PersonKey>), RecordsError> {
-        let is_wanted = options.is_erasable || self.settings.erasable;
+        let is_wanted = options.is_erasable() || self.settings.erasable;
         let person = row.get(Person).map(unquoted);
         let inherited = owner.map(|slot| self.persons.key_in(slot)).transpose()?;
         let is_about_erased = matches!(inherited, Some(None));
@@ -324,20 +403,25 @@ impl<'a> LogReader<'a> {
 
 fn judge(
     row: &Row<'_>,
-    keys: &SubjectKeys,
-    values: &RowValues,
+    Question { keys, values }: &Question,
     options: &LogOptions,
     authorizer: &Authorizer,
+    mapping: Option<&str>,
 ) -> (Judged, Range<Timestamp>) {
     let (form, subject) = (&options.form, keys.subject.as_ref());
-    let (context, hidden) = keys.merge(&form.context, values, row.marks.has(RecordMark::Erasable));
+    let (context, hidden) = match row.is_event() {
+        true => Default::default(),
+        false => keys.merge(&form.context, values, row.marks.has(RecordMark::Erasable)),
+    };
     let at = row.time.unwrap_or(authorizer.now());
     let asked = subject.filter(|_| row.kind.is_judged());
     let ruling = Judgement::authorize(authorizer, row.kind, asked, &context, at, row.marks);
+    let doubt = row.doubt.as_ref().filter(|_| row.kind.is_judged());
+    let ruling = ruling.with_doubt(doubt.map(|(doubt, _)| *doubt));
     let judgement = row.kind.is_judged().then_some(ruling.judgement);
     let judged = Judged {
         fields: SharedMembers {
-            context: ruling.marks.encode(&context),
+            context: ruling.marks.encode_with(&context, mapping),
             judgement: json(judgement),
             model: json(row.get(Model).map(name)),
             subject: json(subject),
@@ -346,6 +430,7 @@ fn judge(
         },
         hidden_context: Marks::default().encode(&hidden),
         reason: judgement.map(|judgement| judgement.reason),
+        is_unjudged: ruling.marks.has(RecordMark::Unjudged),
         unavailable: ruling.unavailable,
     };
     (judged, ruling.period)

@@ -12,6 +12,9 @@ use crate::values::text::named_enum;
 pub(super) const KEY: &str = "althing.ext";
 const VERSION: &str = "1";
 
+/// Starts the word that names the mapping that a record was read with.
+const MAPPING: &str = "mapping=";
+
 named_enum! {
     /// A fact about a record in addition to its kind and verdict.
     #[non_exhaustive]
@@ -23,7 +26,7 @@ named_enum! {
         Blocked = "blocked",
         /// The verdict relies on an operator's override.
         Overridden = "overridden",
-        /// The row contradicts the context given for the whole log, or may have another subject, so it is not granted.
+        /// The row contradicts itself or the context given for the whole log, or may have another subject, so it is not granted.
         Conflict = "conflict",
         /// The row has no usable time and was judged as of its recording.
         Undated = "undated",
@@ -35,10 +38,13 @@ named_enum! {
         Erasable = "erasable",
         /// The record holds a [`RecordEvent`](super::RecordEvent).
         Event = "event",
-        /// A limited amount is unreadable, which fails the limit, or stands in an unknown place.
+        /// A limited amount is unreadable or missing.
         DoubtfulAmount = "doubtful-amount",
         /// A follow-up's person is its `user`, who may only be its author. It also belongs to the person of its request.
         Authored = "authored",
+        /// A name or value that the verdict needs is missing or doubtful. The call is neither granted nor a violation,
+        /// whatever the stored reason.
+        Unjudged = "unjudged",
     }
 }
 
@@ -64,6 +70,7 @@ impl Marks {
         self.has(RecordMark::Unavailable)
             || self.has(RecordMark::Blocked)
             || self.has(RecordMark::Conflict)
+            || self.has(RecordMark::Unjudged)
     }
 
     /// Reads the marks in a context, given as canonical JSON.
@@ -74,25 +81,42 @@ impl Marks {
         let mut words = value.split(' ');
         // A later version may restrict the verdict in a way that this one cannot see.
         let start = Self::default().with(RecordMark::Unavailable, words.next() != Some(VERSION));
-        let known = words.filter_map(|word| word.parse().ok());
+        let known = words
+            .take_while(|word| !word.starts_with(MAPPING))
+            .filter_map(|word| word.parse().ok());
         known.fold(start, |marks, mark| marks.with(mark, true))
     }
 
     /// Encodes a context with these marks. The caller's own value for the reserved key is dropped.
     pub(super) fn encode(self, context: &Context) -> Option<String> {
+        self.encode_with(context, None)
+    }
+
+    /// As [`encode`](Self::encode), with the id of a mapping as the last word.
+    pub(super) fn encode_with(self, context: &Context, mapping: Option<&str>) -> Option<String> {
         let words = [VERSION]
             .into_iter()
             .chain(self.iter().map(RecordMark::name));
-        let value = words.collect::<Vec<_>>().join(" ");
+        let mut value = words.collect::<Vec<_>>().join(" ");
+        value.extend(mapping.map(|id| format!(" {MAPPING}{id}")));
         let keys = context.keys().filter(|key| key.as_str() != KEY);
         let mut fields: BTreeMap<_, _> = keys.map(|key| (key.as_str(), context.get(key))).collect();
-        if self != Self::default() {
+        if value != VERSION {
             fields.insert(KEY, Some(&value));
         }
         serde_json::to_string(&fields)
             .ok()
             .filter(|_| !fields.is_empty())
     }
+}
+
+/// Returns the id of the mapping that a stored context names.
+pub(super) fn mapping_of(context: &str) -> Option<&str> {
+    let (_, value, _) = split(context)?;
+    let id = value.rsplit(' ').next()?.strip_prefix(MAPPING)?;
+    id.bytes()
+        .all(|byte| byte.is_ascii_hexdigit())
+        .then_some(id)
 }
 
 /// Returns a stored context without the extension.
@@ -106,11 +130,13 @@ pub(super) fn strip(context: &str) -> String {
 
 /// Splits a context around the extension. Values cannot imitate it, because their quotes are escaped.
 fn split(context: &str) -> Option<(&str, &str, &str)> {
-    // Most contexts have no extension, and `contains` is much faster than `split_once`.
-    if !context.contains(KEY) {
-        return None;
-    }
-    let (before, rest) = context.split_once("\"althing.ext\":\"")?;
+    const START: &str = "\"althing.ext\":\"";
+    // The extension mostly sorts first or is absent, and both tests are much faster than `split_once`.
+    let (before, rest) = match context.get(1..)?.strip_prefix(START) {
+        Some(rest) => ("{", rest),
+        None if context.contains(KEY) => context.split_once(START)?,
+        None => return None,
+    };
     let (value, after) = rest.split_once('"')?;
     Some((before, value, after))
 }

@@ -1,25 +1,33 @@
 //! Options for reading the rows of a log.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 
+use toml::Spanned;
+
 use super::calls::CallReader;
+use super::layout::INPUT_NAMES;
 use super::log_line::{lines_of, unquoted};
 use super::log_reader::Judge;
-use super::paths::step;
+use super::mapping::rules::{CallRule, Constant, List, Rules, Target};
+use super::paths::{is_named, list_of, step};
 use super::persons::PersonKeys;
 use super::repeats::Repeats;
-use super::row::{Row, default_role};
+use super::row::Row;
 use super::row_context::ContextReader;
-use super::times::TimeReader;
-use super::{LogForm, LogMember, LogReport, Preset, RecordsError};
+use super::subjects::{name_of, subject_of};
+use super::times::{Offsets, TimeReader};
+use super::{LogForm, LogMember, LogReport, Mapping, Preset, RecordKind, RecordsError};
 use crate::authorization::Authorizer;
 use crate::ledger::Ledger;
 use crate::rules::state::State;
 use crate::values::scope::ScopeKey;
 use crate::values::time::Timestamp;
+
+/// The fields beside a tool's name that usually hold its arguments.
+pub(super) const ARGUMENTS: [&str; 5] = ["arguments", "args", "input", "parameters", "params"];
 
 /// A [`LogForm`] with options for privacy, times and context.
 ///
@@ -34,14 +42,13 @@ use crate::values::time::Timestamp;
 #[derive(Clone)]
 pub struct LogOptions {
     pub(super) form: Arc<LogForm>,
-    pub(super) inputs: Vec<String>,
-    pub(super) dropped: Vec<String>,
-    pub(super) kept: Vec<String>,
-    pub(super) context_fields: Vec<(ScopeKey, String)>,
+    /// The options, as entries that replace those of the preset or the mapping file.
+    pub(super) flags: Rules,
+    pub(super) mapping: Option<Mapping>,
     pub(super) preset: Preset,
     pub(super) times: TimeReader,
-    pub(super) is_erasable: bool,
-    pub(super) filters: BTreeMap<String, BTreeSet<String>>,
+    /// The calls of both kinds in a trace are recorded, whether or not their subjects are known.
+    pub(super) takes_all_calls: bool,
     /// The rows come from a file or a pipe, so one without a time may be of any age.
     pub(super) is_imported: bool,
     pub(super) repeats: Option<Arc<Mutex<Repeats>>>,
@@ -66,55 +73,71 @@ impl LogOptions {
     pub fn new(form: impl Into<Arc<LogForm>>) -> Self {
         let form: Arc<LogForm> = form.into();
         Self {
-            inputs: Vec::from_iter(form.members.get(&LogMember::Input).cloned()),
+            flags: rules_of(&form),
             form,
-            dropped: Vec::new(),
-            kept: Vec::new(),
-            context_fields: Vec::new(),
+            mapping: None,
             preset: Preset::Auto,
             times: TimeReader::default(),
-            is_erasable: false,
-            filters: BTreeMap::new(),
+            takes_all_calls: false,
             is_imported: false,
             repeats: None,
         }
     }
 
+    /// Reads rows with a mapping file instead of a preset. The other options take precedence over its entries.
+    #[must_use]
+    pub fn mapping(mut self, mapping: Mapping) -> Self {
+        let (rules, form) = (&mapping.rules, Arc::make_mut(&mut self.form));
+        let default = match form.kind {
+            RecordKind::Action => &rules.default_agent,
+            _ => &rules.default_model,
+        };
+        if form.subject.is_none() {
+            form.subject = default.as_ref().map(|name| subject_of(name, form.kind));
+        }
+        for (key, Constant(value)) in &rules.constants {
+            // This fails for a key that the options have set, and they take precedence.
+            let _ = form.context.set(key.as_str(), value);
+        }
+        self.times.format = self.times.format.or(rules.time_format.clone());
+        self.times.zone = self.times.zone.or(mapping.zone.clone());
+        self.mapping = Some(mapping);
+        self
+    }
+
     /// Replaces a field with its hash. Several fields are hashed together, as a JSON array.
     #[must_use]
     pub fn hash_input(mut self, path: impl Into<String>) -> Self {
-        self.inputs.push(path.into());
+        self.flags.input.push(path.into());
         self
     }
 
     /// Leaves a field out.
     #[must_use]
     pub fn drop_field(mut self, path: impl Into<String>) -> Self {
-        self.dropped.push(path.into());
+        self.flags.drop.push(path.into());
         self
     }
 
     /// Keeps a field in the output, and leaves out all fields that are not kept.
     #[must_use]
     pub fn keep_field(mut self, path: impl Into<String>) -> Self {
-        self.kept.push(path.into());
+        self.flags.keep.push(path.into());
         self
     }
 
     /// Takes the value of a context key from a field of each row.
     #[must_use]
     pub fn context_field(mut self, key: ScopeKey, path: impl Into<String>) -> Self {
-        self.context_fields.push((key, path.into()));
+        self.flags.context.entry(key).or_default().push(path.into());
         self
     }
 
     /// Skips rows in which a field does not have this value. Several values for one field are alternatives.
     #[must_use]
     pub fn filter(mut self, path: impl Into<String>, value: impl Into<String>) -> Self {
-        self.filters
-            .entry(path.into())
-            .or_default()
-            .insert(value.into());
+        let values = self.flags.filter.0.entry(path.into()).or_default();
+        values.push(value.into());
         self
     }
 
@@ -129,6 +152,7 @@ impl LogOptions {
     #[must_use]
     pub fn time_format(mut self, format: impl Into<String>) -> Self {
         self.times.format = Some(format.into());
+        self.flags.time_format.clone_from(&self.times.format);
         self
     }
 
@@ -143,7 +167,7 @@ impl LogOptions {
     /// Encrypts each person's content, so that forgetting the person erases it.
     #[must_use]
     pub const fn erasable(mut self, is_erasable: bool) -> Self {
-        self.is_erasable = is_erasable;
+        self.flags.erasable = is_erasable;
         self
     }
 
@@ -156,77 +180,112 @@ impl LogOptions {
     /// Returns whether a field name has a meaning, by default or through an option.
     #[must_use]
     pub fn recognizes(&self, name: &str) -> bool {
-        let mut paths = self
-            .form
-            .members
-            .values()
-            .chain(&self.inputs)
-            .chain(&self.dropped)
-            .chain(&self.kept)
-            .chain(self.filters.keys());
-        default_role(name).is_some()
+        let usual = Preset::None.rules();
+        let mut own = [
+            Some(&self.flags),
+            self.mapping.as_ref().map(|file| &*file.rules),
+        ]
+        .into_iter()
+        .flatten();
+        let starts_at = |path: &String| step(path, name).is_some();
+        let is_own = own.any(|rules| {
+            let tools = rules.calls.iter().map(|rule| &rule.name);
+            let mut lists = rules
+                .lists()
+                .into_iter()
+                .map(|(_, paths)| paths)
+                .chain(tools);
+            lists.any(|paths| paths.iter().any(starts_at)) || rules.filter.0.keys().any(starts_at)
+        });
+        is_own
+            || [
+                &usual.time,
+                &usual.model_version,
+                &usual.request,
+                &usual.about,
+                &usual.person,
+            ]
+            .iter()
+            .any(|names| is_named(name, names))
+            || is_named(name, &["model", "model_name", "agent", "tool"])
+            || is_named(name, &INPUT_NAMES)
             || Preset::is_trigger(name)
-            || paths.any(|path| step(path, name).is_some())
+    }
+
+    pub(super) fn is_erasable(&self) -> bool {
+        self.flags.erasable
+            || self
+                .mapping
+                .as_ref()
+                .is_some_and(|file| file.rules.erasable)
+    }
+
+    /// Returns the text of the mapping that records name, or `None` if a program reports its own calls.
+    pub(super) fn mapping_text(&self) -> Option<String> {
+        let options = || self.flags.to_toml(&BTreeMap::new());
+        let Some(file) = &self.mapping else {
+            let (preset, version) = (self.preset, env!("CARGO_PKG_VERSION"));
+            let text = || {
+                format!(
+                    "# Options, on top of the preset `{preset}` of Althing {version}.\nversion = 1\n{}",
+                    options()
+                )
+            };
+            return self.is_imported.then(text);
+        };
+        let mut text = file.text.to_string();
+        for line in options().lines().filter(|line| !line.is_empty()) {
+            text += &format!("\n# From an option: {line}");
+        }
+        Some(text)
     }
 
     /// Reads JSON Lines without recording or judging them, and reports any problems.
     #[must_use]
     pub fn inspect(&self, lines: &[u8], state: &State, now: Timestamp) -> LogReport {
-        let mut contexts = ContextReader::new(self, state);
-        self.each_call(lines, Some(state), now, |mut row, report| {
-            contexts.read(&mut row, report);
-            self.count_unwritten(&row, report);
+        let mut contexts = ContextReader::new(self, state, now);
+        self.each_call(lines, now, |row, report| {
+            contexts.read(row, report)?;
+            self.count_unwritten(row, report);
+            Some(())
         })
     }
 
-    /// As [`inspect`](Self::inspect), and also totals the [verdicts](LogReport::verdicts) that the calls would get.
+    /// As [`inspect`](Self::inspect), and also [totals](LogReport::totals) the verdicts that the calls would get.
     #[must_use]
     pub fn dry_run(&self, lines: &[u8], authorizer: &Authorizer) -> LogReport {
-        let state = authorizer.state();
-        let (mut contexts, mut judge) = (
-            ContextReader::judging(self, authorizer),
-            Judge::new(self, authorizer),
-        );
-        self.each_call(lines, Some(state), authorizer.now(), |mut row, report| {
-            let (keys, values) = contexts.read(&mut row, report);
-            self.count_unwritten(&row, report);
-            if let Some(reason) = judge.judge(&row, keys, &values).reason {
-                let logged =
-                    || unquoted(row.get(LogMember::Model).unwrap_or_default()).into_owned();
-                let name = keys
-                    .subject
-                    .as_ref()
-                    .map_or_else(logged, ToString::to_string);
-                *report.verdicts.entry((row.kind, name, reason)).or_default() += 1;
+        let mut contexts = ContextReader::judging(self, authorizer);
+        let mut judge = Judge::new(self, authorizer, None);
+        self.each_call(lines, authorizer.now(), |row, report| {
+            let kind = row.kind;
+            let question = contexts.read(row, report)?;
+            self.count_unwritten(row, report);
+            if kind.is_judged() {
+                let group = judge.explain(kind, row, &question);
+                report.unjudged += u64::from(group.reason == "unjudged");
+                *report.totals.entry(group).or_default() += 1;
             }
+            Some(())
         })
     }
 
     fn count_unwritten(&self, row: &Row<'_>, report: &mut LogReport) {
-        let is_encrypted = self.is_erasable && row.get(LogMember::Person).is_some();
+        let is_encrypted = self.is_erasable() && row.get(LogMember::Person).is_some();
         row.count(report);
-        row.check_privacy(self.is_erasable, is_encrypted, report);
+        row.check_privacy(self.is_erasable(), is_encrypted, report);
     }
 
-    fn each_call(
+    /// Shows each call in some JSON Lines. `see` returns `None` for one that it leaves out.
+    pub(super) fn each_call(
         &self,
         lines: &[u8],
-        state: Option<&State>,
         now: Timestamp,
-        mut see: impl FnMut(Row<'_>, &mut LogReport),
+        mut see: impl FnMut(&mut Row<'_>, &mut LogReport) -> Option<()>,
     ) -> LogReport {
-        let (calls, mut report) = (
-            CallReader {
-                options: self,
-                state,
-                now,
-            },
-            LogReport::default(),
-        );
+        let (calls, mut report) = (CallReader::new(self, now), LogReport::default());
         for line in lines_of(lines) {
             let Ok(()) = calls.read::<Infallible>(&line, &mut report, |row, report| {
-                see(row, report);
-                Ok(())
+                Ok(see(row, report).is_some())
             });
         }
         report
@@ -248,9 +307,10 @@ impl LogOptions {
         now: Timestamp,
     ) -> Vec<Vec<(&'static str, Option<String>)>> {
         let mut previews = Vec::new();
-        self.each_call(lines, None, now, |row, _| {
+        self.each_call(lines, now, |row, _| {
             let text = |role| row.get(role).map(|value| unquoted(value).into_owned());
             previews.push(preview_of(text, row.time, row.output(&mut String::new())));
+            Some(())
         });
         previews
     }
@@ -265,13 +325,35 @@ impl LogOptions {
         self
     }
 
-    /// Describes the filters; empty without any.
+    #[must_use]
+    pub const fn taking_all_calls(mut self) -> Self {
+        self.takes_all_calls = true;
+        self
+    }
+
+    /// As [`time_zone`](Self::time_zone), with the name that a mapping would give.
+    #[must_use]
+    pub fn named_zone(mut self, name: String, offsets: Offsets) -> Self {
+        self.flags.timezone = Some(Spanned::new(0..0, name));
+        self.times.zone = Some(offsets);
+        self
+    }
+
+    #[must_use]
+    pub const fn has_mapping(&self) -> bool {
+        self.mapping.is_some()
+    }
+
+    /// Describes the filters; empty without any. Saved positions depend on this form.
     #[must_use]
     pub fn selection(&self) -> String {
-        let filters = self.filters.iter();
-        filters
-            .map(|filter| format!("{} ", serde_json::json!(filter)))
-            .collect()
+        let own = self.mapping.iter().flat_map(|file| &file.rules.filter.0);
+        let filters: BTreeMap<_, _> = own.chain(&self.flags.filter.0).collect();
+        let sorted = |values: &List| std::collections::BTreeSet::from_iter(values.to_vec());
+        let filters = filters
+            .into_iter()
+            .map(|(path, values)| serde_json::json!((path, sorted(values))));
+        filters.map(|filter| format!("{filter} ")).collect()
     }
 
     #[must_use]
@@ -292,26 +374,76 @@ impl LogOptions {
         let mut persons = PersonKeys::open(ledger.dir(), false)?;
         let authorizer = ledger.authorizer_or_last();
         let authorizer = authorizer.map_err(|error| RecordsError::Ledger(error.into()))?;
-        let (state, now) = (authorizer.state(), authorizer.now());
+        let now = authorizer.now();
         let (mut contexts, mut result) = (ContextReader::judging(self, &authorizer), Ok(()));
-        self.each_call(recorded, Some(state), now, |mut row, report| {
-            let (keys, values) = contexts.read(&mut row, report);
+        self.each_call(recorded, now, |row, report| {
+            let question = contexts.read(row, report)?;
             if result.is_ok() {
                 result = repeats
-                    .take(&row, keys, (&self.form.context, &values), &mut persons)
+                    .take(row, &question, &self.form.context, &mut persons)
                     .map(drop);
             }
+            Some(())
         });
         // Reading the chain now keeps the write lock free meanwhile.
-        self.each_call(next, Some(state), now, |row, _| {
+        self.each_call(next, now, |row, _| {
             if result.is_ok() {
-                result = repeats.prepare(&row);
+                result = repeats.prepare(row);
             }
+            Some(())
         });
         result.map(|()| Self {
             repeats: Some(Arc::new(Mutex::new(repeats))),
             ..self.clone()
         })
+    }
+}
+
+/// Returns the entries of a mapping that a form stands for.
+fn rules_of(form: &LogForm) -> Rules {
+    let (mut rules, is_action) = (Rules::default(), form.kind == RecordKind::Action);
+    let subject = form
+        .subject
+        .as_ref()
+        .and_then(|subject| name_of(subject, form.kind));
+    match is_action {
+        true => rules.default_agent = subject,
+        false => rules.default_model = subject,
+    }
+    for (name, subject) in &form.subjects {
+        rules
+            .names
+            .insert(name.clone(), Target(name_of(subject, form.kind)));
+    }
+    for (role, path) in &form.members {
+        match rules.paths_mut(*role, is_action) {
+            Some(paths) => paths.push(path.clone()),
+            None => rules.calls = [call_rule(path)].into(),
+        }
+    }
+    rules
+}
+
+/// Returns the rule for the calls whose names are at a path.
+fn call_rule(path: &str) -> CallRule {
+    let list = list_of(path).unwrap_or_default();
+    let name = path[list.len()..].trim_start_matches('.');
+    let parent = name.rfind('.').map_or("", |dot| &name[..=dot]);
+    let mut arguments = List::from_iter(ARGUMENTS.map(|field| format!("{parent}{field}")));
+    // A listed call may have its arguments beside its name. A span has them in a field of its own.
+    arguments.push(
+        if list.is_empty() {
+            "althing.input"
+        } else {
+            "."
+        }
+        .to_owned(),
+    );
+    CallRule {
+        at: List::from_iter((!list.is_empty()).then_some(list)),
+        name: List::from_iter([if name.is_empty() { "." } else { name }]),
+        arguments,
+        ..CallRule::default()
     }
 }
 

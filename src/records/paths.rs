@@ -146,13 +146,27 @@ pub(super) fn split(json: &str, path: &str, budget: &mut usize) -> Option<Vec<St
     Some(copies)
 }
 
-/// Returns the path of the innermost list that a path enters with `*`, and the path within its items.
-pub(super) fn split_at_list(path: &str) -> Option<(&str, &str)> {
-    let splits = [".*.", "[*]."].map(|mark| path.rsplit_once(mark));
-    splits
-        .into_iter()
-        .flatten()
-        .max_by_key(|(list, _)| list.len())
+/// Returns the start of a path up to its last `*`: the items of the innermost list that it enters.
+pub(super) fn list_of(path: &str) -> Option<&str> {
+    let end = path.rfind('*')? + 1;
+    Some(&path[..end + usize::from(path[end..].starts_with(']'))])
+}
+
+/// Returns the values at a path inside a JSON value. The path `.` is the value itself.
+pub(super) fn select_in(json: &str, path: &str) -> Vec<String> {
+    if path == "." {
+        return vec![json.to_owned()];
+    }
+    let text = unquoted(json);
+    let values = select(&children(text.trim()).unwrap_or_default(), path);
+    values.into_iter().map(Cow::into_owned).collect()
+}
+
+/// Returns whether a field's name is one of several, in any case style.
+pub(super) fn is_named(name: &str, names: &[impl AsRef<str>]) -> bool {
+    names
+        .iter()
+        .any(|path| step(path.as_ref(), name) == Some(""))
 }
 
 /// Replaces the indexes in a path by `*`.
@@ -214,7 +228,7 @@ impl<'p> Filter<'p> {
     }
 
     /// Returns what is left of a value.
-    pub(super) fn apply_within<'a>(&self, value: &'a str, depth: usize) -> Option<Cow<'a, str>> {
+    fn apply_within<'a>(&self, value: &'a str, depth: usize) -> Option<Cow<'a, str>> {
         if self.is_empty() {
             return Some(value.into());
         }

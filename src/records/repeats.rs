@@ -20,8 +20,9 @@ use super::log_form::short;
 use super::log_line::unquoted;
 use super::persons::{PersonKey, PersonKeys};
 use super::row::Row;
+use super::row_context::Question;
 use super::sealing::slot_of;
-use super::subject_keys::{INVALID, RowValues, SubjectKeys};
+use super::subject_keys::{INVALID, RowValues};
 use super::{OpenedRecord, RecordKind, RecordMark, RecordsError, StoredRecord};
 use crate::chain::lines::ReadLineError;
 use crate::ledger::Ledger;
@@ -301,8 +302,8 @@ impl Repeats {
     pub(super) fn take(
         &mut self,
         row: &Row<'_>,
-        subject_keys: &SubjectKeys,
-        (given, values): (&Context, &RowValues),
+        question: &Question,
+        given: &Context,
         keys: &mut PersonKeys,
     ) -> Result<bool, RecordsError> {
         let micros = row.time.map(Timestamp::as_micros);
@@ -311,6 +312,7 @@ impl Repeats {
         {
             return Ok(false);
         }
+        let (subject_keys, values) = (&question.keys, &question.values);
         let name = |role| row.get(role).map(|value| short(unquoted(value)));
         let subject = subject_keys
             .subject

@@ -9,7 +9,7 @@ use super::{RecordKind, RecordedLog};
 use crate::chain::line::Head;
 use crate::rules::grants::CheckReason;
 
-/// Field names come from the log, so their number must be bounded.
+/// Names come from the log, so the number of warnings of one kind must be bounded.
 const MAX_WARNINGS: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,8 +22,12 @@ pub(super) enum Problem {
     Time,
     Conflict,
     Amount,
-    /// A tool call has no amount. It matters only if none has.
+    /// A tool call has no amount at a preset's paths.
     NoAmount,
+    /// A mapping file lacks a name or a value that a verdict needs.
+    Unjudged,
+    /// A name is not listed, and there is no mapping file.
+    Name,
     /// A tool call's agent may be named in a part of its trace that is missing.
     Orphan,
     NoSubject,
@@ -47,6 +51,8 @@ impl Problem {
             Self::MissingField | Self::UnusedOption | Self::NoAmount => "record.missing-field",
             Self::Stray => "record.stray-row",
             Self::Time => "record.time",
+            Self::Unjudged => "record.unjudged",
+            Self::Name => "record.name",
             Self::Conflict => "record.conflict",
             Self::Amount => "record.amount",
             Self::NoSubject => "record.subject",
@@ -90,6 +96,21 @@ impl fmt::Display for LogWarning {
     }
 }
 
+/// Calls of a dry run that have the same subject and outcome, for the same reason.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[non_exhaustive]
+pub struct CallGroup {
+    /// The kind of their records.
+    pub kind: RecordKind,
+    /// Their subject, or their name in the log if they have none.
+    pub subject: String,
+    /// A verdict such as `granted` or `revoked`, `unjudged`, or `denied-attempt`.
+    pub reason: &'static str,
+    /// Why they are not granted, unless the verdict says it all.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub why: String,
+}
+
 /// The counts and warnings for some rows of a log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LogReport {
@@ -98,11 +119,14 @@ pub struct LogReport {
     pub(super) rows: u64,
     pub(super) skipped: u64,
     pub(super) repeated: u64,
-    pub(super) has_amount: bool,
+    pub(super) unjudged: u64,
+    pub(super) attempts: u64,
+    pub(super) first_record: Option<u64>,
+    pub(super) mapping: Option<String>,
     pub(super) last_record: Option<Head>,
     /// Only a dry run fills this.
-    pub(super) verdicts: BTreeMap<(RecordKind, String, CheckReason), u64>,
-    problems: BTreeMap<(Problem, String), LogWarning>,
+    pub(super) totals: BTreeMap<CallGroup, u64>,
+    problems: BTreeMap<Problem, BTreeMap<String, LogWarning>>,
 }
 
 impl From<RecordedLog> for LogReport {
@@ -139,20 +163,62 @@ impl LogReport {
         self.last_record
     }
 
+    /// Returns the number of the first record that was written.
+    #[must_use]
+    pub const fn first_record(&self) -> Option<u64> {
+        self.first_record
+    }
+
+    /// Returns the number of calls that could not be judged. [`counts`](Self::counts) has them as recorded, but not as denied.
+    #[must_use]
+    pub const fn unjudged(&self) -> u64 {
+        self.unjudged
+    }
+
+    /// Returns the number of calls that had been refused, and were recorded as denied attempts.
+    #[must_use]
+    pub const fn denied_attempts(&self) -> u64 {
+        self.attempts
+    }
+
+    /// Returns the id of the mapping that the records carry.
+    #[must_use]
+    pub fn mapping(&self) -> Option<&str> {
+        self.mapping.as_deref()
+    }
+
     /// Returns the number of calls for each kind, subject and verdict of a [`dry_run`](super::LogOptions::dry_run).
-    /// A call without a subject is listed under its name in the log.
+    /// A call without a subject is listed under its name in the log. Only [`totals`](Self::totals) has the calls without a verdict.
     pub fn verdicts(&self) -> impl Iterator<Item = (RecordKind, &str, CheckReason, u64)> {
-        (self.verdicts.iter())
-            .map(|((kind, name, reason), count)| (*kind, name.as_str(), *reason, *count))
+        let mut verdicts = BTreeMap::new();
+        for (group, count) in self.totals() {
+            if let Ok(reason) = group.reason.parse::<CheckReason>() {
+                *verdicts
+                    .entry((group.kind, group.subject.as_str(), reason))
+                    .or_default() += count;
+            }
+        }
+        verdicts
+            .into_iter()
+            .map(|((kind, name, reason), count)| (kind, name, reason, count))
+    }
+
+    /// Returns all calls of a [`dry_run`](super::LogOptions::dry_run) in groups, each with its size.
+    pub fn totals(&self) -> impl Iterator<Item = (&CallGroup, u64)> {
+        self.totals.iter().map(|(group, count)| (group, *count))
+    }
+
+    fn problems(&self) -> impl Iterator<Item = (Problem, &LogWarning)> {
+        (self.problems.iter())
+            .flat_map(|(problem, warnings)| warnings.values().map(|warning| (*problem, warning)))
     }
 
     /// Returns the problems that were found.
     pub fn warnings(&self) -> impl Iterator<Item = &LogWarning> {
-        self.problems.iter().filter_map(|((problem, _), warning)| {
+        self.problems().filter_map(|(problem, warning)| {
             let applies = match problem {
                 Problem::UnusedOption => warning.rows >= self.counts.recorded + self.repeated,
                 Problem::Stray => self.counts.undated < self.counts.recorded,
-                Problem::NoAmount => !self.has_amount,
                 _ => true,
             };
             applies.then_some(warning)
@@ -163,66 +229,71 @@ impl LogReport {
     /// a missing field may still turn up in a later row.
     #[must_use]
     pub fn refusal(&self, is_complete: bool) -> Option<&LogWarning> {
-        let found = self
-            .problems
-            .iter()
-            .find(|((problem, _), warning)| match problem {
-                Problem::Malformed
-                | Problem::TooDeep
-                | Problem::Time
-                | Problem::Conflict
-                | Problem::Amount
-                | Problem::Orphan
-                | Problem::NoSubject => true,
-                Problem::Stray => self.counts.undated < self.counts.recorded,
-                Problem::MissingField | Problem::UnusedOption | Problem::NoPerson => {
-                    is_complete && warning.rows >= self.counts.recorded
-                }
-                Problem::Readable
-                | Problem::NoAmount
-                | Problem::Forgotten
-                | Problem::Unavailable
-                | Problem::OtherSubject
-                | Problem::OtherKind => false,
-            });
+        let found = self.problems().find(|(problem, warning)| match problem {
+            Problem::Malformed
+            | Problem::TooDeep
+            | Problem::Time
+            | Problem::Conflict
+            | Problem::Amount
+            | Problem::Orphan
+            | Problem::Unjudged
+            | Problem::NoSubject => true,
+            Problem::Stray => self.counts.undated < self.counts.recorded,
+            Problem::MissingField | Problem::UnusedOption | Problem::NoPerson => {
+                is_complete && warning.rows >= self.counts.recorded
+            }
+            Problem::Readable
+            | Problem::NoAmount
+            | Problem::Name
+            | Problem::Forgotten
+            | Problem::Unavailable
+            | Problem::OtherSubject
+            | Problem::OtherKind => false,
+        });
         found.map(|(_, warning)| warning)
     }
 
     /// Adds the report for the rows that follow.
     pub fn add(&mut self, next: Self) {
-        for (key, mut warning) in next.problems {
-            warning.first_row += self.rows;
-            if let Some(known) = self.problems.get_mut(&key) {
-                known.rows += warning.rows;
-            } else if !matches!(key.0, Problem::Readable | Problem::OtherSubject)
-                || self.problems.len() < MAX_WARNINGS
-            {
-                self.problems.insert(key, warning);
+        for (problem, warnings) in next.problems {
+            let known = self.problems.entry(problem).or_default();
+            for (key, mut warning) in warnings {
+                warning.first_row += self.rows;
+                if let Some(known) = known.get_mut(&key) {
+                    known.rows += warning.rows;
+                } else if known.len() < MAX_WARNINGS {
+                    known.insert(key, warning);
+                }
             }
         }
         self.counts.add(&next.counts);
         self.rows += next.rows;
         self.skipped += next.skipped;
         self.repeated += next.repeated;
-        self.has_amount |= next.has_amount;
+        self.unjudged += next.unjudged;
+        self.attempts += next.attempts;
+        self.first_record = self.first_record.or(next.first_record);
         self.last_record = next.last_record.or(self.last_record);
-        for (key, count) in next.verdicts {
-            *self.verdicts.entry(key).or_default() += count;
+        self.mapping = next.mapping.or(self.mapping.take());
+        for (key, count) in next.totals {
+            *self.totals.entry(key).or_default() += count;
         }
     }
 
-    /// Notes a problem with a field of the row that was counted last.
-    pub(super) fn note(&mut self, problem: Problem, field: &str, message: impl FnOnce() -> String) {
-        let warning = self
-            .problems
-            .entry((problem, field.to_owned()))
-            .or_insert_with(|| LogWarning {
+    /// Notes a problem with the row that was counted last. Rows with the same `key` share a warning.
+    pub(super) fn note(&mut self, problem: Problem, key: &str, message: impl FnOnce() -> String) {
+        let warnings = self.problems.entry(problem).or_default();
+        if let Some(known) = warnings.get_mut(key) {
+            known.rows += 1;
+        } else if warnings.len() < MAX_WARNINGS {
+            let warning = LogWarning {
                 code: problem.code(),
                 message: message(),
                 first_row: self.rows,
-                rows: 0,
-            });
-        warning.rows += 1;
+                rows: 1,
+            };
+            warnings.insert(key.to_owned(), warning);
+        }
     }
 }
 

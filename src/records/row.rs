@@ -1,6 +1,4 @@
-//! Maps the fields of one row to the fields of a record.
-//!
-//! Options come first, then the platform's preset or the default names.
+//! Takes the fields of a record from one call, at the paths of its mapping.
 
 mod privacy;
 mod time;
@@ -8,13 +6,16 @@ mod time;
 use std::borrow::Cow;
 
 use super::LogMember::{self, About, Input, Model, Person, Request, Time, Tool, Version};
-use super::calls::Call;
+use super::calls::{Call, RowType};
+use super::layout::Hit;
 use super::log_line::{LoggedMember, is_nested_deeper};
+use super::mapping::rules::Rules;
 use super::marks::Marks;
-use super::paths::{self, Filter, first, fold, select, step, write_object};
-use super::presets::{AGENT_PATHS, ARGUMENTS, Layout, MODEL_PATHS, ORPHAN, SPAN_FIELDS};
+use super::paths::{self, Filter, first, is_named, list_of, select, write_object};
+use super::presets::{ORPHAN, SPAN_FIELDS};
 use super::report::{Problem, excerpt};
-use super::{LogOptions, LogReport, RecordKind, RecordMark};
+use super::{LogOptions, LogReport, Preset, RecordEvent, RecordKind, RecordMark};
+use crate::rules::grants::CheckReason;
 use crate::values::time::Timestamp;
 
 const MAX_NESTING: usize = 128;
@@ -22,43 +23,8 @@ const MAX_NESTING: usize = 128;
 /// Searching nested values is slow, so only this many rows of each submission are searched.
 const SEARCHED_ROWS: u64 = 8;
 
-/// Returns the role of a default field name and its rank. The lowest rank in a row wins.
-/// Inputs have no default; their usual names only cause a warning.
-#[inline]
-pub(super) fn default_role(name: &str) -> Option<(LogMember, u8)> {
-    let (mut folded, mut length) = ([0; 12], 0);
-    for byte in name.bytes().filter_map(fold) {
-        *folded.get_mut(length)? = byte;
-        length += 1;
-    }
-    Some(match &folded[..length] {
-        b"about" => (About, 0),
-        b"input" | b"inputs" | b"prompt" | b"messages" | b"question" | b"query" => (Input, 0),
-        b"model" => (Model, 0),
-        b"modelname" => (Model, 1),
-        b"agent" => (Model, 2),
-        b"person" => (Person, 0),
-        b"patient" => (Person, 1),
-        b"patientid" => (Person, 2),
-        b"user" => (Person, 3),
-        b"userid" => (Person, 4),
-        b"request" => (Request, 0),
-        b"requestid" => (Request, 1),
-        b"timestamp" => (Time, u8::from(name.starts_with('@'))),
-        b"time" => (Time, 2),
-        b"ts" => (Time, 3),
-        b"at" => (Time, 4),
-        b"when" => (Time, 5),
-        b"datetime" | b"eventtime" | b"loggedat" | b"asctime" => (Time, 6),
-        b"createdat" | b"created" => (Time, 7),
-        b"tool" => (Tool, 0),
-        b"modelversion" => (Version, 0),
-        _ => return None,
-    })
-}
-
 /// Returns whether a JSON value is an id rather than a prompt. Ids stay readable after an erasure.
-fn is_id(value: &str) -> bool {
+pub(super) fn is_id(value: &str) -> bool {
     let Some(text) = value
         .strip_prefix('"')
         .and_then(|text| text.strip_suffix('"'))
@@ -97,170 +63,421 @@ fn person_in(value: Cow<'_, str>) -> Cow<'_, str> {
     id.map_or(value, Cow::Owned)
 }
 
-/// One call.
+/// How far a doubt reaches. A verdict that it does not reach stands, and any other makes the call unjudged.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Doubt {
+    /// The call may not be granted.
+    Grant,
+    /// A value that the grant's scope needs is missing, so the call may also be within it.
+    Scope,
+    /// The subject is not known.
+    Subject,
+}
+
+impl Doubt {
+    pub(super) fn reaches(self, reason: CheckReason) -> bool {
+        match reason {
+            CheckReason::Granted => true,
+            CheckReason::OutOfScope => self >= Self::Scope,
+            _ => self == Self::Subject,
+        }
+    }
+}
+
+/// One call. Its values are JSON.
 pub(super) struct Row<'a> {
     options: &'a LogOptions,
+    row_type: &'a RowType<'a>,
+    pub(super) call: &'a Call,
     pub(super) text: &'a str,
     pub(super) kind: RecordKind,
-    pub(super) is_preset: bool,
-    pub(super) is_span: bool,
-    /// The agents that the objects around a listed tool call name, the innermost first.
-    pub(super) listed_agents: Vec<Cow<'a, str>>,
-    /// The path of a tool call's arguments, if the row is a span or was split.
-    pub(super) arguments: Option<String>,
-    /// The row was split by model, so its other models are other calls.
-    pub(super) is_split_by_model: bool,
-    pub(super) fields: Vec<LoggedMember<'a>>,
-    /// The JSON text for each role.
+    pub(super) fields: &'a [LoggedMember<'a>],
+    /// By role. That of the model is the first name of the model or agent.
     values: [Option<Cow<'a, str>>; 8],
-    /// The person in a field that an option drops or hashes. An erasure still applies to the row.
+    pub(super) other_names: Vec<Cow<'a, str>>,
+    pub(super) aliases: Vec<Cow<'a, str>>,
+    /// The first name is only an alias, because the call has no other.
+    pub(super) is_name_an_alias: bool,
+    /// The person in a field that the mapping drops or hashes. An erasure still applies to the row.
     pub(super) hidden_person: Option<Cow<'a, str>>,
-    /// The indexes of the fields that were taken under a default name, by role.
+    /// The indexes of the top-level fields that leave the output, by role.
     taken: [usize; 8],
     filter: Filter<'a>,
+    /// The event that is recorded in place of a call that was refused.
+    event: Option<String>,
     now: Timestamp,
     pub(super) time: Option<Timestamp>,
-    doubt: Option<String>,
+    time_doubt: Option<String>,
     /// The value that was tried last is certainly a time, but has several readings.
     is_ambiguous: bool,
-    /// A top-level field that looks like an input and that no option mentions.
+    /// A top-level field that looks like an input and stays in the output.
     readable: Option<usize>,
     pub(super) marks: Marks,
+    /// The widest doubt, with its reason.
+    pub(super) doubt: Option<(Doubt, String)>,
 }
 
 impl<'a> Row<'a> {
-    /// Reads a call from a text and its fields, and notes any problems.
-    pub(super) fn read(
+    #[inline]
+    pub(super) fn new(
         options: &'a LogOptions,
+        row_type: &'a RowType<'a>,
+        call: &'a Call,
         text: &'a str,
-        fields: Option<Vec<LoggedMember<'a>>>,
-        call: Call<'_>,
+        fields: &'a [LoggedMember<'a>],
         now: Timestamp,
-        report: &mut LogReport,
     ) -> Self {
-        if fields.is_none() && text.starts_with('{') {
-            report.note(Problem::Malformed, "", || {
-                "this is not valid JSON, so names in it would stay readable; it may be cut off"
-                    .into()
-            });
+        Self {
+            options,
+            row_type,
+            call,
+            text,
+            kind: row_type.kind,
+            fields,
+            values: Default::default(),
+            other_names: Vec::new(),
+            aliases: Vec::new(),
+            is_name_an_alias: false,
+            hidden_person: None,
+            taken: [usize::MAX; 8],
+            filter: Filter::default(),
+            event: None,
+            now,
+            time: None,
+            time_doubt: None,
+            is_ambiguous: false,
+            readable: None,
+            marks: Marks::default(),
+            doubt: None,
         }
-        if text.starts_with(['{', '[']) && is_nested_deeper(text, MAX_NESTING) {
+    }
+
+    pub(super) const fn rules(&self) -> &'a Rules {
+        &self.row_type.layout.rules
+    }
+
+    /// Takes the values at the mapped paths, and notes any problems.
+    pub(super) fn read(&mut self, is_object: bool, report: &mut LogReport) {
+        self.check_syntax(is_object, report);
+        let shape = &*self.row_type.shape;
+        self.readable =
+            (shape.readable.iter().copied()).rfind(|index| self.fields[*index].value != "null");
+        self.read_names();
+        self.take(Time, &shape.time);
+        self.take(Request, &shape.request);
+        self.take(About, &shape.about);
+        self.take(Person, &shape.person);
+        self.take(Version, &shape.version);
+        if self.call.list.is_empty() {
+            self.take(Tool, &shape.tool);
+        }
+        if let Some(tool) = &self.call.tool {
+            self.values[Tool as usize] = Some(tool.into());
+        }
+        self.hash_inputs();
+        self.filter
+            .remove
+            .extend(self.rules().drop.iter().map(String::as_str));
+        self.filter
+            .keep
+            .extend(self.rules().keep.iter().map(String::as_str));
+        self.check_options(report);
+        if self.row_type.is_span {
+            self.filter.remove.extend(SPAN_FIELDS);
+            self.check_parent(report);
+        }
+        if self.kind == RecordKind::Action && !self.call.list.is_empty() && self.call.tool.is_none()
+        {
+            let why = format!("a call at {} has no name", excerpt(&self.call.list));
+            let advice = "add the path of its name to [[calls]] in a mapping";
+            self.doubt(Doubt::Grant, Problem::Conflict, &why, advice, report);
+        }
+        self.settle_time(report);
+        if self.time.is_none() && self.values.iter().all(Option::is_none) {
+            let preset = self.row_type.layout.preset;
+            if preset != Preset::None {
+                self.marks = self.marks.with(RecordMark::MissingField, true);
+                report.note(Problem::MissingField, "", || {
+                    format!("the fields of the {preset} preset are missing")
+                });
+            }
+            report.note(Problem::Stray, "", || "unlike the other rows, this one has no time or other known field; remove it if it is a comment or a row of units".into());
+        }
+    }
+
+    fn check_syntax(&mut self, is_object: bool, report: &mut LogReport) {
+        if !is_object && self.text.starts_with('{') {
+            let why = "this is not valid JSON";
+            let advice = "it may be cut off, and names in it would stay readable";
+            // Other text in braces is a printed value, which has no fields to miss.
+            if self.text[1..].trim_start().starts_with('"') {
+                self.doubt(Doubt::Grant, Problem::Malformed, why, advice, report);
+            } else {
+                report.note(Problem::Malformed, why, || format!("{why}; {advice}"));
+            }
+        }
+        if self.text.starts_with(['{', '[']) && is_nested_deeper(self.text, MAX_NESTING) {
             report.note(Problem::TooDeep, "", || {
                 format!("values are nested more than {MAX_NESTING} levels deep")
             });
         }
-        let mut row = Self {
-            options,
-            text,
-            kind: call.kind,
-            is_preset: call.layout.is_some(),
-            is_span: call.is_span,
-            listed_agents: Vec::new(),
-            arguments: None,
-            is_split_by_model: matches!(call.listed, Some((Model, _))),
-            fields: fields.unwrap_or_default(),
-            values: Default::default(),
-            hidden_person: None,
-            taken: [usize::MAX; 8],
-            filter: Filter::default(),
-            now,
-            time: None,
-            doubt: None,
-            is_ambiguous: false,
-            readable: None,
-            marks: Marks::default(),
-        };
-        row.apply_options(report);
-        match call.layout {
-            Some(layout) => row.apply_preset(layout, report),
-            None => row.apply_defaults(),
+    }
+
+    fn check_parent(&mut self, report: &mut LogReport) {
+        if self.get(Model).is_none() && self.fields.iter().any(|field| field.name == ORPHAN) {
+            self.marks =
+                (self.marks.with(RecordMark::MissingField, true)).with(RecordMark::Conflict, true);
+            let why = "the parent span of this tool call is missing, and with it the agent";
+            let advice = "if the trace continues in other files, join them, as with `cat FILES > all.json`; \
+                otherwise name the agent's field, as with --model resource.attributes.service.name";
+            self.doubt(Doubt::Subject, Problem::Orphan, why, advice, report);
         }
-        row.apply_call(call, report);
-        row.settle_time(report);
-        if row.time.is_none() && row.values.iter().all(Option::is_none) {
-            report.note(Problem::Stray, "", || "unlike the other rows, this one has no time or other known field; remove it if it is a comment or a row of units".into());
-        }
-        row
     }
 
     /// Keeps the call from being granted, and reports why.
-    pub(super) fn conflict(
+    pub(super) fn doubt(
         &mut self,
-        field: &str,
+        doubt: Doubt,
+        problem: Problem,
+        why: &str,
+        advice: &str,
         report: &mut LogReport,
-        message: impl FnOnce() -> String,
     ) {
-        self.marks = self.marks.with(RecordMark::Conflict, true);
-        report.note(Problem::Conflict, field, message);
+        report.note(problem, why, || format!("{why}; {advice}"));
+        if self.doubt.as_ref().is_none_or(|(known, _)| *known < doubt) {
+            self.doubt = Some((doubt, why.to_owned()));
+        }
     }
 
     /// Counts the call as recorded.
     pub(super) fn count(&self, report: &mut LogReport) {
         report.counts.recorded += 1;
         report.counts.undated += u64::from(self.time.is_none());
-        report.counts.without_person += u64::from(self.get(Person).is_none());
+        report.counts.without_person += u64::from(self.get(Person).is_none() && !self.is_event());
         report.counts.without_request += u64::from(self.get(Request).or(self.get(About)).is_none());
+        report.attempts += u64::from(self.is_event());
     }
 
     /// Returns whether the person is only the row's `user`, who may have written a follow-up about someone else.
     pub(super) fn is_person_a_user(&self) -> bool {
         let field = self.fields.get(self.taken[Person as usize]);
-        field
-            .and_then(|field| default_role(&field.name))
-            .is_some_and(|(_, rank)| rank >= 3)
+        !self.is_option(Person)
+            && field.is_some_and(|field| is_named(&field.name, &["user", "user_id"]))
     }
 
     /// Leaves the field with the person in the output.
     pub(super) fn release_person(&mut self) {
-        (self.values[Person as usize], self.taken[Person as usize]) = (None, usize::MAX);
+        self.values[Person as usize] = None;
+        self.taken[Person as usize] = usize::MAX;
     }
 
-    fn apply_call(&mut self, call: Call<'_>, report: &mut LogReport) {
-        let is_actor_named = self.is_named(Model);
-        if call.is_span {
-            if self.get(Model).is_none() && self.fields.iter().any(|field| field.name == ORPHAN) {
-                // The log's subject may not be the agent that the parent names.
-                self.marks = (self.marks.with(RecordMark::MissingField, true))
-                    .with(RecordMark::Conflict, true);
-                report.note(Problem::Orphan, "", || "the parent span of this tool call is missing, and with it the agent and person that it may name, so it is never granted; \
-                    if the trace continues in other files, join them, as with `cat FILES > all.json`; \
-                    otherwise name the agent's field, as with --model resource.attributes.service.name".into());
-            }
-            // Without a preset, nothing else would remove these.
-            self.filter.remove.extend(SPAN_FIELDS);
-            self.arguments = (call.kind == RecordKind::Action).then(|| "althing.input".to_owned());
-        }
-        let Some((role, path)) = call.listed.filter(|(role, _)| *role != Time) else {
-            return;
-        };
-        self.values[role as usize] = first(&self.fields, path);
-        if let (Tool, Some((element, _))) = (role, path.rsplit_once('.')) {
-            let mut paths = ARGUMENTS.iter().map(|name| format!("{element}.{name}"));
-            let found = paths.find(|path| first(&self.fields, path).is_some());
-            self.arguments = Some(found.unwrap_or_else(|| element.to_owned()));
-        }
-        // A call in a list may name another agent than its row.
-        if role == Tool && !is_actor_named && self.text.contains("gent") {
-            let paths = path.rmatch_indices('.').flat_map(|(end, _)| {
-                let names = ["agent"].iter().chain(&AGENT_PATHS);
-                names.map(move |name| format!("{}.{name}", &path[..end]))
-            });
-            let agents = paths.filter_map(|path| first(&self.fields, &path));
-            self.listed_agents = agents.filter(|name| name != "\"\"").collect();
-            if let Some(own) = self.listed_agents.first() {
-                self.values[Model as usize] = Some(own.clone());
-            }
+    /// Records the call under another of its names. The first one then stays in the output.
+    pub(super) fn rename(&mut self, name: Cow<'a, str>) {
+        if self.get(Model) != Some(&name) {
+            self.values[Model as usize] = Some(name);
+            self.taken[Model as usize] = usize::MAX;
         }
     }
 
-    /// Returns whether an option names a role's field. In a trace, `--model` is only about the log's own kind of call.
-    pub(super) fn is_named(&self, role: LogMember) -> bool {
-        let form = &self.options.form;
-        form.members.contains_key(&role) && (role != Model || self.kind == form.kind)
+    /// Records an event in place of the call. It has none of the call's content.
+    pub(super) fn replace_with(&mut self, event: &RecordEvent) {
+        self.kind = RecordKind::FollowUp;
+        self.event = Some(serde_json::json!(event).to_string());
+        self.marks = self.marks.with(RecordMark::Event, true);
+        self.hidden_person = None;
+        for role in [Person, Input, About] {
+            self.values[role as usize] = None;
+        }
+    }
+
+    pub(super) const fn is_event(&self) -> bool {
+        self.event.is_some()
+    }
+
+    pub(super) const fn is_span(&self) -> bool {
+        self.row_type.is_span
+    }
+
+    /// Returns whether an option names a role's field.
+    fn is_option(&self, role: LogMember) -> bool {
+        self.options.form.members.contains_key(&role)
     }
 
     pub(super) fn get(&self, role: LogMember) -> Option<&str> {
         self.values[role as usize].as_deref()
+    }
+
+    /// Collects every name of the call's model or agent.
+    fn read_names(&mut self) {
+        let shape = &*self.row_type.shape;
+        let (names, aliases) = match self.kind {
+            RecordKind::Action => (&shape.agent, &shape.agent_aliases),
+            _ => (&shape.model, &shape.model_aliases),
+        };
+        for (hits, is_alias) in [(names, false), (aliases, true)] {
+            for hit in hits {
+                // The items of another list are other calls.
+                if hit.is_nested
+                    && list_of(&hit.path).is_some_and(|list| !self.call.list.starts_with(list))
+                {
+                    continue;
+                }
+                for value in hit.values(self.fields) {
+                    self.add_name(value, hit, is_alias);
+                }
+            }
+        }
+    }
+
+    fn add_name(&mut self, name: Cow<'a, str>, hit: &'a Hit, is_alias: bool) {
+        if name.starts_with(['{', '[']) {
+            let fields = paths::children(&name).unwrap_or_default();
+            let inner = match name.starts_with('[') {
+                true => select(&fields, "*"),
+                false => Vec::from_iter(first(&fields, "name").or_else(|| first(&fields, "id"))),
+            };
+            if !inner.is_empty() || fields.is_empty() {
+                let names = inner.into_iter().filter(|name| name != "null");
+                names.for_each(|name| self.note_name(name.into_owned().into(), is_alias));
+                return;
+            }
+        }
+        let is_first = self.get(Model).is_none();
+        self.note_name(name, is_alias);
+        if is_first && self.get(Model).is_some() {
+            self.remove(Model, hit);
+        }
+    }
+
+    fn note_name(&mut self, name: Cow<'a, str>, is_alias: bool) {
+        match self.get(Model) {
+            _ if name == "\"\"" => {}
+            // Without a mapping file, an alias stands in for a missing name. Those of a span are any chains above it.
+            None if !is_alias || self.options.mapping.is_none() && !self.is_span() => {
+                self.values[Model as usize] = Some(name);
+                self.is_name_an_alias = is_alias;
+            }
+            Some(first) if first == name => {}
+            _ if is_alias => self.aliases.push(name),
+            _ => self.other_names.push(name),
+        }
+    }
+
+    /// Gives a role the first usable value at its paths.
+    #[inline(always)]
+    fn take(&mut self, role: LogMember, hits: &'a [Hit]) {
+        for hit in hits {
+            let Some(value) = hit.values(self.fields).next() else {
+                continue;
+            };
+            if hit.is_claimed {
+                if role == Person && self.hidden_person.is_none() {
+                    self.hidden_person = Some(person_in(value));
+                }
+                continue;
+            }
+            let is_usable = match role {
+                Time | Person if matches!(&*value, "\"\"" | "NaN") => false,
+                // A number under `time` may be a duration.
+                Time => self.accept_time(
+                    &value,
+                    hit.path != "time" && !hit.is_nested || self.is_option(Time),
+                ),
+                Request | About if self.is_content(role, hit, &value) => {
+                    self.readable = self.readable.or((!hit.is_nested).then_some(hit.field));
+                    false
+                }
+                _ => true,
+            };
+            if is_usable {
+                self.values[role as usize] = Some(if role == Person {
+                    person_in(value)
+                } else {
+                    value
+                });
+                return self.remove(role, hit);
+            }
+            // A lesser field, such as `created_at`, must not silently stand in for an ambiguous time.
+            if role == Time && self.is_ambiguous {
+                return;
+            }
+        }
+    }
+
+    /// Returns whether a value at a preset's path for an id is a prompt instead.
+    #[inline]
+    fn is_content(&self, role: LogMember, hit: &Hit, value: &str) -> bool {
+        let is_content = match (role, hit.path.as_str()) {
+            (Request, "request") => !is_id(value),
+            (Request, _) => value.starts_with(['{', '[']),
+            _ => self.kind.is_judged() && !is_id(value),
+        };
+        is_content && !self.is_option(role)
+    }
+
+    /// Takes a value out of the output. Names of models and tools stay inside the objects that they describe.
+    #[inline]
+    fn remove(&mut self, role: LogMember, hit: &'a Hit) {
+        if !hit.is_nested {
+            self.taken[role as usize] = hit.field;
+        } else if self.is_option(role)
+            || !matches!(role, Model | Tool) && !self.rules().keep.contains(&hit.path)
+        {
+            self.filter.remove.push(&hit.path);
+        }
+    }
+
+    fn hash_inputs(&mut self) {
+        let mut inputs = Vec::new();
+        for hit in &self.row_type.shape.input {
+            inputs.extend(hit.values(self.fields));
+            self.filter.remove.push(&hit.path);
+        }
+        if self.is_span() && self.options.flags.input.is_empty() {
+            // `althing.input` repeats the attribute that it was taken from.
+            inputs.dedup();
+        }
+        self.values[Input as usize] = match inputs.len() {
+            0 | 1 => inputs.pop(),
+            _ => Some(format!("[{}]", inputs.join(",")).into()),
+        };
+    }
+
+    /// Reports each field that an option names and the row lacks.
+    fn check_options(&mut self, report: &mut LogReport) {
+        let (form, flags) = (&self.options.form, &self.options.flags);
+        for (role, path) in &form.members {
+            if *role == Input || matches!(role, Model | Tool) && self.kind != form.kind {
+                continue;
+            }
+            let values = self.require(path, Problem::MissingField, report);
+            if *role == Tool {
+                self.check_index(path, values.len(), report);
+            }
+            if *role == Person && values.iter().any(|other| *other != values[0]) {
+                report.note(Problem::Readable, path, || {
+                    let path = excerpt(path);
+                    format!("{path} names several persons, but only the first can find or erase this row; give each their own row")
+                });
+            }
+        }
+        for path in flags.input.iter() {
+            self.require(path, Problem::MissingField, report);
+        }
+        for path in flags.drop.iter().chain(flags.keep.iter()) {
+            self.require(path, Problem::UnusedOption, report);
+        }
+    }
+
+    /// Doubts a row in which an index, as in `tool_calls[0].name`, leaves out other calls of the same list.
+    fn check_index(&mut self, path: &str, found: usize, report: &mut LogReport) {
+        let all = paths::for_all_elements(&path.replace('[', ".").replace(']', ""));
+        let names = select(self.fields, &all);
+        if names.iter().filter(|name| *name != "null").count() > found {
+            let why = format!("{} leaves out other tool calls of its list", excerpt(path));
+            let advice = format!("pass --tool {}", excerpt(&all));
+            self.doubt(Doubt::Grant, Problem::Conflict, &why, &advice, report);
+        }
     }
 
     /// Returns the values of a field that the caller named, and reports it if it is missing.
@@ -270,7 +487,7 @@ impl<'a> Row<'a> {
         problem: Problem,
         report: &mut LogReport,
     ) -> Vec<Cow<'a, str>> {
-        let mut values = select(&self.fields, path);
+        let mut values = select(self.fields, path);
         if values.is_empty() {
             self.marks = self
                 .marks
@@ -294,162 +511,17 @@ impl<'a> Row<'a> {
         values
     }
 
-    fn apply_options(&mut self, report: &mut LogReport) {
-        let options = self.options;
-        for (role, path) in &options.form.members {
-            if *role == Input || !self.is_named(*role) {
-                continue;
-            }
-            let values = self.require(path, Problem::MissingField, report);
-            if *role == Person && values.iter().any(|other| *other != values[0]) {
-                report.note(Problem::Readable, path, || {
-                    format!(
-                        "{} names several persons, but only the first can find or erase this row; give each their own row",
-                        excerpt(path)
-                    )
-                });
-            }
-            let value = values.into_iter().next();
-            if value.is_some_and(|value| self.accept(*role, value, true)) {
-                self.filter.remove.push(path);
-            }
-        }
-        let mut inputs = Vec::new();
-        for path in &options.inputs {
-            let values = self.require(path, Problem::MissingField, report);
-            self.filter
-                .remove
-                .extend((!values.is_empty()).then_some(path.as_str()));
-            inputs.extend(values);
-        }
-        self.values[Input as usize] = match inputs.len() {
-            0 | 1 => inputs.pop(),
-            _ => Some(format!("[{}]", inputs.join(",")).into()),
-        };
-        for path in &options.dropped {
-            self.require(path, Problem::UnusedOption, report);
-            self.filter.remove.push(path);
-        }
-        for path in &options.kept {
-            self.require(path, Problem::UnusedOption, report);
-            self.filter.keep.push(path);
-        }
-    }
-
-    fn apply_preset(&mut self, layout: &'static Layout, report: &mut LogReport) {
-        let (named, mut is_found) = (self.filter.remove.len(), false);
-        for (role, path) in layout.fields {
-            let is_claimed = self.filter.remove[..named]
-                .iter()
-                .any(|named| step(path, named).is_some());
-            let is_open = self.get(*role).is_none() && !self.is_named(*role);
-            if *role == Person && is_open && is_claimed && self.hidden_person.is_none() {
-                self.hidden_person = first(&self.fields, path).map(person_in);
-            }
-            let value = (is_open && !is_claimed)
-                .then(|| first(&self.fields, path))
-                .flatten();
-            is_found |= value.is_some() || !is_open;
-            let is_taken = value.is_some_and(|value| self.accept(*role, value, false));
-            if is_taken && !self.filter.keep.contains(path) {
-                self.filter.remove.push(path);
-            }
-        }
-        if !is_found {
-            self.marks = self.marks.with(RecordMark::MissingField, true);
-            report.note(Problem::MissingField, "", || {
-                format!("the fields of the {} preset are missing", layout.preset)
-            });
-        }
-        if self.filter.keep.is_empty() {
-            self.filter.keep.extend(layout.keep);
-        }
-    }
-
-    fn apply_defaults(&mut self) {
-        let mut ranks = [u8::MAX; 8];
-        for index in 0..self.fields.len() {
-            let LoggedMember { name, value, .. } = &self.fields[index];
-            let Some((role, rank)) = default_role(name).filter(|_| *value != "null") else {
-                continue;
-            };
-            // A person is replaced as a whole, even if an option names a part of it.
-            let mut named = self
-                .filter
-                .remove
-                .iter()
-                .filter_map(|path| step(path, name));
-            if named.any(|rest| rest.is_empty() || role != Person) {
-                if role == Person && self.hidden_person.is_none() {
-                    self.hidden_person = Some(person_in(Cow::Borrowed(*value)));
-                }
-                continue;
-            }
-            let is_content = match role {
-                Request if rank == 0 => !is_id(value),
-                Request => value.starts_with(['{', '[']),
-                About => self.kind.is_judged() && !is_id(value),
-                _ => role == Input,
-            };
-            if is_content {
-                self.readable = Some(index);
-                continue;
-            }
-            // An agent's log may also name the model behind the agent.
-            let rank = if role == Model && self.kind == RecordKind::Action {
-                (rank + 1) % 3
-            } else {
-                rank
-            };
-            let is_open = rank < ranks[role as usize] && !self.is_named(role);
-            // A number under `time` may be a duration.
-            if is_open && self.accept(role, Cow::Borrowed(*value), rank != 2) {
-                (ranks[role as usize], self.taken[role as usize]) = (rank, index);
-            } else if is_open && role == Time && self.is_ambiguous {
-                // A lesser field, such as `created_at`, must not silently stand in for it.
-                (ranks[role as usize], self.taken[role as usize]) = (rank, usize::MAX);
-            }
-        }
-        match self.kind {
-            RecordKind::Prediction => self.look_further(Model, "odel", &MODEL_PATHS),
-            RecordKind::Action => {
-                self.look_further(Model, "gent", &AGENT_PATHS);
-                self.look_further(Tool, "ool", &["tool_name"]);
-            }
-            _ => {}
-        }
-    }
-
-    /// Fills an open role from a field that stays in the output. `hint` is a quick test for the paths.
-    fn look_further(&mut self, role: LogMember, hint: &str, paths: &[&str]) {
-        if self.get(role).is_none() && self.text.contains(hint) && !self.is_named(role) {
-            let mut values = paths.iter().filter_map(|path| first(&self.fields, path));
-            self.values[role as usize] = values.find(|value| value.starts_with('"'));
-        }
-    }
-
-    /// Uses a value for a role, and returns whether it can leave the output.
-    #[inline(always)]
-    fn accept(&mut self, role: LogMember, mut value: Cow<'a, str>, allows_serial: bool) -> bool {
-        match role {
-            Time | Person if matches!(&*value, "\"\"" | "NaN") => return false,
-            Model if value == "\"\"" => return false,
-            Time if !self.accept_time(&value, allows_serial) => return false,
-            Person => value = person_in(value),
-            _ => {}
-        }
-        self.values[role as usize] = Some(value);
-        true
-    }
-
     /// Returns the row without the extracted fields. If only `output` is left, returns its value.
     pub(super) fn output<'b>(&'b self, buffer: &'b mut String) -> &'b str {
+        if let Some(event) = &self.event {
+            return event;
+        }
         let is_untouched = self.fields.is_empty()
             || self.filter.remove.is_empty() && self.taken == [usize::MAX; 8];
         if is_untouched && self.filter.keep.is_empty() {
             return self.text;
         }
-        let filtered = (!self.filter.is_empty()).then(|| self.filter.apply(&self.fields, 0));
+        let filtered = (!self.filter.is_empty()).then(|| self.filter.apply(self.fields, 0));
         let fields = self
             .fields
             .iter()

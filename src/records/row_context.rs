@@ -1,196 +1,412 @@
-//! Takes the subject and the context of an authorization question from a row (REC-3).
+//! Takes the subject and the context of an authorization question from a call (REC-3).
 
 use std::borrow::Cow;
+use std::rc::Rc;
 
 use indexmap::IndexMap;
 
-use super::judgement::{grant_kinds, question};
+use super::judgement::question;
 use super::log_line::unquoted;
+use super::mapping::rules::{UNAPPROVED, quoted};
 use super::report::{Problem, excerpt};
-use super::row::Row;
-use super::strays::StrayNames;
+use super::row::{Doubt, Row};
 use super::subject_keys::{RowValues, SubjectKeys};
-use super::subjects::other_names;
-use super::{LogMember, LogOptions, LogReport, RecordKind};
+use super::subjects::{Names, Standing, name_of};
+use super::{EventKind, LogMember, LogOptions, LogReport, RecordEvent, RecordKind};
 use crate::authorization::Authorizer;
 use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
+use crate::values::time::Timestamp;
+
+/// A name in the log, and what follows from it for every call.
+struct Name {
+    text: String,
+    standing: Standing,
+    /// Those of the subject that it is listed for, or of which it is a snapshot.
+    keys: Rc<SubjectKeys>,
+}
+
+/// What is remembered for one kind of call.
+struct Known {
+    /// By their JSON.
+    names: IndexMap<String, Rc<Name>>,
+    default: Rc<SubjectKeys>,
+    nobody: Rc<SubjectKeys>,
+}
+
+/// The subject that a call is judged under, and the values that matter for it.
+pub(super) struct Question {
+    pub(super) keys: Rc<SubjectKeys>,
+    pub(super) values: RowValues,
+}
 
 pub(super) struct ContextReader<'a> {
     options: &'a LogOptions,
     state: &'a State,
+    now: Timestamp,
     /// `None` if the rows are only checked.
     authorizer: Option<&'a Authorizer>,
-    /// By the name in the log: of models, and of agents.
-    subjects: [IndexMap<String, SubjectKeys>; 2],
-    strays: StrayNames,
+    /// Of models, and of agents.
+    known: [Option<Known>; 2],
 }
 
 impl<'a> ContextReader<'a> {
-    pub(super) fn new(options: &'a LogOptions, state: &'a State) -> Self {
+    pub(super) fn new(options: &'a LogOptions, state: &'a State, now: Timestamp) -> Self {
         Self {
             options,
             state,
+            now,
             authorizer: None,
-            subjects: Default::default(),
-            strays: StrayNames::default(),
+            known: Default::default(),
         }
     }
 
     pub(super) fn judging(options: &'a LogOptions, authorizer: &'a Authorizer) -> Self {
         Self {
             authorizer: Some(authorizer),
-            ..Self::new(options, authorizer.state())
+            ..Self::new(options, authorizer.state(), authorizer.now())
         }
     }
 
-    /// Returns the index of the keys for a name, which is given as JSON.
-    fn index_of(&mut self, kind: RecordKind, name: &str) -> usize {
-        let subjects = &mut self.subjects[usize::from(kind == RecordKind::Action)];
+    fn names<'r>(&self, row: &Row<'r>) -> Names<'r>
+    where
+        'a: 'r,
+    {
+        Names {
+            rules: row.rules(),
+            state: self.state,
+            kind: row.kind,
+            is_closed: self.options.mapping.is_some(),
+        }
+    }
+
+    #[inline]
+    fn known(&mut self, row: &Row<'_>) -> &mut Known {
+        let (options, state, names) = (self.options, self.state, self.names(row));
+        let keys_of = |subject| Rc::new(SubjectKeys::new(options, row, state, subject));
+        self.known[usize::from(row.kind == RecordKind::Action)].get_or_insert_with(|| Known {
+            names: IndexMap::new(),
+            default: keys_of(names.default()),
+            nobody: keys_of(None),
+        })
+    }
+
+    fn name(&mut self, row: &Row<'_>, json: &str) -> Rc<Name> {
+        let names = &self.known(row).names;
         // Comparing with the last name is faster than hashing, and most logs have only one.
-        let last = subjects.last().filter(|(last, _)| *last == name);
-        let last = last.map(|_| subjects.len() - 1);
-        last.or_else(|| subjects.get_index_of(name))
-            .unwrap_or_else(|| {
-                let keys = SubjectKeys::new(self.options, self.state, kind, &unquoted(name));
-                subjects.insert_full(name.to_owned(), keys).0
-            })
+        let last = names.last().filter(|(last, _)| *last == json);
+        if let Some(name) = last.map(|(_, name)| name).or_else(|| names.get(json)) {
+            return Rc::clone(name);
+        }
+        let text = unquoted(json).into_owned();
+        let standing = Standing::of(&self.names(row), &text);
+        let subject = match &standing {
+            Standing::Listed(subject) => subject.clone(),
+            Standing::Snapshot(subject) => Some(subject.clone()),
+            _ => text.parse().ok(),
+        };
+        let keys = Rc::new(SubjectKeys::new(self.options, row, self.state, subject));
+        let name = Rc::new(Name {
+            text,
+            standing,
+            keys,
+        });
+        self.known(row)
+            .names
+            .insert(json.to_owned(), Rc::clone(&name));
+        name
     }
 
-    /// Returns the index of the keys that a row is judged by. Of several subjects, such as the
-    /// requested model and a fallback that answered, the one with the worst verdict counts.
-    fn choose(
-        &mut self,
-        row: &mut Row<'_>,
-        others: &[Cow<'_, str>],
-        report: &mut LogReport,
-    ) -> usize {
-        let (form, name) = (&self.options.form, row.get(LogMember::Model));
-        let own = self.index_of(row.kind, name.unwrap_or_default());
-        if others.is_empty() {
-            return own;
+    /// Returns the question that a call is judged by, or `None` if this import leaves the call out.
+    pub(super) fn read(&mut self, row: &mut Row<'_>, report: &mut LogReport) -> Option<Question> {
+        let mut first = row.get(LogMember::Model).map(|json| self.name(row, json));
+        let mut others = Vec::new();
+        if !row.other_names.is_empty() || !row.aliases.is_empty() {
+            others = self.other_names(row, &mut first);
         }
-        let (mut indexes, mut near) = (Vec::new(), Vec::new());
-        for name in others {
-            let index = self.index_of(row.kind, name);
-            let keys = &self.subjects[usize::from(row.kind == RecordKind::Action)][index];
-            if keys.is_known {
-                indexes.push(index);
-            } else if let Some(meant) = keys.meant.clone() {
-                near.push((self.index_of(row.kind, meant.as_str()), name));
+        if row.kind != self.options.form.kind
+            && !self.takes_other_kind(row, first.as_deref(), report)
+        {
+            return None;
+        }
+        let default = Rc::clone(&self.known(row).default);
+        let is_denied = row.kind.is_judged() && row.rules().denied.find(row.fields).is_some();
+        if is_denied || !row.kind.is_judged() {
+            let is_own = |name: &Rc<Name>| {
+                is_denied && name.keys.subject.is_some() || default.subject.is_none()
+            };
+            let keys = first
+                .filter(is_own)
+                .map_or(default, |name| Rc::clone(&name.keys));
+            if is_denied {
+                return Some(self.denied_attempt(row, keys));
+            }
+            return Some(self.ask(row, keys, report));
+        }
+        let Some(first) = first else {
+            if default.subject.is_none()
+                && row
+                    .doubt
+                    .as_ref()
+                    .is_none_or(|(doubt, _)| *doubt < Doubt::Subject)
+            {
+                let advice = match self.options.mapping {
+                    Some(_) => {
+                        "add the path of its name to the mapping, set default_model or default_agent, or leave such rows out with `where`"
+                    }
+                    None => "pass --subject, or name its field with --model",
+                };
+                row.doubt(
+                    Doubt::Subject,
+                    Problem::NoSubject,
+                    "this call names no model or agent",
+                    advice,
+                    report,
+                );
+            }
+            return Some(self.ask(row, default, report));
+        };
+        if others.is_empty() {
+            let keys = self.subject_for(row, &first, true, false, report);
+            return Some(self.ask(row, keys.unwrap_or(default), report));
+        }
+        others.insert(0, first);
+        self.worst(row, &others, report)
+    }
+
+    /// Returns a call's further names. An alias counts if it is listed, and then replaces a first name that is only an alias.
+    fn other_names(&mut self, row: &mut Row<'_>, first: &mut Option<Rc<Name>>) -> Vec<Rc<Name>> {
+        let mut names: Vec<_> = row
+            .other_names
+            .iter()
+            .map(|json| self.name(row, json))
+            .collect();
+        for alias in std::mem::take(&mut row.aliases) {
+            let name = self.name(row, &alias);
+            let counts = match &name.standing {
+                Standing::Listed(_) | Standing::Mistyped(_) => true,
+                // No list says that this is not the subject that it resembles.
+                Standing::Snapshot(subject) | Standing::Similar(subject) => {
+                    let own = first.as_ref().and_then(|first| first.keys.subject.as_ref());
+                    self.options.mapping.is_none() && own != Some(subject)
+                }
+                Standing::Unknown => false,
+            };
+            let is_open =
+                |first: &Rc<Name>| row.is_name_an_alias && first.standing == Standing::Unknown;
+            if counts && first.as_ref().is_none_or(is_open) {
+                row.rename(alias);
+                *first = Some(name);
+            } else if counts {
+                names.push(name);
             }
         }
-        let subjects = &self.subjects[usize::from(row.kind == RecordKind::Action)];
-        // An unknown name is a model without a grant, unless the log's subject stands for it.
-        let is_named = name.is_some_and(|name| !name.starts_with('{'));
-        let keys = &subjects[own];
-        let has_no_grant = is_named && form.subject.is_none();
-        if keys.is_known || keys.similar.is_some() || has_no_grant || indexes.is_empty() {
-            indexes.insert(0, own);
-        }
-        // An API answers under a dated name. Coming last, such a match can only make the verdict worse.
-        if row.kind == RecordKind::Prediction {
-            indexes.extend(near.drain(..).map(|(index, _)| index));
-        }
-        let name = is_named.then(|| excerpt(&unquoted(name.unwrap_or_default())));
-        let mut rank = |index: &usize| self.rank(&subjects[*index], row);
-        let chosen = match indexes[..] {
-            [only] => only,
-            _ => indexes.into_iter().min_by_key(&mut rank).unwrap_or(own),
-        };
-        let worse = near
-            .into_iter()
-            .find(|(index, _)| rank(index) < rank(&chosen));
-        if let Some((meant, name)) =
-            worse.and_then(|(index, name)| Some((subjects[index].subject.as_ref()?, name)))
-        {
-            row.conflict("subject", report, || {
-                format!(
-                    "the logged name {} may mean {meant}; map it to its agent with --subjects",
-                    excerpt(&unquoted(name))
-                )
-            });
-        }
-        if let (Some(subject), Some(name)) = (&subjects[chosen].subject, name)
-            && subjects[chosen].subject != keys.subject
-            // A mere check does not know of local blocks, so it may choose another.
-            && self.authorizer.is_some()
-        {
-            report.note(Problem::OtherSubject, subject.as_str(), || {
-                format!("rows that name both {name} and {subject} are judged as {subject}")
-            });
-        }
-        chosen
+        names
     }
 
-    /// Orders subjects by their verdict on a row: `None` if one may not run at all, then whether it is granted.
-    fn rank(&self, keys: &SubjectKeys, row: &mut Row<'_>) -> Option<bool> {
-        let subject = keys.subject.as_ref().filter(|_| keys.similar.is_none())?;
-        let marks = row.marks;
-        let values = keys.values(self.options, row, &mut LogReport::default());
-        row.marks = marks;
-        let (context, _) = keys.merge(&self.options.form.context, &values, false);
-        let rank = |reason| match reason {
-            CheckReason::Granted => Some(true),
-            CheckReason::OutOfScope => Some(false),
-            _ => None,
-        };
-        let Some(authorizer) = self.authorizer else {
-            let (grants, at) = (&self.state.grants, row.time.unwrap_or(self.state.now));
-            let kinds = grant_kinds(row.kind).iter();
-            return kinds
-                .map(|kind| rank(grants.check(*kind, subject, &context, at).reason))
-                .max()?;
-        };
-        let at = row.time.unwrap_or(authorizer.now());
-        let answer = authorizer.authorize_at(question(row.kind, subject, &context), at);
-        rank(answer.ok()?.verdict().reason)
+    /// A trace holds calls of both kinds. Without a mapping file, guessing the other kind's subject would record false violations.
+    fn takes_other_kind(
+        &mut self,
+        row: &Row<'_>,
+        name: Option<&Name>,
+        report: &mut LogReport,
+    ) -> bool {
+        let is_listed = name.is_some_and(|name| matches!(name.standing, Standing::Listed(_)));
+        let options = self.options;
+        if options.takes_all_calls
+            || options.mapping.is_some()
+            || is_listed && options.form.subject.is_none()
+        {
+            return true;
+        }
+        report.note(Problem::OtherKind, "", || {
+            let (calls, actor, command) = match row.kind {
+                RecordKind::Action => ("tool calls", "agent", "`althing record action`"),
+                _ => ("model calls", "model", "`althing record prediction`"),
+            };
+            format!(
+                "{calls} were skipped; to judge them, pass --mapping, or run {command} on this log, \
+                 with --subject or --subjects if the group has another name for the {actor}"
+            )
+        });
+        false
     }
 
-    /// Reads a row's context and marks the row if it contradicts that of the whole log.
-    pub(super) fn read(
+    fn denied_attempt(&self, row: &mut Row<'_>, keys: Rc<SubjectKeys>) -> Question {
+        let mut event = RecordEvent::new(EventKind::Denied, row.time.unwrap_or(self.now));
+        if let Some(subject) = &keys.subject {
+            event = event.with_subject(subject.clone());
+        }
+        row.replace_with(&event);
+        Question {
+            keys,
+            values: Vec::new(),
+        }
+    }
+
+    /// Judges a call under each of its names, such as the requested model and a fallback that answered. The worst verdict counts.
+    fn worst(
         &mut self,
         row: &mut Row<'_>,
+        names: &[Rc<Name>],
         report: &mut LogReport,
-    ) -> (&SubjectKeys, RowValues) {
-        let form = &self.options.form;
-        let has_others = self.strays.may_name_others(row);
-        let others = if has_others {
-            other_names(row)
-        } else {
-            Vec::new()
-        };
-        let index = self.choose(row, &others, report);
-        let subjects = &self.subjects[usize::from(row.kind == RecordKind::Action)];
-        let keys = &subjects[index];
-        keys.check_subject(self.options, row, report);
-        if has_others
-            && let Some(own) = &keys.subject
-            && let Some((path, other)) = self.strays.find(
-                (self.options, self.state),
-                row,
-                (own, !keys.is_known && form.subject.is_some()),
-                &others,
-            )
-        {
-            row.conflict("subject", report, || {
-                if path.is_empty() {
-                    return format!("this text names {other} rather than {own}; convert the log to JSON or CSV, so that each row is judged by its own name");
-                }
-                let path = excerpt(&path);
-                format!("the field {path} names {other} rather than {own}; pass --model {path} if that was called, and otherwise --drop {path}")
-            });
+    ) -> Option<Question> {
+        let has_listed = names
+            .iter()
+            .any(|name| matches!(name.standing, Standing::Listed(_)));
+        let (marks, doubt) = (row.marks, row.doubt.take());
+        let mut answers = Vec::new();
+        for (index, name) in names.iter().enumerate() {
+            row.marks = marks;
+            row.doubt.clone_from(&doubt);
+            if let Some(keys) = self.subject_for(row, name, index == 0, has_listed, report) {
+                let question = self.ask(row, keys, report);
+                answers.push((
+                    self.rank(row, &question),
+                    question,
+                    name,
+                    row.marks,
+                    row.doubt.take(),
+                ));
+            }
         }
-        let values = keys.values(self.options, row, report);
-        if keys.needs_tool
-            && row.kind == RecordKind::Action
-            && !self.options.is_tool_given()
-            && !values.iter().any(|(key, _)| key.as_str() == "tool")
-        {
-            report.note(Problem::MissingField, "tool", || {
-                "the grant names tools, but no tool was found; name its field, as with --tool 'calls[*].name'".into()
-            });
+        let (_, question, name, marks, doubt) =
+            answers.into_iter().min_by_key(|(rank, ..)| *rank)?;
+        row.marks = marks;
+        row.doubt = doubt;
+        if question.keys.subject.is_none() {
+            row.rename(Cow::Owned(serde_json::json!(name.text).to_string()));
         }
-        (keys, values)
+        Some(question)
     }
+
+    /// Orders verdicts from the worst: a subject that may not run, a call outside its scope, an unjudged call, a granted one.
+    fn rank(&self, row: &Row<'_>, Question { keys, values }: &Question) -> u8 {
+        let (context, _) = keys.merge(&self.options.form.context, values, false);
+        let reason =
+            self.authorizer
+                .zip(keys.subject.as_ref())
+                .and_then(|(authorizer, subject)| {
+                    let asked = question(row.kind, subject, &context);
+                    let answer = authorizer.authorize_at(asked, row.time.unwrap_or(self.now));
+                    Some(answer.ok()?.verdict().reason)
+                });
+        let reason = reason.unwrap_or(CheckReason::NoGrant);
+        match reason {
+            _ if row
+                .doubt
+                .as_ref()
+                .is_some_and(|(doubt, _)| doubt.reaches(reason)) =>
+            {
+                2
+            }
+            CheckReason::Granted => 3,
+            CheckReason::OutOfScope => 1,
+            _ => 0,
+        }
+    }
+
+    /// Returns the subject that one of a call's names is judged as, or `None` if its other names speak for it.
+    #[inline]
+    fn subject_for(
+        &mut self,
+        row: &mut Row<'_>,
+        name: &Name,
+        is_first: bool,
+        has_listed: bool,
+        report: &mut LogReport,
+    ) -> Option<Rc<SubjectKeys>> {
+        let is_closed = self.options.mapping.is_some();
+        let Known {
+            default, nobody, ..
+        } = self.known(row);
+        let given = default.subject.as_ref().filter(|_| !is_closed);
+        let mut warn = |outcome: &dyn Fn() -> String| {
+            report.note(Problem::Name, &name.text, || {
+                format!(
+                    "the name {} is not listed, so {}; to list it, see --mapping or --subjects",
+                    excerpt(&name.text),
+                    outcome()
+                )
+            });
+        };
+        match (&name.standing, given) {
+            (Standing::Listed(subject), _) => {
+                if let (Some(own), Some(given)) = (subject, given)
+                    && own != given
+                {
+                    report.note(Problem::OtherSubject, own.as_str(), || {
+                        format!(
+                            "rows that name {} are judged as {own}, not as {given}",
+                            excerpt(&name.text)
+                        )
+                    });
+                }
+                return Some(Rc::clone(&name.keys));
+            }
+            // The remaining cases keep the commands of earlier releases working.
+            _ if is_closed => {}
+            (Standing::Snapshot(own) | Standing::Similar(own), Some(given)) if own == given => {
+                return Some(Rc::clone(default));
+            }
+            (Standing::Snapshot(own), _) if has_listed => {
+                warn(&|| format!("it is judged as {own}"));
+                return Some(Rc::clone(&name.keys));
+            }
+            (Standing::Unknown, Some(given)) if is_first || !has_listed => {
+                warn(&|| format!("{given} stands for it"));
+                return (!has_listed).then(|| Rc::clone(default));
+            }
+            (Standing::Unknown, None) if is_first || !has_listed => {
+                warn(&|| "its calls count as unauthorized".to_owned());
+                return Some(Rc::clone(&name.keys));
+            }
+            _ => {}
+        }
+        let problem = match (is_closed, has_listed) {
+            (true, _) => Problem::Unjudged,
+            (false, true) => Problem::Name,
+            (false, false) => Problem::Conflict,
+        };
+        doubt_name(row, name, problem, is_closed, report);
+        Some(Rc::clone(nobody))
+    }
+
+    #[inline]
+    fn ask(&self, row: &mut Row<'_>, keys: Rc<SubjectKeys>, report: &mut LogReport) -> Question {
+        let values = keys.values(self.options, row, self.now, report);
+        Question { keys, values }
+    }
+}
+
+/// Leaves a call unjudged because one of its names is not listed.
+fn doubt_name(
+    row: &mut Row<'_>,
+    name: &Name,
+    problem: Problem,
+    is_closed: bool,
+    report: &mut LogReport,
+) {
+    let shown = excerpt(&name.text);
+    let (why, target) = match &name.standing {
+        Standing::Snapshot(subject) | Standing::Similar(subject) => (
+            format!("the name {shown} is not listed, and may mean {subject}"),
+            name_of(subject, row.kind).map(|name| name.to_string()),
+        ),
+        Standing::Mistyped(subject) => (
+            format!("the name {shown} is mapped to {subject}, which the group does not know"),
+            None,
+        ),
+        _ => (format!("the name {shown} is not listed"), None),
+    };
+    let advice = match (is_closed, target) {
+        (false, _) => {
+            "map it with --subjects, or draft a mapping with --mapping FILE --dry-run".to_owned()
+        }
+        (true, Some(target)) => format!("if so, add {shown} = {} under [names]", quoted(&target)),
+        (true, None) => {
+            format!("under [names], give it a subject, or write {shown} = \"{UNAPPROVED}\"")
+        }
+    };
+    row.doubt(Doubt::Subject, problem, &why, &advice, report);
 }

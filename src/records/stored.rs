@@ -21,7 +21,8 @@ pub struct StoredRecord<'a> {
     pub kind: RecordKind,
     /// The time that the log names; that of the recording where it names none.
     pub happened_at: Timestamp,
-    /// The ledger's answer when it was recorded: only predictions and actions have one.
+    /// The ledger's answer when it was recorded: only predictions and actions have one. It means nothing
+    /// in a record that is marked [unjudged](RecordMark::Unjudged), where it is never `Granted`.
     pub reason: Option<CheckReason>,
     // Canonical JSON, so that equal values have equal text.
     pub(super) about: Option<&'a str>,
@@ -93,6 +94,12 @@ impl<'a> StoredRecord<'a> {
         self.marks.has(mark)
     }
 
+    /// Returns the id of the mapping that the record was imported with: the start of that text's SHA-256.
+    #[must_use]
+    pub fn mapping(&self) -> Option<&'a str> {
+        marks::mapping_of(self.context?)
+    }
+
     /// Returns the event that the record holds, if any.
     #[must_use]
     pub fn event(&self) -> Option<RecordEvent> {
@@ -118,21 +125,38 @@ impl<'a> StoredRecord<'a> {
         is_late(self.happened_at, self.line.timestamp)
     }
 
-    /// The record as one JSON object: `record`, `kind`, `recorded_at`, any `marks`, and the members of its data.
+    /// The record as one JSON object: `record`, `kind`, `recorded_at`, any `marks` and `mapping`, and the members of its
+    /// data. The reason of an unjudged call is `unjudged`.
     #[must_use]
     pub fn to_json(&self) -> String {
         let (number, kind, at) = (self.line.seq, self.kind, self.line.timestamp);
         let members = self.line.data.get(1..).unwrap_or_default();
         let mut members = Cow::Borrowed(members);
-        if let Some(stored) = self.context.filter(|_| self.marks != Marks::default()) {
+        if let Some(stored) = self
+            .context
+            .filter(|_| self.marks != Marks::default() || self.mapping().is_some())
+        {
             let marks = serde_json::json!(self.marks.iter().collect::<Vec<_>>());
-            let shown = match marks::strip(stored).as_str() {
-                "{}" => format!(r#""marks":{marks}"#),
-                context => format!(r#""marks":{marks},"context":{context}"#),
-            };
+            let context = marks::strip(stored);
+            let shown = [
+                (self.marks != Marks::default()).then(|| format!(r#""marks":{marks}"#)),
+                self.mapping().map(|id| format!(r#""mapping":"{id}""#)),
+                (context != "{}").then(|| format!(r#""context":{context}"#)),
+            ];
+            let shown = Vec::from_iter(shown.into_iter().flatten()).join(",");
             members = members
                 .replacen(&format!(r#""context":{stored}"#), &shown, 1)
                 .into();
+        }
+        if let Some(reason) = self.reason.filter(|_| self.has(RecordMark::Unjudged)) {
+            // The context comes first, and may have a key of this name too.
+            let start = members.find(r#""judgement":{"#).unwrap_or_default();
+            let rest = members[start..].replacen(
+                &format!(r#""reason":"{reason}""#),
+                r#""reason":"unjudged""#,
+                1,
+            );
+            members = [&members[..start], &rest].concat().into();
         }
         format!(r#"{{"record":{number},"kind":"{kind}","recorded_at":"{at}",{members}"#)
     }

@@ -1,4 +1,4 @@
-//! The context keys that matter for a subject, and where a row has their values.
+//! The context keys that matter for a subject, and a call's values for them.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -6,29 +6,18 @@ use std::collections::BTreeMap;
 use super::amounts;
 use super::judgement::grant_kinds;
 use super::log_line::unquoted;
-use super::missed_amounts::{Doubt, Limited, MissedAmount};
-use super::paths::select;
+use super::mapping::rules::{ContextPaths, List};
+use super::paths::{children, select, select_in};
 use super::report::{Problem, excerpt};
-use super::row::Row;
-use super::subjects::{known_subject, meant_subject, similar_subject};
+use super::row::{Doubt, Row};
 use super::{LogMember, LogOptions, LogReport, RecordKind, RecordMark};
+use crate::rules::grants::{CheckReason, Grant};
 use crate::rules::state::State;
 use crate::values::id::Subject;
-use crate::values::scope::{Context, ScopeDimension, ScopeKey};
+use crate::values::scope::{Context, ScopeKey};
 use crate::values::time::Timestamp;
 
-/// Objects that are searched for a key that the row does not have at its top level.
-const CONTAINERS: [&str; 7] = [
-    "context",
-    "arguments",
-    "args",
-    "parameters",
-    "params",
-    "metadata",
-    "attributes.gen_ai.tool.call.arguments",
-];
-
-/// Replaces a value that a context cannot hold. Leaving it out would satisfy every limit.
+/// Replaces a value that is missing or that a context cannot hold. Leaving it out would satisfy every limit.
 pub(super) const INVALID: &str = "(invalid)";
 
 /// The values that a row adds to the log's context, or replaces in it.
@@ -37,135 +26,105 @@ pub(super) type RowValues = Vec<(ScopeKey, String)>;
 /// A subject and the context keys that matter for it.
 pub(super) struct SubjectKeys {
     pub(super) subject: Option<Subject>,
-    /// The name in the log, not the log's own subject, stands for it.
-    pub(super) is_known: bool,
-    /// Another subject that the name in the log may mean.
-    pub(super) similar: Option<Subject>,
-    /// The subject that an unknown name means without its date or tag, if it is a row's second name.
-    pub(super) meant: Option<Subject>,
+    pub(super) grants: Vec<Grant>,
     /// The keys in the scopes of its grants, each with the time of its first grant.
     granted: BTreeMap<ScopeKey, Timestamp>,
-    /// Each of its grants names tools, so a call without one is a violation.
-    pub(super) needs_tool: bool,
     sources: BTreeMap<ScopeKey, Source>,
 }
 
-/// Where a row may have the value of a key.
+/// Where a call may have the value of a key.
 #[derive(Default)]
 struct Source {
     role: Option<LogMember>,
-    paths: Vec<String>,
-    /// Its paths among a tool call's arguments.
-    arguments: Vec<String>,
-    /// The paths that the caller named. For a limit they add to the others, or one amount would hide another.
-    named: Vec<String>,
+    /// The paths that the mapping gives for the key.
+    paths: List,
+    /// The key's names among a call's arguments and in the objects with context.
+    names: Vec<String>,
     is_limit: bool,
-    /// The lowest limit among the subject's grants.
-    lowest_limit: Option<u64>,
+    /// A grant allows only certain values, so a call needs one.
+    is_required: bool,
+}
+
+/// Returns what a key is about: `amount` for both `amount` and `max_amount`.
+pub(super) fn bare_name(key: &ScopeKey) -> &str {
+    key.as_str().strip_prefix("max_").unwrap_or(key.as_str())
+}
+
+fn paths_for<'a>(table: &'a ContextPaths, key: &ScopeKey) -> Option<&'a List> {
+    let found = table
+        .iter()
+        .find(|(other, _)| bare_name(other) == bare_name(key));
+    found.map(|(_, paths)| paths)
 }
 
 impl Source {
-    fn read(&self, row: &mut Row<'_>, report: &mut LogReport) -> Option<String> {
-        let named: Vec<_> = (self.named.iter().rev())
-            .flat_map(|path| row.require(path, Problem::MissingField, report))
-            .collect();
-        let value = if !self.named.is_empty() && !self.is_limit {
-            self.decisive(named.into_iter())?
-        } else if let Some(value) = self.role.and_then(|role| row.get(role)) {
-            Cow::Borrowed(value)
-        } else {
-            let arguments = row.arguments.iter().flat_map(|arguments| {
-                (self.arguments.iter()).map(move |path| format!("{arguments}.{path}"))
-            });
-            let arguments: Vec<_> = arguments.collect();
-            let usual =
-                (arguments.iter().chain(&self.paths)).flat_map(|path| select(&row.fields, path));
-            let values = usual.chain(named);
-            let value = self.decisive(values);
-            // The context is readable, so it must not give away whom the pseudonym stands for.
-            value.filter(|value| self.is_limit || row.get(LogMember::Person) != Some(value))?
-        };
-        if self.is_limit {
-            let amount = amounts::read(&value)
-                .map(Cow::into_owned)
-                .ok_or_else(|| excerpt(&unquoted(&value)));
-            return Some(amount.unwrap_or_else(|logged| {
-                row.marks = row.marks.with(RecordMark::DoubtfulAmount, true);
-                report.note(Problem::Amount, "", || {
-                    format!("the amount {logged} cannot be read with certainty; export a plain number in the grant's unit, without a currency, a thousands separator or other text")
-                });
-                INVALID.to_owned()
-            }));
+    /// Returns the JSON of every value at the key's paths. `is_closed` leaves a tool's arguments to `[tools]`.
+    fn find(&self, row: &mut Row<'_>, is_closed: bool, report: &mut LogReport) -> Vec<String> {
+        let mut values = Vec::new();
+        for path in self.paths.iter() {
+            let found = match is_closed {
+                true => select(row.fields, path),
+                false => row.require(path, Problem::MissingField, report),
+            };
+            values.extend(found.into_iter().map(Cow::into_owned));
         }
-        Some(unquoted(&value).into_owned()).filter(|value| !value.is_empty())
+        // For a limit the named paths add to the usual ones, or one amount would hide another.
+        if self.paths.is_empty() || self.is_limit {
+            values.extend(self.role.and_then(|role| row.get(role)).map(str::to_owned));
+            let names = self
+                .names
+                .iter()
+                .filter(|_| self.role.is_none_or(|role| row.get(role).is_none()));
+            for name in names {
+                if !(is_closed && self.is_limit) {
+                    values.extend(
+                        row.call
+                            .arguments
+                            .iter()
+                            .flat_map(|json| select_in(json, name)),
+                    );
+                }
+                for object in row.rules().context_objects.iter() {
+                    match object.as_str() {
+                        "." => {
+                            values.extend(select(row.fields, name).into_iter().map(Cow::into_owned))
+                        }
+                        path => values.extend(
+                            select(row.fields, path)
+                                .iter()
+                                .flat_map(|json| select_in(json, name)),
+                        ),
+                    }
+                }
+            }
+            // The context is readable, so it must not give away whom the pseudonym stands for.
+            values.retain(|value| self.is_limit || row.get(LogMember::Person) != Some(value));
+        }
+        values.retain(|value| value != "null" && value != "\"\"");
+        values
     }
 
-    /// Reports a limited value in an unknown place. Live output is recorded anyway, so a likely value then counts.
-    fn read_elsewhere(
+    fn read(
         &self,
-        options: &LogOptions,
         key: &ScopeKey,
-        found: Option<&str>,
+        options: &LogOptions,
         row: &mut Row<'_>,
         report: &mut LogReport,
     ) -> Option<String> {
-        let limited = Limited {
-            key: key.as_str(),
-            lowest_limit: self
-                .lowest_limit
-                .map_or(f64::INFINITY, |limit| limit as f64),
-            is_named: !self.named.is_empty(),
-            dropped: &options.dropped,
-        };
-        let MissedAmount {
-            path,
-            doubt,
-            is_likely,
-        } = limited.missed_in(row, found)?;
-        let (problem, mark) = if is_likely {
-            (Problem::Amount, RecordMark::DoubtfulAmount)
-        } else {
-            (Problem::MissingField, RecordMark::MissingField)
-        };
-        row.marks = row.marks.with(mark, true);
-        report.note(problem, key.as_str(), || {
-            // Traces of all libraries have their arguments copied to this name.
-            let field = match &*path {
-                "" => "this row".to_owned(),
-                "althing.input" => "the tool's input".to_owned(),
-                _ => format!("the field {}", excerpt(&path)),
-            };
-            let path = excerpt(&path);
-            let problem = match doubt {
-                Doubt::CutOff => "is cut off, broken or redacted; log the arguments whole, and hide them with --input".to_owned(),
-                Doubt::InText => "has it in text, or in a list of names and values; log the call and its arguments as JSON objects".to_owned(),
-                Doubt::Similar if is_likely => format!("is not compared with it; pass --context-field {key}={path} if the limit applies to it, and otherwise --drop {path}"),
-                Doubt::Named | Doubt::Similar => format!("is not compared with it; pass --context-field {key}={path}"),
-            };
-            format!("a grant limits {key}, but {field} {problem}")
-        });
-        is_likely.then(|| {
-            let value = self.decisive(select(&row.fields, &path).into_iter());
-            value
-                .as_deref()
-                .and_then(amounts::read)
-                .map_or_else(|| INVALID.to_owned(), Cow::into_owned)
-        })
-    }
-
-    /// The first value, or for a limit the largest, because a limit applies to each of them.
-    fn decisive<'a>(&self, values: impl Iterator<Item = Cow<'a, str>>) -> Option<Cow<'a, str>> {
-        let mut values = values.filter(|value| value != "null");
-        if !self.is_limit {
-            return values.next();
+        let values = self.find(row, options.mapping.is_some(), report);
+        if self.is_limit {
+            return read_amount(key, values, options, row, report);
         }
-        let size = |value: &str| {
-            let size = amounts::read(value).and_then(|size| size.parse::<f64>().ok());
-            size.filter(|size| *size >= 0.0).unwrap_or(f64::INFINITY)
-        };
-        values
-            .filter(|value| value != "\"\"")
-            .max_by(|one, other| size(one).total_cmp(&size(other)))
+        let value = unquoted(values.first()?).into_owned();
+        if values.iter().any(|other| unquoted(other) != value) {
+            let why = format!("the call has several values for {key}");
+            let advice = format!(
+                "name the one that counts, with --context-field {key}=FIELD or under `context` in a mapping"
+            );
+            row.marks = row.marks.with(RecordMark::Conflict, true);
+            row.doubt(Doubt::Grant, Problem::Conflict, &why, &advice, report);
+        }
+        Some(value)
     }
 
     fn agrees(&self, key: &ScopeKey, given: &str, logged: &str) -> bool {
@@ -177,175 +136,301 @@ impl Source {
     }
 }
 
-fn bare_name(key: &ScopeKey) -> &str {
-    key.as_str().strip_prefix("max_").unwrap_or(key.as_str())
+/// Returns the largest of a call's amounts, because a limit applies to each of them.
+fn read_amount(
+    key: &ScopeKey,
+    mut values: Vec<String>,
+    options: &LogOptions,
+    row: &mut Row<'_>,
+    report: &mut LogReport,
+) -> Option<String> {
+    let name = bare_name(key);
+    let is_given = options.form.context.get(key).is_some();
+    let mut doubt = match options.mapping {
+        Some(_) if !is_given => add_tool_amounts(key, row, &mut values).err(),
+        _ => None,
+    };
+    let is_broken = |json: &String| {
+        let text = unquoted(json);
+        text.trim().starts_with('{') && children(text.trim()).is_none()
+    };
+    if options.mapping.is_none() && !is_given && row.call.arguments.iter().any(is_broken) {
+        let why = format!("the arguments are cut off or are not JSON, so the {name} is unknown");
+        doubt = Some((why, "log them whole, and hide them with --input".to_owned()));
+    }
+    let mut largest: Option<(f64, String)> = None;
+    for value in &values {
+        let Some(amount) = amounts::read(value) else {
+            let advice = format!(
+                "instead of {}, export a plain number in the grant's unit, without a currency, a thousands separator or other text",
+                excerpt(&unquoted(value))
+            );
+            doubt = Some((format!("the {name} cannot be read with certainty"), advice));
+            continue;
+        };
+        // No limit admits a negative amount.
+        let size = amount
+            .parse()
+            .ok()
+            .filter(|size| *size >= 0.0)
+            .unwrap_or(f64::INFINITY);
+        if largest.as_ref().is_none_or(|(known, _)| size > *known) {
+            largest = Some((size, amount.into_owned()));
+        }
+    }
+    let largest = largest.map(|(_, amount)| amount);
+    if let Some((why, advice)) = doubt {
+        row.marks = row.marks.with(RecordMark::DoubtfulAmount, true);
+        row.doubt(Doubt::Grant, Problem::Amount, &why, &advice, report);
+        return largest.or_else(|| Some(INVALID.to_owned()));
+    }
+    if largest.is_none()
+        && !is_given
+        && options.mapping.is_none()
+        && options.is_imported
+        && row.kind == RecordKind::Action
+    {
+        let tool = unquoted(row.get(LogMember::Tool).unwrap_or_default());
+        report.note(Problem::NoAmount, &tool, || {
+            let call = match &*tool {
+                "" => "this call".to_owned(),
+                tool => format!("a call of {}", excerpt(tool)),
+            };
+            format!(
+                "a grant limits {name}, but none was found in {call}, which therefore satisfies the limit; \
+                 if it is logged, draft a mapping with --mapping FILE --dry-run"
+            )
+        });
+    }
+    largest
+}
+
+/// Adds the amounts that a mapping file gives for a call's tool. An error says what the file leaves open, and how to settle it.
+fn add_tool_amounts(
+    key: &ScopeKey,
+    row: &Row<'_>,
+    values: &mut Vec<String>,
+) -> Result<(), (String, String)> {
+    let (rules, name) = (row.rules(), bare_name(key));
+    let is_mapped = paths_for(&rules.context, key).is_some();
+    if let Some(tool) = row
+        .get(LogMember::Tool)
+        .map(unquoted)
+        .filter(|_| row.kind == RecordKind::Action)
+    {
+        let shown = excerpt(&tool);
+        let Some(entry) = rules.tools.get(&*tool) else {
+            let advice = format!(
+                "under [tools], write {shown} = {{ {name} = \"PATH\" }}, or {shown} = {{}} if it has none"
+            );
+            return Err((
+                format!("a grant limits {name}, and the tool {shown} is not listed"),
+                advice,
+            ));
+        };
+        if let Some(paths) = paths_for(entry, key).filter(|paths| !paths.is_empty()) {
+            let arguments = || row.call.arguments.iter();
+            let found = paths
+                .iter()
+                .flat_map(|path| arguments().flat_map(|json| select_in(json, path)));
+            values.extend(found.filter(|value| value != "null" && value != "\"\""));
+            if values.is_empty() {
+                let advice = "correct the path under [tools], which starts at the call's arguments"
+                    .to_owned();
+                return Err((
+                    format!("a call of {shown} has no {name} at {paths}"),
+                    advice,
+                ));
+            }
+        }
+    }
+    if !is_mapped
+        && !rules
+            .tools
+            .values()
+            .any(|entry| paths_for(entry, key).is_some())
+    {
+        let advice = format!(
+            "give its path under [tools] or `context`, or write context = {{ {name} = [] }} if no call has one"
+        );
+        return Err((
+            format!("a grant limits {name}, which the mapping does not mention"),
+            advice,
+        ));
+    }
+    Ok(())
 }
 
 impl SubjectKeys {
-    pub(super) fn new(options: &LogOptions, state: &State, kind: RecordKind, name: &str) -> Self {
-        let (form, grants, kinds) = (&options.form, &state.grants, grant_kinds(kind));
-        // The log's subject stands only for names that mean nothing to the group.
-        let is_asked = kind.is_judged() || form.subject.is_none();
-        let known = known_subject(form, state, kind, name).filter(|_| is_asked);
-        let given = form.subject.as_ref().filter(|_| known.is_none());
-        let similar = given
-            .filter(|_| is_asked)
-            .and_then(|given| similar_subject(state, kind, name, Some(given)))
-            .cloned();
-        let is_known = known.is_some();
-        let meant = (kind.is_judged() && !is_known)
-            .then(|| meant_subject(form, state, kind, name))
-            .flatten();
-        let subject = given.cloned().or(known).or_else(|| name.parse().ok());
-        let ids = kinds
-            .iter()
-            .filter_map(|kind| Some(grants.of(*kind, subject.as_ref()?)))
-            .flatten();
-        let grants = Vec::from_iter(ids.filter_map(|id| grants.get(*id)));
-        let needs_tool = !grants.is_empty()
-            && (grants.iter()).all(|grant| {
-                grant
-                    .terms
-                    .scope
-                    .dimensions()
-                    .any(|(key, _)| key.as_str() == "tool")
-            });
-        // Each key with the time of its first grant and its lowest limit, if it has one.
-        let mut granted: BTreeMap<&ScopeKey, (Timestamp, Option<u64>)> = BTreeMap::new();
-        for grant in grants {
-            for (key, dimension) in grant.terms.scope.dimensions() {
-                let (since, lowest) = granted.entry(key).or_insert((grant.granted_at, None));
+    pub(super) fn new(
+        options: &LogOptions,
+        row: &Row<'_>,
+        state: &State,
+        subject: Option<Subject>,
+    ) -> Self {
+        let given = &options.form.context;
+        let kinds = grant_kinds(row.kind).iter();
+        let ids = kinds.filter_map(|kind| Some(state.grants.of(*kind, subject.as_ref()?)));
+        let grants = Vec::from_iter(
+            ids.flatten()
+                .filter_map(|id| state.grants.get(*id))
+                .cloned(),
+        );
+        let mut granted = BTreeMap::new();
+        for grant in &grants {
+            for (key, _) in grant.terms.scope.dimensions() {
+                let since = granted.entry(key.clone()).or_insert(grant.granted_at);
                 *since = grant.granted_at.min(*since);
-                if let ScopeDimension::Limit(limit) = *dimension {
-                    *lowest = Some(lowest.unwrap_or(limit).min(limit));
-                }
             }
         }
         let mut sources: BTreeMap<ScopeKey, Source> = BTreeMap::new();
-        for (&key, &(_, lowest_limit)) in granted.iter().filter(|_| kind.is_judged()) {
+        for key in granted.keys().filter(|_| row.kind.is_judged()) {
             let name = bare_name(key);
             // A value under `max_amount` hides one under `amount`, so it is the one to replace.
-            let target = name
-                .parse()
-                .ok()
-                .filter(|_| form.context.get(key).is_none());
+            let target = name.parse().ok().filter(|_| given.get(key).is_none());
             let source = sources
                 .entry(target.unwrap_or_else(|| key.clone()))
                 .or_default();
-            let is_given = form.context.about(key).is_some();
+            let is_given = given.about(key).is_some();
             // A bare `version` is often that of the log's schema.
             if !(is_given && name == "version") {
-                source.paths.push(name.to_owned());
+                source.names.push(name.to_owned());
             }
-            if key.is_limit() || !is_given {
-                source.arguments = vec![
-                    name.to_owned(),
-                    format!("kwargs.{name}"),
-                    format!("inputs.{name}"),
-                ];
-                source
-                    .paths
-                    .extend(CONTAINERS.map(|container| format!("{container}.{name}")));
-            }
-            if key.is_limit() {
-                (source.is_limit, source.lowest_limit) = (true, lowest_limit);
-                source
-                    .paths
-                    .extend([format!("input.{name}"), key.to_string()]);
-            }
+            source.names.extend(key.is_limit().then(|| key.to_string()));
+            source.is_limit |= key.is_limit();
+            source.is_required |= !key.is_limit() && !is_given;
         }
         for (name, role) in [("version", LogMember::Version), ("tool", LogMember::Tool)] {
             if let Ok(key) = name.parse() {
                 sources.entry(key).or_default().role = Some(role);
             }
         }
-        for (key, path) in &options.context_fields {
-            // `amount` and `max_amount` name the same limited value.
-            let limited = sources
-                .iter()
+        for (key, paths) in &row.rules().context {
+            let limited = (sources.iter())
                 .find(|(known, source)| source.is_limit && bare_name(known) == bare_name(key));
             let key = limited.map_or(key, |(known, _)| known).clone();
-            sources.entry(key).or_default().named.push(path.clone());
+            let source = sources.entry(key).or_default();
+            source.paths = source.paths.and(paths);
         }
         Self {
-            granted: (granted.into_iter())
-                .map(|(key, (since, _))| (key.clone(), since))
-                .collect(),
-            needs_tool,
             subject,
-            is_known,
-            similar,
-            meant,
+            grants,
+            granted,
             sources,
         }
     }
 
-    /// Reads the values that matter for this subject, and marks the row if one is doubtful.
+    /// Reads the values that matter for this subject, and notes any doubt about them.
     pub(super) fn values(
         &self,
         options: &LogOptions,
         row: &mut Row<'_>,
+        now: Timestamp,
         report: &mut LogReport,
     ) -> RowValues {
-        let (form, mut values) = (&options.form, Vec::new());
+        let (mut values, mut is_incomplete) = (Vec::new(), false);
         for (key, source) in &self.sources {
-            let may_be_elsewhere = source.is_limit && form.context.get(key).is_none();
-            let value = source.read(row, report);
-            let elsewhere = may_be_elsewhere
-                .then(|| source.read_elsewhere(options, key, value.as_deref(), row, report));
-            let Some(value) = elsewhere.flatten().or(value) else {
-                if may_be_elsewhere && row.kind == RecordKind::Action && options.is_imported {
-                    report.note(Problem::NoAmount, key.as_str(), || {
-                        format!("an agent's grant limits {key}, but none was found in that agent's calls so far, and a call without one satisfies the limit; if it is logged, name its field with --context-field {key}=FIELD")
-                    });
-                }
+            let is_absent = source.names.is_empty()
+                && source.paths.is_empty()
+                && source.role.is_none_or(|role| row.get(role).is_none());
+            let Some(value) = (!is_absent)
+                .then(|| source.read(key, options, row, report))
+                .flatten()
+            else {
+                is_incomplete |= source.is_required;
                 continue;
             };
-            report.has_amount |= source.is_limit;
-            match form.context.get(key) {
+            is_incomplete |= value == INVALID;
+            match options.form.context.get(key) {
                 Some(given) if source.agrees(key, given, &value) => continue,
                 Some(given) => {
-                    row.conflict(key.as_str(), report, || {
-                        format!("the logged {key} {} conflicts with --context {key}={given}; omit that option to judge each row by its own value", excerpt(&value))
-                    });
+                    let why = format!(
+                        "the logged {key} conflicts with {key}={given}, which was given for all calls"
+                    );
+                    let advice = format!(
+                        "it is {}; omit that --context or constant to judge each row by its own value",
+                        excerpt(&value)
+                    );
+                    row.marks = row.marks.with(RecordMark::Conflict, true);
+                    row.doubt(Doubt::Grant, Problem::Conflict, &why, &advice, report);
                 }
                 None => {}
             }
             values.push((key.clone(), value));
         }
+        if is_incomplete {
+            self.check_scope(options, row, &values, now, report);
+        }
         values
     }
 
-    pub(super) fn check_subject(
+    /// Notes a doubt if nothing but a missing or unreadable value keeps a call outside a grant.
+    fn check_scope(
         &self,
         options: &LogOptions,
         row: &mut Row<'_>,
+        values: &RowValues,
+        now: Timestamp,
         report: &mut LogReport,
     ) {
-        let (form, name) = (&options.form, row.get(LogMember::Model));
-        let logged = || excerpt(&unquoted(name.unwrap_or_default()));
-        match (&form.subject, &self.subject, &self.similar) {
-            (_, _, Some(similar)) => {
-                report.note(Problem::Conflict, "subject", || {
-                    format!("the logged name {} may mean {similar} rather than the --subject; map the names with --subjects instead", logged())
-                });
-                row.marks = row.marks.with(RecordMark::Conflict, true);
+        let (context, _) = self.merge(&options.form.context, values, false);
+        let is_open = |key: &&ScopeKey| {
+            context
+                .about(key)
+                .is_none_or(|value| key.is_limit() && value == INVALID)
+        };
+        let outside = self.keys_outside(&context, row.time.unwrap_or(now));
+        let Some(open) = outside
+            .filter(|keys| keys.iter().all(is_open))
+            .min_by_key(Vec::len)
+        else {
+            return;
+        };
+        let is_from_a_log = options.is_imported || options.mapping.is_some() || row.is_span();
+        match open.iter().find(|key| !key.is_limit()) {
+            // A program that reports its own call states the whole context, as in a check.
+            Some(_) if !is_from_a_log => {}
+            Some(key) => {
+                let why = format!(
+                    "without a value for {key}, which the grant names, the call would be out-of-scope"
+                );
+                let advice = match key.as_str() {
+                    "artifact" => {
+                        "pass --artifact, or set it under [constants] in a mapping".to_owned()
+                    }
+                    "tool" => {
+                        "name its field with --tool, or under [[calls]] in a mapping".to_owned()
+                    }
+                    _ => format!(
+                        "pass --context {key}=VALUE, or set it under [constants] or `context` in a mapping"
+                    ),
+                };
+                let problem = if options.mapping.is_some() {
+                    Problem::Unjudged
+                } else {
+                    Problem::MissingField
+                };
+                row.doubt(Doubt::Scope, problem, &why, &advice, report);
             }
-            (Some(given), Some(own), _) if given != own => {
-                report.note(Problem::OtherSubject, own.as_str(), || {
-                    let name = name.map_or_else(|| "another subject".to_owned(), |_| logged());
-                    format!("rows that name {name} are judged as {own}, not as {given}")
-                })
-            }
-            (None, None, _)
-                if name.is_none() && form.subjects.is_empty() && row.kind.is_judged() =>
-            {
-                report.note(Problem::NoSubject, "", || {
-                    "this call names no model or agent; pass --subject, or name its field with --model".into()
-                });
-            }
-            _ => {}
+            // The amount has been reported already.
+            None if !open.is_empty() => row
+                .doubt
+                .iter_mut()
+                .for_each(|(doubt, _)| *doubt = Doubt::Scope.max(*doubt)),
+            None => {}
         }
+    }
+
+    /// Returns, for each grant in force at a time, the keys for which a context is outside its scope.
+    pub(super) fn keys_outside<'a>(
+        &'a self,
+        context: &'a Context,
+        at: Timestamp,
+    ) -> impl Iterator<Item = Vec<&'a ScopeKey>> {
+        let is_live =
+            move |grant: &&Grant| grant.granted_at <= at && grant.state(at) == CheckReason::Granted;
+        let live = self.grants.iter().filter(is_live);
+        live.map(|grant| grant.terms.scope.keys_outside(context).collect())
     }
 
     /// Returns whether a record written at `at` must have the row's value for a key, because a grant named the key by then.

@@ -1,21 +1,14 @@
-//! Finds the subject under which a call is judged.
+//! What a name in a log stands for.
 
-use std::borrow::Cow;
 use std::cmp::Reverse;
 
+use super::RecordKind;
 use super::judgement::grant_kinds;
-use super::log_line::{fields_of, unquoted};
-use super::paths::{first, select, step};
-use super::presets::{ACTOR, ALIASES, ANSWERING_MODEL_PATHS};
-use super::row::Row;
-use super::{LogForm, LogMember, RecordKind};
+use super::mapping::rules::{Rules, Target};
 use crate::names::{SubjectName, logged_model};
 use crate::rules::kind::GrantKind;
 use crate::rules::state::State;
 use crate::values::id::Subject;
-
-/// Objects that may name the model behind a flat row.
-const CONTAINERS: [&str; 5] = ["request", "body", "response", "metadata", "params"];
 
 /// The most parts that are cut from one name to find a similar one.
 const MAX_CUTS: usize = 4;
@@ -36,136 +29,145 @@ const WEIGHT_FILES: [&str; 12] = [
     "tflite",
 ];
 
-/// Returns the other names that a row has for its model or agent, as JSON.
-pub(super) fn other_names<'a>(row: &Row<'a>) -> Vec<Cow<'a, str>> {
-    let mut names = row.listed_agents.clone();
-    let word = match row.kind {
-        // Even beside --model, which may only stand in for the agent of a missing parent.
-        RecordKind::Action if row.is_span => {
-            names.extend(first(&row.fields, ACTOR));
-            names.extend(select(&row.fields, &format!("{ALIASES}.*")));
-            names.retain(|name| Some(&**name) != row.get(LogMember::Model));
-            return names;
-        }
-        _ if row.is_split_by_model || row.is_named(LogMember::Model) => return names,
-        RecordKind::Prediction if row.is_preset => {
-            let paths = ANSWERING_MODEL_PATHS.iter();
-            return paths.flat_map(|path| select(&row.fields, path)).collect();
-        }
-        RecordKind::Prediction => "model",
-        RecordKind::Action if !row.is_preset => "agent",
-        _ => return names,
-    };
-    let own = row.get(LogMember::Model);
-    for field in &row.fields {
-        let (name, value) = (&*field.name, field.value);
-        if let Some((start, rest)) = name.split_at_checked(word.len())
-            && start.eq_ignore_ascii_case(word)
-        {
-            if value.starts_with('{') && rest.is_empty() {
-                let inner = fields_of(value).unwrap_or_default();
-                names.extend(["name", "id"].iter().flat_map(|path| select(&inner, path)));
-            } else if own != Some(value)
-                && ["", "name", "id"]
-                    .iter()
-                    .any(|end| step(end, rest) == Some(""))
-            {
-                names.push(value.into());
-            }
-        } else if row.kind == RecordKind::Prediction
-            && (name == "response_model" || name.ends_with(".response.model"))
-        {
-            names.push(value.into());
-        } else if name == "subject"
-            && ["\"did:", "\"urn:"]
-                .iter()
-                .any(|start| value.starts_with(start))
-        {
-            // Exported records have this field. A bare name in it may be a mail's subject.
-            names.push(value.into());
-        } else if CONTAINERS
-            .iter()
-            .any(|container| name.eq_ignore_ascii_case(container))
-            && value.contains(&word[1..])
-        {
-            let text = unquoted(value);
-            let inner = fields_of(text.trim()).unwrap_or_default();
-            let found = select(&inner, word).into_iter();
-            names.extend(found.map(|name| Cow::Owned(name.into_owned())));
-        }
-    }
-    names
+/// How a name relates to the group's subjects. Only a listed name is certain.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) enum Standing {
+    /// The name is a subject, is mapped to one, or is listed as unapproved.
+    Listed(Option<Subject>),
+    /// A listed name with a date or `:latest`, as in an API's response.
+    Snapshot(Subject),
+    /// The name differs from a subject's in case, path, tag, version or file type.
+    Similar(Subject),
+    /// A mapping file gives it a subject that the group does not know, probably by a typing mistake.
+    Mistyped(Subject),
+    Unknown,
 }
 
-/// Returns the subject that a name in a log is mapped to, or by which the group knows it.
-pub(super) fn known_subject(
-    form: &LogForm,
-    state: &State,
-    kind: RecordKind,
-    name: &str,
-) -> Option<Subject> {
-    let is_action = kind == RecordKind::Action;
-    let (mapped, name) = (form.subjects.get(name), name.trim());
-    if let Some(mapped) = mapped.or_else(|| form.subjects.get(name)) {
-        // One table serves both kinds of call in a trace, but its bare names were expanded for the log's kind.
-        let (from, to) = if is_action {
-            ("urn:model:", "urn:agent:")
+impl Standing {
+    pub(super) fn of(names: &Names<'_>, name: &str) -> Self {
+        let name = if names.rules.names.contains_key(name) {
+            name
         } else {
-            ("urn:agent:", "urn:model:")
+            name.trim()
         };
-        let bare = mapped
-            .as_str()
-            .strip_prefix(from)
-            .filter(|_| kind != form.kind);
-        return bare.map_or_else(
-            || Some(mapped.clone()),
-            |bare| format!("{to}{bare}").parse().ok(),
-        );
+        match names.rules.names.get(name) {
+            Some(Target(Some(target))) => {
+                let subject = subject_of(target, names.kind);
+                let is_known = names.known(subject.as_str()).is_some();
+                return match is_known
+                    || !names.is_closed
+                    || names.default() == Some(subject.clone())
+                {
+                    true => Self::Listed(Some(subject)),
+                    false => Self::Mistyped(subject),
+                };
+            }
+            Some(Target(None)) => {
+                return Self::Listed(names.listed(name).or_else(|| name.parse().ok()));
+            }
+            None => {}
+        }
+        if let Some(subject) = names.listed(name) {
+            return Self::Listed(Some(subject));
+        }
+        if let Some(subject) = undated(name).and_then(|name| names.listed(name)) {
+            return Self::Snapshot(subject);
+        }
+        names.similar(name).map_or(Self::Unknown, Self::Similar)
     }
-    if !is_action {
-        return logged_model(state, name);
-    }
-    let agent = name.parse::<SubjectName>().ok()?.subject(GrantKind::Agent);
-    let has_grants = |kind: &GrantKind| !state.grants.of(*kind, &agent).is_empty();
-    grant_kinds(kind).iter().any(has_grants).then_some(agent)
 }
 
-/// Returns the subject that a name means without its date or tag. An API answers `gpt-4o` as `gpt-4o-2024-08-06`.
-pub(super) fn meant_subject(
-    form: &LogForm,
-    state: &State,
-    kind: RecordKind,
-    name: &str,
-) -> Option<Subject> {
-    let mut stems = stems(name.trim()).into_iter();
-    let known = stems.find_map(|stem| known_subject(form, state, kind, stem));
-    known.or_else(|| similar_subject(state, kind, name, form.subject.as_ref()).cloned())
+/// The names that the ledger and a mapping have for one kind of call.
+pub(super) struct Names<'a> {
+    pub(super) rules: &'a Rules,
+    pub(super) state: &'a State,
+    pub(super) kind: RecordKind,
+    /// The rules come from a mapping file.
+    pub(super) is_closed: bool,
 }
 
-/// Returns a subject other than `given` that a name may mean, as `Legacy` or `legacy:v2` may mean `did:example:legacy`.
-pub(super) fn similar_subject<'a>(
-    state: &'a State,
-    kind: RecordKind,
-    name: &str,
-    given: Option<&Subject>,
-) -> Option<&'a Subject> {
-    for stem in stems(name.trim()) {
-        let is_similar = |subject: &Subject| {
-            let last = subject.as_str().splitn(3, ':').nth(2);
-            last.is_some_and(|last| last.eq_ignore_ascii_case(stem))
+impl Names<'_> {
+    /// Returns the subject of calls that name none.
+    pub(super) fn default(&self) -> Option<Subject> {
+        let name = match self.kind {
+            RecordKind::Action => &self.rules.default_agent,
+            _ => &self.rules.default_model,
         };
-        if given.is_some_and(is_similar) {
-            return None;
-        }
-        let grants = state.grants.iter().map(|(_, grant)| grant);
-        let found = (grants.filter(|grant| grant_kinds(kind).contains(&grant.kind)))
-            .map(|grant| &grant.terms.subject)
-            .find(|subject| is_similar(subject));
-        if found.is_some() {
-            return found;
+        name.as_ref().map(|name| subject_of(name, self.kind))
+    }
+
+    fn listed(&self, name: &str) -> Option<Subject> {
+        match self.rules.names.get(name) {
+            Some(Target(Some(target))) => Some(subject_of(target, self.kind)),
+            _ => self.known(name),
         }
     }
-    None
+
+    fn known(&self, name: &str) -> Option<Subject> {
+        if self.kind != RecordKind::Action {
+            return logged_model(self.state, name);
+        }
+        let agent = subject_of(&name.parse().ok()?, self.kind);
+        let has_grants = |kind: &GrantKind| !self.state.grants.of(*kind, &agent).is_empty();
+        grant_kinds(self.kind)
+            .iter()
+            .any(has_grants)
+            .then_some(agent)
+    }
+
+    /// Returns every subject of this kind that has had a grant.
+    pub(super) fn subjects(&self) -> impl Iterator<Item = &Subject> {
+        let grants = self.state.grants.iter().map(|(_, grant)| grant);
+        let own = grants.filter(|grant| grant_kinds(self.kind).contains(&grant.kind));
+        own.map(|grant| &grant.terms.subject)
+    }
+
+    /// Returns a subject that a name may mean, as `Legacy` or `legacy:v2` may mean `did:example:legacy`.
+    fn similar(&self, name: &str) -> Option<Subject> {
+        let default = self.default();
+        stems(name).into_iter().find_map(|stem| {
+            let is_similar = |subject: &&Subject| {
+                let last = subject.as_str().splitn(3, ':').nth(2);
+                last.is_some_and(|last| last.eq_ignore_ascii_case(stem))
+            };
+            default
+                .iter()
+                .chain(self.subjects())
+                .find(is_similar)
+                .cloned()
+        })
+    }
+}
+
+pub(super) fn subject_of(name: &SubjectName, kind: RecordKind) -> Subject {
+    name.subject(match kind {
+        RecordKind::Action => GrantKind::Agent,
+        _ => GrantKind::Model,
+    })
+}
+
+/// Returns a subject as people write it in a log of this kind.
+pub(super) fn name_of(subject: &Subject, kind: RecordKind) -> Option<SubjectName> {
+    let bare = subject
+        .as_str()
+        .splitn(3, ':')
+        .nth(2)
+        .and_then(|name| name.parse().ok());
+    let bare = bare.filter(|name| subject_of(name, kind) == *subject);
+    bare.or_else(|| subject.as_str().parse().ok())
+}
+
+/// Returns a name without its ending, if that is `:latest` or a date such as `-2024-08-06`, `@20240806` or `-0613`.
+fn undated(name: &str) -> Option<&str> {
+    let dates = ["-0000-00-00", "-00000000", "@00000000", "-0000"];
+    let dated = dates.into_iter().find_map(|pattern| {
+        let (stem, end) = name.split_at_checked(name.len().checked_sub(pattern.len())?)?;
+        let shape = end
+            .bytes()
+            .map(|byte| if byte.is_ascii_digit() { b'0' } else { byte });
+        shape.eq(pattern.bytes()).then_some(stem)
+    });
+    dated.or_else(|| name.strip_suffix(":latest"))
 }
 
 /// Returns a name with and without a publisher, tag, version or date, the longest first.

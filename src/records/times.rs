@@ -71,7 +71,7 @@ impl Written {
 }
 
 /// Returns the possible UTC offsets of a local time.
-pub(super) type Offsets = Arc<dyn Fn(i64) -> [i32; 2] + Send + Sync>;
+pub type Offsets = Arc<dyn Fn(i64) -> [i32; 2] + Send + Sync>;
 
 #[derive(Clone, Default)]
 pub(super) struct TimeReader {

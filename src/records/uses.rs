@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::book::records_dir;
 use super::log_line::unquoted;
-use super::{Enforcement, RecordEvent, RecordKind, RecordMark, StoredRecord};
+use super::{Enforcement, RecordEvent, RecordKind, RecordMark, Retraction, StoredRecord};
 use crate::chain::line::{Line, MAX_LINE_BYTES};
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
@@ -64,6 +64,20 @@ pub struct UseCounts {
     saved: u64,
     details: BTreeMap<UsedName, Details>,
     enforcement: BTreeMap<Subject, Enforcement>,
+    set_aside: BTreeMap<UsedName, BTreeMap<Timestamp, SetAside>>,
+    retractions: Vec<Retraction>,
+}
+
+/// The calls of one day that count neither as granted nor as violations.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SetAside {
+    /// Those that could not be judged.
+    pub unjudged: u64,
+    /// Those of imports that were marked as mistaken.
+    pub retracted: u64,
+    /// When the last of the unjudged ones was recorded.
+    pub last_recorded: Option<Timestamp>,
 }
 
 /// What [`DailyUses`] has no field for.
@@ -94,18 +108,17 @@ impl UseCounts {
         };
         let first_day = day_before(now, USED_DAYS - 1);
         let first = segments.first().map_or(1, |it| it.first_seq);
-        if self.next == 0 {
-            match cache::load(&files, first, first_day) {
-                Some(saved) => *self = saved,
-                None => {
-                    let newest = &segments[segments.len().saturating_sub(MOST_FILES)..];
-                    self.next = first_of(&files, newest, first_day)?;
-                }
-            }
+        if self.next == 0
+            && let Some(saved) = cache::load(&files, first, first_day)
+        {
+            *self = saved;
         }
-        // Older files may have been deleted meanwhile.
-        self.next = self.next.max(first);
-        self.count(&files, &segments, &(first_day..Timestamp::MAX))?;
+        let newest = &segments[segments.len().saturating_sub(MOST_FILES)..];
+        self.count_from(&files, newest, first_day, &(first_day..Timestamp::MAX))?;
+        self.set_aside.retain(|_, days| {
+            days.retain(|day, calls| *day >= first_day || calls.last_recorded >= Some(first_day));
+            !days.is_empty()
+        });
         for uses in self.names.values_mut() {
             uses.days = uses.days.split_off(&first_day);
         }
@@ -135,9 +148,25 @@ impl UseCounts {
             segments => segments?,
         };
         // The clock of the program that wrote the log may be ahead of ours.
-        counts.next = first_of(&files, &segments, day_before(since, 1))?;
-        counts.count(&files, &segments, &(day_before(since, 0)..until))?;
+        let days = day_before(since, 0)..until;
+        counts.count_from(&files, &segments, day_before(since, 1), &days)?;
+        counts.set_aside.retain(|_, counted| {
+            counted.retain(|day, _| days.contains(day));
+            !counted.is_empty()
+        });
         Ok(counts)
+    }
+
+    /// Returns the unjudged and retracted calls of each model or agent, by the day on which they happened.
+    /// [`names`](Self::names) does not count them.
+    pub fn set_aside(&self) -> impl Iterator<Item = (&UsedName, &BTreeMap<Timestamp, SetAside>)> {
+        self.set_aside.iter()
+    }
+
+    /// Returns the retractions among the records that were read.
+    #[must_use]
+    pub fn retractions(&self) -> &[Retraction] {
+        &self.retractions
     }
 
     /// Returns a summary of a subject's starts, stops and denied attempts.
@@ -177,6 +206,37 @@ impl UseCounts {
         self.details.get(name)?.last_local_denial
     }
 
+    /// Counts the new records, or at first those written since `day`. A retraction follows the
+    /// records that it covers, so a new one starts the count over.
+    fn count_from(
+        &mut self,
+        files: &LedgerFiles,
+        segments: &[SegmentInfo],
+        day: Timestamp,
+        days: &Range<Timestamp>,
+    ) -> io::Result<()> {
+        loop {
+            if self.next == 0 {
+                self.next = first_of(files, segments, day)?;
+            }
+            // Older files may have been deleted meanwhile.
+            let oldest = files
+                .segments()?
+                .first()
+                .map_or(1, |segment| segment.first_seq);
+            self.next = self.next.max(oldest);
+            let known = self.retractions.len();
+            self.count(files, segments, days)?;
+            if self.retractions.len() == known {
+                return Ok(());
+            }
+            *self = Self {
+                retractions: std::mem::take(&mut self.retractions),
+                ..Self::default()
+            };
+        }
+    }
+
     /// Counts whole batches: a part of one may vanish again.
     fn count(
         &mut self,
@@ -192,8 +252,14 @@ impl UseCounts {
                 break;
             };
             last = record.line.seq;
-            batch.extend(Use::of(&record));
-            events.extend(record.event());
+            let is_retracted = self
+                .retractions
+                .iter()
+                .any(|retraction| retraction.covers(&record));
+            batch.extend(Use::of(&record, is_retracted));
+            events.extend(record.event().filter(|_| !is_retracted));
+            let retraction = Retraction::of(&record).filter(|new| !self.retractions.contains(new));
+            self.retractions.extend(retraction);
             if record.line.batch.is_last() {
                 batch.drain(..).for_each(|used| self.add(used, days));
                 events
@@ -213,6 +279,18 @@ impl UseCounts {
 
     fn add(&mut self, used: Use, days: &Range<Timestamp>) {
         let (day, is_denied) = (day_before(used.at, 0), used.reason != CheckReason::Granted);
+        if used.is_retracted || used.is_unjudged {
+            let calls = bounded_entry(&mut self.set_aside, used.name)
+                .entry(day)
+                .or_default();
+            if used.is_retracted {
+                calls.retracted += 1;
+            } else {
+                calls.unjudged += 1;
+                calls.last_recorded = Some(used.recorded_at);
+            }
+            return;
+        }
         if used.is_local_denial {
             let details = bounded_entry(&mut self.details, used.name.clone());
             details.last_local_denial = details.last_local_denial.max(Some(used.at));
@@ -263,12 +341,15 @@ struct Use {
     at: Timestamp,
     reason: CheckReason,
     backfilled_at: Option<Timestamp>,
+    recorded_at: Timestamp,
     is_local_denial: bool,
+    is_unjudged: bool,
+    is_retracted: bool,
 }
 
 impl Use {
     /// The use in a record; `None` where it is about something else.
-    fn of(record: &StoredRecord<'_>) -> Option<Self> {
+    fn of(record: &StoredRecord<'_>, is_retracted: bool) -> Option<Self> {
         let kind = match record.kind {
             RecordKind::Prediction => GrantKind::Model,
             RecordKind::Action => GrantKind::Agent,
@@ -281,6 +362,9 @@ impl Use {
             at: record.happened_at,
             reason: record.reason?,
             backfilled_at: record.is_late().then_some(record.line.timestamp),
+            recorded_at: record.line.timestamp,
+            is_unjudged: record.has(RecordMark::Unjudged),
+            is_retracted,
             is_local_denial: record.has(RecordMark::Blocked) || record.has(RecordMark::Unavailable),
         })
     }

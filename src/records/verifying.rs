@@ -21,7 +21,7 @@ use super::book::records_dir;
 use super::deletion::start_of_rest;
 use super::judgement::{RecentAnswers, grant_kinds};
 use super::search::reader;
-use super::{RecordLog, RecordsError, StoredRecord, VerifyLogError};
+use super::{RecordLog, RecordMark, RecordsError, Retraction, StoredRecord, VerifyLogError};
 use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
 use crate::chain::lines::ReadLineError;
 use crate::chain::verify::{ChainVerifier, VerifyError};
@@ -57,6 +57,18 @@ impl VerifiedRecords {
     }
 }
 
+/// The result of [`RecordLog::audit`].
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct RecordAudit {
+    /// Its counts leave out unjudged and retracted records.
+    pub verified: VerifiedRecords,
+    /// The number of calls that could not be judged.
+    pub unjudged: u64,
+    /// The imports that were marked as mistaken.
+    pub retractions: Vec<Retraction>,
+}
+
 /// Numbers of records that somebody should look at.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RecordCounts {
@@ -82,13 +94,14 @@ pub fn verify(ledger: &Path, state: &State) -> Result<VerifiedRecords, RecordsEr
         })
 }
 
-pub(super) fn verify_chain(ledger: &Path, state: &State) -> Result<VerifiedRecords, RecordsError> {
+pub(super) fn verify_chain(ledger: &Path, state: &State) -> Result<RecordAudit, RecordsError> {
     let files = reader(ledger)?;
     let (tip, merkle) = start_of_rest(&files)?;
     let mut joined = Joined {
         chain: ChainVerifier::resume(tip),
         merkle,
-        counts: RecordCounts::default(),
+        tally: Tally::default(),
+        retractions: Vec::new(),
         anchors: state.records.values().flat_map(BTreeMap::values).collect(),
         held: Vec::new(),
     };
@@ -100,20 +113,74 @@ pub(super) fn verify_chain(ledger: &Path, state: &State) -> Result<VerifiedRecor
             refusal: refusal.clone(),
         }));
     }
-    Ok(VerifiedRecords {
-        head: joined.chain.head(),
-        tree: joined.merkle.tree_root(),
-        deleted: tip.head.seq,
-        counts: joined.counts,
-        anchors: joined.held,
+    let (all, retracted) = (
+        joined.tally,
+        count_retracted(ledger, &joined.retractions, state)?,
+    );
+    Ok(RecordAudit {
+        verified: VerifiedRecords {
+            head: joined.chain.head(),
+            tree: joined.merkle.tree_root(),
+            deleted: tip.head.seq,
+            counts: RecordCounts {
+                denied: all.denied.saturating_sub(retracted.denied),
+                late: all.late,
+                recalled: all.recalled.saturating_sub(retracted.recalled),
+            },
+            anchors: joined.held,
+        },
+        unjudged: all.unjudged.saturating_sub(retracted.unjudged),
+        retractions: joined.retractions,
     })
+}
+
+/// A retraction follows the records that it covers, so these are read a second time.
+fn count_retracted(
+    ledger: &Path,
+    retractions: &[Retraction],
+    state: &State,
+) -> Result<Tally, RecordsError> {
+    let mut tally = Tally::default();
+    for (index, retraction) in retractions.iter().enumerate() {
+        let read = retraction.each_record(ledger, |record| {
+            if retractions.iter().position(|first| first.covers(record)) == Some(index) {
+                tally.count(record, || was_allowed(record, state).0);
+            }
+        });
+        read.map_err(ReadLineError::Io)?;
+    }
+    Ok(tally)
+}
+
+#[derive(Clone, Copy, Default)]
+struct Tally {
+    denied: u64,
+    late: u64,
+    recalled: u64,
+    unjudged: u64,
+}
+
+impl Tally {
+    fn count(&mut self, record: &StoredRecord<'_>, was_allowed: impl FnOnce() -> bool) {
+        self.late += u64::from(record.is_late());
+        match record.reason {
+            None => {}
+            Some(CheckReason::Granted) => {
+                self.recalled +=
+                    u64::from(!was_allowed() && !super::reported::has_earlier_grant(record));
+            }
+            Some(_) if record.has(RecordMark::Unjudged) => self.unjudged += 1,
+            Some(_) => self.denied += 1,
+        }
+    }
 }
 
 /// Everything that is known of the lines so far.
 struct Joined<'a> {
     chain: ChainVerifier,
     merkle: MerkleAccumulator,
-    counts: RecordCounts,
+    tally: Tally,
+    retractions: Vec<Retraction>,
     /// All heads of records in the ledger.
     anchors: Vec<&'a RecordsAnchor>,
     /// Those that are heads of these records.
@@ -132,9 +199,11 @@ impl Joined<'_> {
                 }
             }
         }
-        self.counts.denied += chunk.counts.denied;
-        self.counts.late += chunk.counts.late;
-        self.counts.recalled += chunk.counts.recalled;
+        self.tally.denied += chunk.tally.denied;
+        self.tally.late += chunk.tally.late;
+        self.tally.recalled += chunk.tally.recalled;
+        self.tally.unjudged += chunk.tally.unjudged;
+        self.retractions.extend_from_slice(&chunk.retractions);
         let Some(bad) = &chunk.bad else {
             return Ok(());
         };
@@ -147,7 +216,8 @@ impl Joined<'_> {
 #[derive(Default)]
 struct CheckedChunk {
     lines: Vec<(Line<'static>, LeafHash)>,
-    counts: RecordCounts,
+    tally: Tally,
+    retractions: Vec<Retraction>,
     /// The first line that is not what it should be.
     bad: Option<Vec<u8>>,
 }
@@ -166,15 +236,13 @@ impl CheckedChunk {
                 found.bad = Some(raw.to_owned());
                 return found;
             };
-            found.counts.late += u64::from(record.is_late());
-            if record.reason == Some(CheckReason::Granted) {
+            found.tally.count(record, || {
                 let question = (record.kind, record.subject, record.context);
                 let ask = || (question, was_allowed(record, state));
-                let was_allowed = answers.answer(|it| *it == question, record.happened_at, ask);
-                found.counts.recalled +=
-                    u64::from(!was_allowed && !super::reported::has_earlier_grant(record));
-            } else {
-                found.counts.denied += u64::from(record.reason.is_some());
+                *answers.answer(|it| *it == question, record.happened_at, ask)
+            });
+            if record.has(RecordMark::Event) {
+                found.retractions.extend(Retraction::of(record));
             }
             let leaf = leaf_hash(&record.line.entry_hash);
             found.lines.push((record.line.without_text(), leaf));

@@ -136,7 +136,11 @@ impl Records {
         answer: impl FnOnce(RecordResult) + Send + 'static,
     ) {
         self.append_with_then(LogOptions::new(form), lines, None, |outcome| {
-            answer(outcome.map(|report| report.counts))
+            // These counts have no field for unjudged calls, which must not look granted.
+            answer(outcome.map(|report| RecordedLog {
+                denied: report.counts.denied + report.unjudged,
+                ..report.counts
+            }));
         });
     }
 
@@ -352,6 +356,7 @@ impl WriterTurn<'_> {
             {
                 let count = usize::try_from(report.counts.recorded).unwrap_or(usize::MAX);
                 let last = count.checked_sub(1).and_then(|before| entries.nth(before));
+                report.first_record = last.map(|entry| entry.seq + 1 - report.counts.recorded);
                 report.last_record = last.map(|entry| Head {
                     seq: entry.seq,
                     hash: entry.hash,

@@ -1,6 +1,7 @@
 //! Records through the library: many writers, many persons, any bytes, any history.
 
 mod counts;
+mod mapping;
 mod reading;
 
 use std::collections::BTreeSet;

@@ -31,7 +31,7 @@ pub(crate) fn require_subject(
     now: Timestamp,
 ) -> Result {
     let form = options.form();
-    if form.subject.is_some() || !form.subjects.is_empty() {
+    if form.subject.is_some() || !form.subjects.is_empty() || options.has_mapping() {
         return Ok(());
     }
     let report = options.inspect(lines, state, now);

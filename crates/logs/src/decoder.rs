@@ -107,6 +107,11 @@ impl Output<'_> {
     }
 
     fn add(&mut self, span: Span) -> Result {
+        let mut calls = self.traces.calls_in(span).into_iter();
+        calls.try_for_each(|span| self.add_call(span))
+    }
+
+    fn add_call(&mut self, span: Span) -> Result {
         // Without a preset, filters may say which spans are calls.
         let is_recorded =
             span.is_call() || !self.options.has_preset() && !self.options.selection().is_empty();

@@ -22,6 +22,18 @@ pub(crate) struct LogFile<'a> {
     pub(crate) is_final: bool,
 }
 
+impl<'a> LogFile<'a> {
+    /// Refers to all that a finished file holds now.
+    pub(crate) fn whole(file: &'a File, path: &'a Path) -> Result<Self> {
+        Ok(Self {
+            file,
+            path,
+            length: file.metadata()?.len(),
+            is_final: true,
+        })
+    }
+}
+
 pub(crate) struct FileReader<'a> {
     pub(crate) log: LogFile<'a>,
     importer: &'a Importer,

@@ -32,6 +32,16 @@ pub struct ImportReport {
     pub already_recorded: u64,
     /// Title rows above a header, and rows and spans that are no calls or were filtered out.
     pub ignored: u64,
+    /// Recorded calls that could not be judged. They are not among the denied ones.
+    pub unjudged: u64,
+    /// Recorded calls that had been refused, and are not uses.
+    pub denied_attempts: u64,
+    /// The id of the mapping that the records name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mapping: Option<String>,
+    /// The number of the first record that was written.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first_record: Option<u64>,
     /// The number of the last record that was written.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_record: Option<u64>,
@@ -52,7 +62,11 @@ impl ImportReport {
         self.has_skipped |= skipped > 0;
         self.ignored += notes.titles + skipped;
         self.already_recorded += already_recorded + recorded.repeated();
+        self.unjudged += recorded.unjudged();
+        self.denied_attempts += recorded.denied_attempts();
+        self.first_record = self.first_record.or(recorded.first_record());
         if let Some(last) = recorded.last_record() {
+            self.mapping = recorded.mapping().map(str::to_owned);
             (self.last_record, self.last_hash) = (Some(last.seq), Some(last.hash));
         }
         self.warnings.extend(recorded.warnings().cloned());
@@ -72,7 +86,7 @@ impl ImportReport {
             .iter()
             .find(|warning| warning.code() == OTHER_KIND);
         let advice = other.map_or_else(
-            || "check any --where and --tool, or select the calls with --preset none --where FIELD=VALUE".to_owned(),
+            || "check any --where and --tool, or `where` and [[calls]] in the mapping; `--mapping NEW-FILE --dry-run` drafts one".to_owned(),
             ToString::to_string,
         );
         let message = format!(
@@ -280,6 +294,8 @@ impl Importer {
         }
         let checker = self.is_strict().then(|| Checker::new(self)).transpose()?;
         let (report, _, length) = self.read_through(path, checker)?;
+        // This is only advice, and must not stop an import that works without it.
+        let _ = self.warn_of_unmapped_names(path);
         let counts = report.counts();
         let is_identified = counts.recorded > 0 && counts.undated + counts.without_request == 0;
         Ok(Some(Checked {
@@ -295,12 +311,7 @@ impl Importer {
         mut checker: Option<Checker>,
     ) -> Result<(LogReport, Notes, u64)> {
         let file = &File::open(path)?;
-        let log = LogFile {
-            file,
-            path,
-            length: file.metadata()?.len(),
-            is_final: true,
-        };
+        let log = LogFile::whole(file, path)?;
         let mut reader = FileReader::new(log, self);
         while reader
             .advance(&mut |_, row| checker.as_mut().map_or(Ok(()), |checker| checker.push(row)))?

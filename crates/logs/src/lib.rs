@@ -20,6 +20,7 @@ mod file;
 mod follow;
 mod importer;
 mod lines;
+mod preview;
 mod queue;
 mod source;
 mod spans;
@@ -33,10 +34,11 @@ pub use body::Rows;
 pub use detect::Format;
 pub use error::LogError;
 pub use importer::{ImportReport, Importer};
+pub use preview::Unmapped;
 pub use table::Table;
 pub use text::unicode_text;
 pub use workbook::Workbook;
-pub use zone::Zone;
+pub use zone::{Zone, read_mapping};
 
 type Result<T = ()> = std::result::Result<T, LogError>;
 

@@ -120,8 +120,13 @@ pub(crate) enum Operation {
 }
 
 /// A span, with what a record needs of it.
+#[derive(Clone)]
 pub(crate) struct Span {
     pub(crate) operation: Operation,
+    /// The span of a client that invokes an agent. For a hosted agent it is the only trace.
+    pub(crate) is_remote_agent: bool,
+    /// The type of the error that the span ended with.
+    pub(crate) error: Option<String>,
     /// Ids include that of the trace.
     pub(crate) id: Option<String>,
     pub(crate) parent: Option<String>,
@@ -165,6 +170,8 @@ impl Span {
         let parent = text(&row, PARENTS).or_else(|| referenced_parent(&row));
         Self {
             operation,
+            is_remote_agent: is_remote_agent(&row),
+            error: error_of(&row),
             id: text(&row, IDS).map(|id| format!("{trace} {id}")),
             parent: parent.map(|id| format!("{trace} {id}")),
             model: text(&row, MODELS),
@@ -184,6 +191,48 @@ impl Span {
     pub(crate) const fn is_call(&self) -> bool {
         matches!(self.operation, Operation::Model | Operation::Tool)
     }
+}
+
+fn is_remote_agent(span: &Value) -> bool {
+    let kind = text(span, &["kind", "attributes.span.kind"]).unwrap_or_default();
+    text(span, &["attributes.gen_ai.operation.name"]).is_some_and(|name| name == "invoke_agent")
+        && (kind == "3" || kind.to_ascii_uppercase().ends_with("CLIENT"))
+}
+
+/// Returns the HTTP status or `error.type` of a span that failed, or else the type of its last exception.
+fn error_of(span: &Value) -> Option<String> {
+    let stated = text(span, &["attributes.error.type"]);
+    let outcome = text(&span["status"], &["code", "status_code"])
+        .or_else(|| text(span, &["status_code", "attributes.otel.status_code"]));
+    let has_failed = outcome.is_some_and(|code| code == "2" || code.ends_with("ERROR"));
+    if stated.is_none() && !has_failed {
+        return None;
+    }
+    let exception = || {
+        let event = list(&span["events"])
+            .iter()
+            .rfind(|event| event["name"] == "exception")?;
+        let attributes = attributes_of(event).unwrap_or_else(|| event["attributes"].clone());
+        let event = serde_json::json!({ "attributes": attributes });
+        text(&event, &["attributes.exception.type"])
+    };
+    let status = text(
+        span,
+        &[
+            "attributes.http.response.status_code",
+            "attributes.http.status_code",
+        ],
+    );
+    let name = status
+        .filter(|code| code.starts_with(['4', '5']))
+        .or(stated)
+        .or_else(exception)?;
+    // Some instrumentations print the class, as in `<class 'openai.PermissionDeniedError'>`.
+    Some(
+        name.trim_start_matches("<class '")
+            .trim_end_matches("'>")
+            .to_owned(),
+    )
 }
 
 /// Returns the names by which the group may know the agent of a span and its descendants. Only known ones count.

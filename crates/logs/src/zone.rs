@@ -1,8 +1,9 @@
 //! Time zones for logs that write local time.
 
 use std::str::FromStr;
+use std::sync::Arc;
 
-use althing::records::LogOptions;
+use althing::records::{LogOptions, Mapping, Offsets};
 use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::{AmbiguousOffset, TimeZone};
 
@@ -10,7 +11,10 @@ use crate::LogError;
 
 /// An IANA time zone such as `Europe/Berlin`, or a fixed offset such as `+02:00`.
 #[derive(Debug, Clone)]
-pub struct Zone(TimeZone);
+pub struct Zone {
+    name: String,
+    zone: TimeZone,
+}
 
 impl FromStr for Zone {
     type Err = LogError;
@@ -19,7 +23,10 @@ impl FromStr for Zone {
         let message = "expected a time zone such as Europe/Berlin, UTC or +02:00";
         DateTimeParser::new()
             .parse_time_zone(text)
-            .map(Self)
+            .map(|zone| Self {
+                name: text.to_owned(),
+                zone,
+            })
             .map_err(|_| LogError::new("record.timezone", message))
     }
 }
@@ -28,15 +35,28 @@ impl Zone {
     /// Makes the options read times without an offset in this zone.
     #[must_use]
     pub fn apply_to(self, options: LogOptions) -> LogOptions {
-        options.time_zone(move |seconds| {
+        options.named_zone(self.name.clone(), self.offsets())
+    }
+
+    fn offsets(self) -> Offsets {
+        Arc::new(move |seconds| {
             // A time outside this range is rejected as implausible, whatever its offset.
             let local = TimeZone::UTC
                 .to_datetime(jiff::Timestamp::from_second(seconds).unwrap_or_default());
-            match self.0.to_ambiguous_timestamp(local).offset() {
+            match self.zone.to_ambiguous_timestamp(local).offset() {
                 AmbiguousOffset::Unambiguous { offset } => [offset.seconds(); 2],
                 AmbiguousOffset::Gap { before, after }
                 | AmbiguousOffset::Fold { before, after } => [before.seconds(), after.seconds()],
             }
         })
     }
+}
+
+/// Parses the text of a mapping file.
+///
+/// # Errors
+/// [`LogError`] with the code `record.mapping` and the line of the first mistake.
+pub fn read_mapping(text: &str) -> Result<Mapping, LogError> {
+    Mapping::parse(text, |name| name.parse().ok().map(Zone::offsets))
+        .map_err(|error| LogError::new("record.mapping", error))
 }

@@ -362,6 +362,7 @@ fn check_type(headers: &HeaderMap) -> Result<(), HttpError> {
         "application/x-ndjson",
         "application/jsonl",
         "application/gzip",
+        "application/x-protobuf",
         "text/csv",
         "text/tab-separated-values",
     ];

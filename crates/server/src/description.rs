@@ -36,7 +36,7 @@ pub(crate) struct Endpoint {
 const ZEROS: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
 /// Parameters by their names, which mean the same everywhere: an example, and what each is for.
-const PARAMETERS: [(&str, &str, &str); 47] = [
+const PARAMETERS: [(&str, &str, &str); 48] = [
     (
         "about",
         "about",
@@ -123,6 +123,11 @@ const PARAMETERS: [(&str, &str, &str); 47] = [
         "lenient",
         "true",
         "Mark doubtful rows of CSV or JSON instead of refusing the body",
+    ),
+    (
+        "mapping",
+        "gateway",
+        "The mapping in `mappings/NAME.toml` of the server's ledger directory",
     ),
     ("model", "model", "The field with the name in the log"),
     (

@@ -40,7 +40,7 @@ fn questions() -> Vec<Endpoint> {
         "host_age_seconds:integer? local_denial:string? overridden:boolean name_stopped:boolean?";
     let status = "health:object blocks:array dropped:array pending_stops:array reach:object? \
                   outdated_replicas:strings kept_evidence:strings dropped_statements:strings awaits_replicas:boolean \
-        confirmations:array leases:array notices:array";
+        confirmations:array leases:array notices:array unjudged:array";
     vec![
         get("checkAuthorization", "/v1/check", group::check, Check)
             .says("Whether a subject may act. A denial is also a 200, so read `allowed`; 503 means unavailable")
@@ -48,14 +48,19 @@ fn questions() -> Vec<Endpoint> {
             .shows::<CheckView>(check),
         post("recordUse", records::ROUTE, records::record, Record)
             .says("Records a log of what a model or agent did: JSON Lines, JSON, CSV or text, optionally gzipped")
-            .takes("what subject subjects* context* about input* model model_version person request time tool drop* keep* \
+            .takes("what mapping subject subjects* context* about input* model model_version person request time tool drop* keep* \
                     context_field* where* format preset timezone time_format erasable lenient")
             .gives(
                 "althing.recorded/1",
                 "recorded:integer denied:integer reasons:object late:integer undated:integer \
                  without_person:integer without_request:integer cut:integer latin1:integer \
-                 already_recorded:integer ignored:integer last_record:integer? last_hash:string? warnings:array",
+                 already_recorded:integer ignored:integer unjudged:integer denied_attempts:integer mapping:string? \
+                 first_record:integer? last_record:integer? last_hash:string? warnings:array",
             ),
+        post("exportTraces", records::traces::ROUTE, records::traces::export, Record)
+            .says("Records the calls in a trace: OTLP/HTTP in JSON or protobuf, with that protocol's responses and errors")
+            .takes("mapping subjects* context* erasable")
+            .gives("", "partialSuccess:object?"),
         get("explainAuthorization", "/v1/why", group::why, Read)
             .says("A check, with the grants, freezes and votes that explain its answer")
             .takes("subject! kind context* at as_known_at")

@@ -201,6 +201,7 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
         ) {
             status.extend(local);
         }
+        status["unjudged"] = serde_json::json!(crate::records::unjudged(&reader, state.at));
         Ok(status)
     };
     let mut status = asker.read(view).await?;

@@ -161,6 +161,16 @@ pub(crate) fn waiting(status: &StatusView) -> String {
         .concat()
 }
 
+/// The calls that could not be judged, which `unauthorized_uses` leaves out.
+pub(crate) fn unjudged(calls: &[althing_views::uses::UnjudgedCalls]) -> String {
+    let help = "Recently recorded calls that could not be judged.";
+    gauge(
+        "unjudged_calls",
+        help,
+        calls.iter().map(|it| it.calls).sum::<u64>(),
+    )
+}
+
 fn header(name: &str, kind: &str, help: &str) -> String {
     format!("# HELP {name} {help}\n# TYPE {name} {kind}\n")
 }

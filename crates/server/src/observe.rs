@@ -85,7 +85,9 @@ fn log(request: &RequestLabels, problem: Option<&HttpError>, took: Duration) {
     {
         Some(detail) => tracing::error!(method, route, status, micros, code, detail, "failed"),
         // Each has left its own line among the records, or is one of a stream of renewals.
-        None if status == 200 && [records::ROUTE, crate::leases::ROUTE].contains(&route) => {
+        None if status == 200
+            && [records::ROUTE, records::traces::ROUTE, crate::leases::ROUTE].contains(&route) =>
+        {
             tracing::debug!(method, route, status, micros, "answered");
         }
         None => tracing::info!(method, route, status, micros, code, "answered"),

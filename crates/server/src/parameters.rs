@@ -163,21 +163,31 @@ impl FromRequest<Arc<Service>> for RawBody {
     type Rejection = HttpError;
 
     async fn from_request(request: Request, service: &Arc<Service>) -> Result<Self, HttpError> {
+        Self::read(request, service, MAX_BODY).await
+    }
+}
+
+impl RawBody {
+    pub(crate) async fn read(
+        request: Request,
+        service: &Arc<Service>,
+        max_bytes: usize,
+    ) -> Result<Self, HttpError> {
         let (mut parts, body) = request.into_parts();
         let asker = Asker::from_request_parts(&mut parts, service).await?;
         let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-        let expected = format!("expected a whole body of at most {MAX_BODY} bytes");
-        if announced > MAX_BODY {
+        let expected = format!("expected a whole body of at most {max_bytes} bytes");
+        if announced > max_bytes {
             let status = StatusCode::PAYLOAD_TOO_LARGE;
             return Err(HttpError::new(status, "body.too-long", expected));
         }
         let length = if body.size_hint().exact().is_some() {
             announced
         } else {
-            MAX_BODY
+            max_bytes
         };
         let room = asker.room(length).await?;
-        let received = timeout(service.patience, to_bytes(body, MAX_BODY)).await;
+        let received = timeout(service.patience, to_bytes(body, max_bytes)).await;
         let received = received.map_err(|_| {
             let message = format!(
                 "expected the whole body within {} s",

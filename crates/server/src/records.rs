@@ -1,6 +1,10 @@
 //! Accepts usage records from services.
 
+mod otlp;
+pub(crate) mod traces;
+
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read as _;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -18,18 +22,24 @@ use crate::parameters::{Parameters, RawBody, bad};
 use crate::service::{Asker, Service};
 use crate::shares::ShareGuard;
 use althing::records::{
-    EventKind, LogForm, LogMember, LogOptions, LogReport, RecordEvent, RecordKind, RecordLog,
-    Records, RecordsError, VerifyLogError,
+    EventKind, LogForm, LogMember, LogOptions, LogReport, Mapping, RecordEvent, RecordKind,
+    RecordLog, Records, RecordsError, VerifyLogError,
 };
+use althing::storage::files;
+use althing::values::slug::Slug;
 use althing::values::time::Seconds;
-use althing::{Command, GrantKind, SubjectName};
-use althing_logs::{Format, ImportReport, LogError, Rows, Zone};
+use althing::{Command, GrantKind, SubjectName, Timestamp};
+use althing_logs::{Format, ImportReport, LogError, Rows, Zone, read_mapping, unicode_text};
+use althing_views::uses::UnjudgedCalls;
 
 /// The route of records.
 pub(crate) const ROUTE: &str = "/v1/records/{what}";
 
 /// JSON Lines up to this size are decoded without leaving the async runtime.
 const INLINE_BYTES: usize = 16 << 10;
+
+/// Enough to tell that a mapping is too long.
+const MAX_MAPPING_BYTES: u64 = 4 << 20;
 
 type RecordResult = Result<LogReport, Arc<RecordsError>>;
 
@@ -86,6 +96,14 @@ impl RecordDesk {
         self.records.append_with_then(options, lines, None, answer);
         answered.await.map_err(|_| RecordsError::Closed)?
     }
+}
+
+/// Returns the calls that could not be judged, if they are the client's to know. It waits for the disk.
+pub(crate) fn unjudged(asker: &Asker, at: Timestamp) -> Vec<UnjudgedCalls> {
+    // The status already says so if the records can't be read.
+    let uses = asker.uses().and_then(Result::ok);
+    uses.map(|uses| UnjudgedCalls::all(at, &uses))
+        .unwrap_or_default()
 }
 
 /// Time after which the head of the records is signed again.
@@ -179,11 +197,8 @@ pub(crate) async fn record(
     }
     let format = parameters.take::<Format>("format")?.unwrap_or_default();
     let is_lenient = parameters.take("lenient")?.unwrap_or(false);
-    let options = Arc::new(options(
-        form(&what, &mut parameters)?,
-        format,
-        &mut parameters,
-    )?);
+    let form = form(&what, &mut parameters)?;
+    let options = Arc::new(options(&asker, form, format, &mut parameters).await?);
     parameters.end()?;
     let (RawBody { bytes, room }, desk) = (body, &asker.service.records);
     let is_small =
@@ -223,7 +238,8 @@ pub(crate) async fn record(
     Ok(Json(report))
 }
 
-fn options(
+async fn options(
+    asker: &Asker,
     form: LogForm,
     format: Format,
     parameters: &mut Parameters,
@@ -259,7 +275,32 @@ fn options(
     if let Some(zone) = parameters.take::<Zone>("timezone")? {
         options = zone.apply_to(options);
     }
+    if let Some(name) = parameters.take::<Slug>("mapping")? {
+        let dir = asker.service.dir.clone();
+        options = options.mapping(asker.read(move || load_mapping(&dir, &name)).await?);
+    }
     Ok(options)
+}
+
+/// Reads a mapping for each request, so that an edit takes effect without a restart.
+fn load_mapping(ledger: &std::path::Path, name: &Slug) -> Result<Mapping, HttpError> {
+    let file = format!("mappings/{name}.toml");
+    let invalid = |problem: &dyn std::fmt::Display| {
+        // Exporters drop their spans without showing the response.
+        tracing::warn!(file, %problem, "a mapping can't be used");
+        HttpError::bad_request(
+            "record.mapping",
+            format!("{file} in the server's ledger directory: {problem}"),
+        )
+    };
+    let mut bytes = Vec::new();
+    // Configuration is often mounted through links.
+    let opened = files::open(&files::resolve(&ledger.join(&file)));
+    let read = opened.and_then(|opened| opened.take(MAX_MAPPING_BYTES).read_to_end(&mut bytes));
+    let text = read
+        .and_then(|_| unicode_text(&bytes))
+        .map_err(|error| invalid(&error.kind()))?;
+    read_mapping(&text).map_err(|error| invalid(&error))
 }
 
 /// Takes a repeated parameter. Each path costs the shared writer time for every row.

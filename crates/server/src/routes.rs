@@ -9,7 +9,7 @@ use axum::Router;
 use axum::body::{Body, Bytes, HttpBody as _, to_bytes};
 use axum::extract::{Request, State};
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, Route};
 use serde_json::{Value, json};
@@ -23,6 +23,7 @@ use crate::error::HttpError;
 use crate::metrics;
 use crate::observe::observe;
 use crate::pages;
+use crate::records::traces;
 use crate::service::{Asker, Service};
 use crate::shares::ShareGuard;
 use althing::ledger::Moment;
@@ -63,6 +64,7 @@ pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
             let stops = service.node.recent_stops(&authorizer);
             let cluster = service.node.cluster_status();
             Ok(metrics::waiting(&status)
+                + &metrics::unjudged(&crate::records::unjudged(&reader, status.at))
                 + &metrics::health(&authorizer, &service.node.report()?)
                 + &cluster.map_or_else(String::new, |status| metrics::cluster(status.ok()))
                 + &metrics::stops(&stops, &reader.leases()?))
@@ -84,6 +86,9 @@ pub(crate) fn router(service: &Arc<Service>) -> Router {
     {
         if let Some(scope) = scope {
             handler = gated(service, scope, handler);
+        }
+        if path == traces::ROUTE {
+            handler = handler.route_layer(from_fn(traces::with_status));
         }
         router = router.route(path, handler);
     }

@@ -6,6 +6,7 @@ use std::io;
 use serde::Serialize;
 
 use super::SettledState;
+use super::status::{StatusItem, StatusSection, StatusSubject};
 use super::text::{csv_line, plural, time};
 use althing::records::{DailyUses, USED_DAYS, UseCounts, UsedName, day_before};
 use althing::rules::grants::CheckReason;
@@ -134,6 +135,91 @@ impl UnauthorizedUse {
     pub fn subject(&self) -> Option<Subject> {
         self.name.parse().ok()
     }
+}
+
+/// Calls of one model or agent that are neither granted nor violations, because a name or value was in doubt.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct UnjudgedCalls {
+    /// The subject, or the name in the log.
+    pub name: String,
+    /// `model` or `agent`.
+    pub kind: GrantKind,
+    /// The number of calls that were recorded in the last 30 days.
+    pub calls: u64,
+    /// When the last one was recorded.
+    pub last_recorded: Timestamp,
+}
+
+impl UnjudgedCalls {
+    /// The models and agents with such calls in the 30 days up to a time, those with the most first.
+    #[must_use]
+    pub fn all(at: Timestamp, uses: &UseCounts) -> Vec<Self> {
+        let since = Some(day_before(at, 29));
+        let found = uses.set_aside().filter_map(|(name, days)| {
+            let recent = || days.values().filter(|day| day.last_recorded >= since);
+            Some(Self {
+                name: name.name.clone(),
+                kind: name.kind,
+                calls: recent().map(|day| day.unjudged).sum(),
+                last_recorded: recent().filter_map(|day| day.last_recorded).max()?,
+            })
+        });
+        let mut found: Vec<Self> = found.collect();
+        found.sort_by_key(|it| std::cmp::Reverse(it.calls));
+        found
+    }
+
+    /// The section of a status that lists them, if there are any.
+    #[must_use]
+    pub fn section(all: &[Self]) -> Option<StatusSection> {
+        let items = all.iter().map(|it| StatusItem {
+            sentence: unjudged_sentence(&it.name, it.kind, it.calls),
+            subject: StatusSubject::Uses(it.kind, it.name.clone()),
+            since: it.last_recorded,
+            time: Some(("last recorded", it.last_recorded)),
+            remark: "A preview of the log, with `--dry-run`, says why.".to_owned(),
+            remedy: None,
+        });
+        (!all.is_empty()).then(|| StatusSection {
+            title: "Unjudged calls",
+            is_urgent: false,
+            items: items.collect(),
+        })
+    }
+}
+
+fn unjudged_sentence(name: &str, kind: GrantKind, calls: u64) -> String {
+    format!("{name}: {} could not be judged.", plural_uses(kind, calls))
+}
+
+/// Describes the calls that the counts of uses leave out: the unjudged ones, and each retracted import.
+#[must_use]
+pub fn set_aside(uses: &UseCounts) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for (name, days) in uses.set_aside() {
+        let unjudged = days.values().map(|day| day.unjudged).sum();
+        let retracted = days.values().map(|day| day.retracted).sum();
+        if unjudged > 0 {
+            sentences.push(unjudged_sentence(&name.name, name.kind, unjudged));
+        }
+        if retracted > 0 {
+            sentences.push(format!(
+                "{}: {} in retracted imports.",
+                name.name,
+                plural_uses(name.kind, retracted)
+            ));
+        }
+    }
+    sentences.extend(uses.retractions().iter().map(|retraction| {
+        let (first, last) = retraction.records().into_inner();
+        format!(
+            "The import of records {first}-{last} was retracted on {}: {}",
+            date(retraction.at()),
+            retraction.reason()
+        )
+    }));
+    sentences
 }
 
 /// The grants that ever let somebody act. Agents may have some of other agents'.
@@ -281,6 +367,21 @@ pub fn table(uses: &UseCounts) -> String {
             for (why, count) in reasons {
                 let (day, count) = (date(*day), count.to_string());
                 text += &csv_line([&day, name.kind.name(), &name.name, why.name(), &count]);
+            }
+        }
+    }
+    for (name, days) in uses.set_aside() {
+        for (day, calls) in days {
+            for (answer, count) in [("unjudged", calls.unjudged), ("retracted", calls.retracted)] {
+                if count > 0 {
+                    text += &csv_line([
+                        &date(*day),
+                        name.kind.name(),
+                        &name.name,
+                        answer,
+                        &count.to_string(),
+                    ]);
+                }
             }
         }
     }

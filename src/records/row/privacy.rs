@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use super::{Row, SEARCHED_ROWS, default_role};
-use crate::records::LogMember::Input;
+use super::{Row, SEARCHED_ROWS};
+use crate::records::layout::INPUT_NAMES;
 use crate::records::paths;
 use crate::records::report::{Problem, excerpt};
 use crate::records::{LogReport, RecordKind, RecordMark};
@@ -16,6 +16,9 @@ impl Row<'_> {
         is_encrypted: bool,
         report: &mut LogReport,
     ) {
+        if self.is_event() {
+            return;
+        }
         if is_encrypted {
             if self.marks.has(RecordMark::Authored) {
                 report.note(Problem::Readable, "user", || {
@@ -43,7 +46,7 @@ impl Row<'_> {
             report.note(Problem::Readable, "", || "this is neither a JSON object nor a row under a header, so its time is not read and names in it stay readable".into());
         }
         let is_input = |name: &str, value: &str| {
-            matches!(default_role(name), Some((Input, _))) && value.starts_with(['"', '[', '{'])
+            INPUT_NAMES.contains(&name) && value.starts_with(['"', '[', '{'])
         };
         let path = match self.readable {
             _ if !self.filter.keep.is_empty() => None,

@@ -26,7 +26,7 @@ impl Row<'_> {
         // Spreadsheets often keep the date and the time of day in separate columns.
         if read == Err(Doubt::Unreadable)
             && value.contains(':')
-            && let Some(date) = first(&self.fields, "date")
+            && let Some(date) = first(self.fields, "date")
         {
             value = format!("{} {}", unquoted(&date), unquoted(&value)).into();
             read = times.read(&value, false, self.now);
@@ -34,7 +34,7 @@ impl Row<'_> {
             && !value.contains(':')
             && let Some(clock) = CLOCK_NAMES
                 .iter()
-                .find_map(|name| first(&self.fields, name).filter(|clock| clock.contains(':')))
+                .find_map(|name| first(self.fields, name).filter(|clock| clock.contains(':')))
         {
             let joined = format!("{} {}", unquoted(&value), unquoted(&clock));
             let whole = times.read(&joined, false, self.now);
@@ -49,7 +49,7 @@ impl Row<'_> {
             Ok(_) => false,
         };
         match read {
-            Ok(at) => (self.time, self.doubt) = (Some(at), None),
+            Ok(at) => (self.time, self.time_doubt) = (Some(at), None),
             Err(_) if self.time.is_some() && !self.is_ambiguous => {}
             Err(doubt) => {
                 self.time = if let Doubt::ClockChange(at) = doubt {
@@ -57,7 +57,7 @@ impl Row<'_> {
                 } else {
                     None
                 };
-                self.doubt = Some(format!("the time {} {doubt}", excerpt(&unquoted(&value))));
+                self.time_doubt = Some(format!("the time {} {doubt}", excerpt(&unquoted(&value))));
             }
         }
         read.is_ok()
@@ -79,15 +79,16 @@ impl Row<'_> {
         }
         let form = &self.options.form;
         if self.time.is_none()
-            && self.doubt.is_none()
+            && self.time_doubt.is_none()
             && report.counts.undated < SEARCHED_ROWS
             && form.kind.is_judged()
             && !form.members.contains_key(&Time)
+            && self.options.mapping.is_none()
         {
-            self.doubt = self.overlooked_time().map(|path| {
+            self.time_doubt = self.overlooked_time().map(|path| {
                 // Naming one entry's time would record all entries as a single call.
                 let all = paths::for_all_elements(&path);
-                if let (Some((list, _)), 2..) = (all.rsplit_once(".*"), select(&self.fields, &all).len()) {
+                if let (Some((list, _)), 2..) = (all.rsplit_once(".*"), select(self.fields, &all).len()) {
                     let filter = excerpt(&format!(".{list}.*").replace(".*", "[]"));
                     return format!("this row holds a list of dated entries; give each call its own row, as with `jq -c {filter} FILE`");
                 }
@@ -97,9 +98,19 @@ impl Row<'_> {
                 )
             });
         }
+        let paths = &self.rules().time;
+        let is_mapped = self.options.mapping.is_some() && !paths.is_empty();
+        if is_mapped && self.time.is_none() && self.time_doubt.is_none() {
+            // A mistyped path would otherwise have a whole log judged by today's grants.
+            report.note(Problem::UnusedOption, "time", || {
+                format!(
+                    "there is no time at {paths}; correct `time` in the mapping, or remove it if the log has no times"
+                )
+            });
+        }
         self.marks = (self.marks.with(RecordMark::Undated, self.time.is_none()))
-            .with(RecordMark::DoubtfulTime, self.doubt.is_some());
-        if let Some(doubt) = self.doubt.take() {
+            .with(RecordMark::DoubtfulTime, self.time_doubt.is_some());
+        if let Some(doubt) = self.time_doubt.take() {
             report.note(Problem::Time, "", || doubt);
         }
     }

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{DailyUses, Details, Reasons, UseCounts, UsedName};
-use crate::records::{Enforcement, StoredRecord, disk};
+use super::{DailyUses, Details, Reasons, SetAside, UseCounts, UsedName};
+use crate::records::{Enforcement, Retraction, StoredRecord, disk};
 use crate::rules::kind::GrantKind;
 use crate::storage::LedgerFiles;
 use crate::values::digest::Digest;
@@ -28,6 +28,9 @@ struct Saved {
     names: Vec<(GrantKind, String, Days, Option<Timestamp>)>,
     details: Vec<(GrantKind, String, Details)>,
     enforcement: BTreeMap<Subject, Enforcement>,
+    /// Earlier releases count these calls as violations. Their files lack this field, and so are ignored.
+    set_aside: Vec<(GrantKind, String, BTreeMap<Timestamp, SetAside>)>,
+    retractions: Vec<Retraction>,
 }
 
 pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Option<UseCounts> {
@@ -48,6 +51,10 @@ pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Optio
             .map(|(kind, name, details)| (UsedName { kind, name }, details))
             .collect(),
         enforcement: saved.enforcement,
+        set_aside: (saved.set_aside.into_iter())
+            .map(|(kind, name, days)| (UsedName { kind, name }, days))
+            .collect(),
+        retractions: saved.retractions,
         next: saved.last + 1,
         saved: saved.last + 1,
     })
@@ -63,6 +70,8 @@ pub(super) fn save(
         names,
         details,
         enforcement,
+        set_aside,
+        retractions,
         next,
         ..
     } = counts.clone();
@@ -79,6 +88,10 @@ pub(super) fn save(
             .map(|(used, details)| (used.kind, used.name, details))
             .collect(),
         enforcement,
+        set_aside: (set_aside.into_iter())
+            .map(|(used, days)| (used.kind, used.name, days))
+            .collect(),
+        retractions,
     };
     disk::save(&log.dir().join(FILE), &saved).ok()
 }

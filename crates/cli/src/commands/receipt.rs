@@ -148,8 +148,13 @@ impl CommandReport for ShownReceipt {
         ];
         if let Some(it) = &self.record {
             let anchored = format!("by {}, {} UTC", it.anchored_by, text::time(it.anchored_at));
+            let marks = it.data["context"]["althing.ext"]
+                .as_str()
+                .unwrap_or_default();
+            let is_unjudged = marks.split(' ').any(|mark| mark == "unjudged");
             let verdict = match it.data["judgement"]["reason"].as_str() {
                 Some("granted") => "allowed".to_owned(),
+                _ if is_unjudged => "unjudged: neither allowed nor a violation".to_owned(),
                 None if it.data.get("judgement").is_none() => {
                     "an event, which has no verdict".to_owned()
                 }

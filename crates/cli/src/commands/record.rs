@@ -29,12 +29,14 @@ use options::RowArgs;
 pub enum RecordCommand {
     /// Record a model's predictions.
     #[command(after_long_help = help!(
-        "  althing record prediction gateway.jsonl --dry-run
+        "  althing record prediction gateway.jsonl --mapping gateway.toml --dry-run
+  althing record prediction gateway.jsonl --mapping gateway.toml
+  althing record prediction --follow gateway.jsonl --mapping gateway.toml
   althing record prediction predictions.csv --subject triage --timezone Europe/Berlin
-  althing record prediction --follow app.jsonl --subjects models.json --input prompt --erasable
 
-Records are permanent, so try a new log with --dry-run first. These fields are found by default,
-in any case style. To name another, give its path, such as body.messages[0].user.
+Records are permanent, so preview a new log first: the first command drafts a mapping and says why
+each call is not granted. Without a mapping, these fields are read, in any case style.
+To name another, give its path, such as body.messages[0].user.
 
   --time           timestamp, time, ts, at, when, datetime, event_time, created_at
   --model          model, model_name, agent
@@ -44,12 +46,13 @@ in any case style. To name another, give its path, such as body.messages[0].user
   --tool           tool
   --about          about
 
-models.json maps names in the log to subjects: {\"credit-lgbm\": \"did:example:credit\"}"
+`althing records preset none` prints all default paths."
     ))]
     Prediction(RecordedLogArgs),
     /// Record an agent's tool calls.
     #[command(after_long_help = help!(
-        "  althing record action --subject did:example:booker --input arguments < actions.jsonl"
+        "  althing record action agent.jsonl --mapping agent.toml --dry-run
+  althing record action --subject did:example:booker --input arguments < actions.jsonl"
     ))]
     Action(RecordedLogArgs),
     /// Record overrides, corrections or outcomes of earlier requests.
@@ -80,13 +83,13 @@ pub struct RecordedLogArgs {
     follow: Option<PathBuf>,
     #[command(flatten)]
     rows: RowArgs,
-    /// Mark rows with a doubtful time, a conflict or a missing field instead of refusing the log.
+    /// Record doubtful rows with marks, and calls that can't be judged as unjudged, instead of refusing the log.
     #[arg(long)]
     lenient: bool,
     /// Record all rows, even those that were imported before.
     #[arg(long)]
     again: bool,
-    /// Show how the first five calls are read, check the files and total their verdicts, without recording anything.
+    /// Preview: show how the first five calls are read, total the verdicts and list the unmapped paths, without recording anything.
     #[arg(long)]
     dry_run: bool,
 }
@@ -100,6 +103,8 @@ impl CommandReport for ImportReport {
         for (name, count) in [
             ("already recorded", self.already_recorded),
             ("skipped", self.ignored),
+            ("unjudged", self.unjudged),
+            ("denied attempts", self.denied_attempts),
             ("late", counts.late),
             ("without a time", counts.undated),
             ("without a request", counts.without_request),
@@ -114,6 +119,10 @@ impl CommandReport for ImportReport {
         let reasons = counts.reasons.iter();
         let reasons = reasons.map(|(reason, count)| ("not allowed", format!("{count}, {reason}")));
         lines.extend(reasons);
+        if let (Some(first), Some(last)) = (self.first_record, self.last_record) {
+            lines.push(("record numbers", format!("{first}-{last}")));
+        }
+        lines.extend(self.mapping.clone().map(|id| ("mapping", id)));
         fields(&lines)
     }
 }
@@ -130,15 +139,15 @@ pub fn run(
         RecordCommand::FollowUp(log) => (RecordKind::FollowUp, log),
         RecordCommand::OlderLog(log) => return anchor_older(log, session, output),
     };
-    let options = Arc::new(log.rows.options(kind)?);
     let mut files: Vec<_> = log.files.iter().chain(&log.follow).cloned().collect();
     if files.is_empty() {
         files.push("-".into());
     }
     if log.dry_run {
-        dry_run::run(&files, log, &options, session, output)?;
+        dry_run::run(&files, kind, log, session, output)?;
         return Ok(ExitReason::Ok);
     }
+    let options = Arc::new(log.rows.options(kind)?);
     let node = session.node_for_records()?;
     // A replica without a server would otherwise never hear of a revocation.
     let is_live = log.follow.is_some() || !files.iter().all(|path| path.is_file());

@@ -3,6 +3,7 @@
 mod find;
 mod forget;
 mod logs;
+mod retract;
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -18,7 +19,8 @@ use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use crate::style::{fields, good, plural};
 use althing::records::{
-    RecordCounts, RecordDeletion, RecordLog, RecordsError, VerifiedRecords, VerifyLogError,
+    Preset, RecordAudit, RecordCounts, RecordDeletion, RecordLog, RecordsError, Retraction,
+    VerifyLogError,
 };
 use althing::rules::Command;
 use althing::values::digest::Digest;
@@ -68,6 +70,15 @@ pub enum RecordsCommand {
     /// Delete the files of old months. The deletion is recorded, and the rest still verifies.
     #[command(after_long_help = help!("  althing records prune --before 2025-01-01"))]
     Prune(PruneArgs),
+    /// Mark an import as mistaken. Its records stay on the chain and in reports, and stop raising alarms.
+    #[command(after_long_help = help!("  althing records retract 12-4711 --reason 'read in the wrong time zone'"))]
+    Retract(retract::RetractArgs),
+    /// Print a preset as a mapping file, to adapt it.
+    #[command(after_long_help = help!("  althing records preset litellm > gateway.toml"))]
+    Preset {
+        /// otel, litellm, mlflow, openai-batch, anthropic-batch, bedrock, sagemaker, langfuse, or none for the default paths.
+        name: Preset,
+    },
 }
 
 /// Arguments that say which anchor in the ledger the records are held to.
@@ -110,6 +121,8 @@ struct VerifyReport {
     denied: u64,
     late: u64,
     recalled: u64,
+    unjudged: u64,
+    retracted: u64,
     deleted: u64,
     /// The number of records whose head was signed into the ledger.
     anchored: u64,
@@ -130,6 +143,8 @@ impl CommandReport for VerifyReport {
         ];
         for (name, count) in [
             ("not allowed", self.denied),
+            ("unjudged", self.unjudged),
+            ("retracted", self.retracted),
             ("late", self.late),
             ("after a revocation or freeze", self.recalled),
             ("deleted", self.deleted),
@@ -166,6 +181,8 @@ pub fn run(
                 })?;
             }
         }
+        RecordsCommand::Retract(asked) => retract::run(asked, session, output)?,
+        RecordsCommand::Preset { name } => output.text(name.mapping())?,
         RecordsCommand::Prune(prune) => delete(prune, session, output)?,
         RecordsCommand::Anchor(anchor) => return sign_head(anchor, session, output),
         RecordsCommand::Forget(asked) => forget::run(asked, session, output)?,
@@ -174,7 +191,8 @@ pub fn run(
 }
 
 impl VerifyReport {
-    fn of(log: Slug, verified: &VerifiedRecords) -> Self {
+    fn of(log: Slug, audit: &RecordAudit) -> Self {
+        let verified = &audit.verified;
         let anchor = verified.anchors.iter().max_by_key(|it| it.size);
         let RecordCounts {
             denied,
@@ -189,6 +207,8 @@ impl VerifyReport {
             denied,
             late,
             recalled,
+            unjudged: audit.unjudged,
+            retracted: audit.retractions.iter().map(Retraction::count).sum(),
             deleted: verified.deleted,
             anchored: anchor.map_or(0, |it| it.size),
             anchored_at: anchor.map(|it| it.anchored_at),
@@ -216,7 +236,7 @@ fn verify_all(
     dirs: &[PathBuf],
     asked: &RecordsOwnerArgs,
     session: &CliSession,
-) -> Result<Vec<(Slug, VerifiedRecords)>, CliError> {
+) -> Result<Vec<(Slug, RecordAudit)>, CliError> {
     let present = session.state(PastArgs::default())?;
     let state = &*present.settled();
     let nodes: Vec<NodeId> = match &asked.member {
@@ -232,7 +252,7 @@ fn verify_all(
     };
     let verify = |dir: &Path, name: Option<&Slug>| -> Result<_, CliError> {
         let log = RecordLog::at(dir);
-        let verified = log.verify(state, &nodes, name)?;
+        let verified = log.audit(state, &nodes, name)?;
         Ok((name.cloned().map_or_else(|| log.name(state), Ok)?, verified))
     };
     let all = dirs.iter().enumerate().map(|(index, dir)| {
@@ -247,8 +267,11 @@ fn verify_all(
         .filter_map(|node| state.records.get(node))
         .flat_map(|logs| logs.keys())
     {
-        let is_included = |(_, log): &(Slug, VerifiedRecords)| {
-            log.anchors.iter().any(|anchor| anchor.log == *name)
+        let is_included = |(_, log): &(Slug, RecordAudit)| {
+            log.verified
+                .anchors
+                .iter()
+                .any(|anchor| anchor.log == *name)
         };
         if !all.iter().any(|log| log.0 == *name || is_included(log)) {
             session.warn(&format!(

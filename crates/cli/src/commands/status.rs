@@ -28,6 +28,7 @@ use althing_views::board::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusSubject, StatusView};
 use althing_views::stops::StopReport;
+use althing_views::uses::UnjudgedCalls;
 use althing_views::{View, text};
 
 /// Arguments of `status`.
@@ -61,6 +62,7 @@ struct StatusReport {
     confirmations: Vec<ConfirmedStop>,
     leases: Vec<OpenLease>,
     notices: Vec<Notice>,
+    unjudged: Vec<UnjudgedCalls>,
     /// On a cluster node that is running.
     #[serde(skip_serializing_if = "Option::is_none")]
     cluster: Option<ClusterStatus>,
@@ -119,6 +121,7 @@ impl StatusReport {
             stops,
             confirmations: Vec::new(),
             leases: Vec::new(),
+            unjudged: Vec::new(),
             cluster: None,
         }
     }
@@ -438,8 +441,12 @@ pub fn run(
     let uses = uses.update(session.ledger_dir(), found.at).map(|()| uses);
     let settled = found.settled();
     let status = StatusView::of(&settled, member, since).with_uses(&settled, uses.as_ref());
+    let unjudged = Vec::from_iter(
+        uses.iter()
+            .flat_map(|uses| UnjudgedCalls::all(found.at, uses)),
+    );
     let stops = uses.map(|uses| StopReport::all(&settled, &uses));
-    let report = StatusReport::of(
+    let mut report = StatusReport::of(
         status,
         &settled,
         stops.unwrap_or_default(),
@@ -447,6 +454,8 @@ pub fn run(
         node.report()?,
         session,
     );
+    report.sections.extend(UnjudgedCalls::section(&unjudged));
+    report.unjudged = unjudged;
     let leases = node
         .leases()
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));

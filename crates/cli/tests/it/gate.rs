@@ -74,13 +74,18 @@ fn a_ledger_and_a_receipt_take_the_same_question() {
 fn the_receipt_of_a_use_that_was_not_allowed_says_so() {
     let place = Place::founded();
     place.pass("authorize-model did:example:triage --scope environment=prod");
-    place
-        .run_with("record prediction --subject did:example:triage", b"1")
-        .exits(0);
+    for context in ["--context environment=test", ""] {
+        let line = format!("record prediction --subject did:example:triage {context}");
+        place.run_with(&line, b"1").exits(0);
+    }
     place.ok("records anchor --as ada");
-    place.ok("receipt create --record 1 --as ada --as bea --as dan --out r.json");
-    let shown = place.ok("receipt show r.json").stdout;
-    assert!(shown.contains("NOT allowed: out-of-scope"), "{shown}");
+    for (record, expected) in [(1, "NOT allowed: out-of-scope"), (2, "unjudged: neither")] {
+        place.ok(&format!(
+            "receipt create --record {record} --as ada --as bea --as dan --out {record}.json"
+        ));
+        let shown = place.ok(&format!("receipt show {record}.json")).stdout;
+        assert!(shown.contains(expected), "{shown}");
+    }
 }
 
 fn write_folder(place: &Place, folder: &str, files: &[(&str, &str)]) {
@@ -358,7 +363,7 @@ fn a_logged_model_is_found_in_any_spelling_and_no_spelling_evades_a_revocation()
     let cases = [
         ("hosted_vllm/openai/oss", "granted"),
         ("hosted_vllm/openai/short", "granted"),
-        ("stranger/short", "no-grant"),
+        ("stranger/short", "unjudged"),
         ("hosted_vllm/openai/banned", "revoked"),
         ("groq/old", "revoked"),
         ("groq/short", "no-grant"),
@@ -366,7 +371,7 @@ fn a_logged_model_is_found_in_any_spelling_and_no_spelling_evades_a_revocation()
     let rows = cases.map(|(model, _)| format!("{{\"model\":\"{model}\"}}\n"));
     place.file("log.jsonl", rows.concat());
     place.file("none.json", "{}");
-    place.run("record prediction log.jsonl --subjects none.json");
+    place.ok("record prediction log.jsonl --subjects none.json --lenient");
     let records = place.json_lines("records find");
     let calls = records
         .iter()

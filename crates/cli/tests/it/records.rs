@@ -5,7 +5,9 @@ mod calls;
 mod erasure;
 mod formats;
 mod lasting;
+mod mapping;
 mod once;
+mod retraction;
 mod saved;
 mod traces;
 

@@ -42,12 +42,22 @@ struct Lineage {
 struct Call {
     operation: Operation,
     model: Option<String>,
+    error: Option<String>,
     lineage: Lineage,
     since: Instant,
 }
 
+/// The kinds of call that have been seen below a span.
+#[derive(Clone, Copy, Default)]
+struct Below {
+    model: bool,
+    tool: bool,
+}
+
 #[derive(Default)]
 pub(crate) struct Traces {
+    /// By the id of a span that has not arrived yet.
+    below: HashMap<String, Below>,
     /// The current and the previous generation of spans, by id.
     spans: [HashMap<String, Lineage>; 2],
     /// Rows, each either complete or the own fields of a call.
@@ -81,6 +91,44 @@ impl Traces {
         self.remember(std::mem::take(&mut other.spans).into_iter().flatten());
     }
 
+    /// Returns the span itself, or the calls that a remote agent's span stands for: an action of
+    /// the agent and a call of its model, each unless the trace has shown such calls below it.
+    pub(crate) fn calls_in(&mut self, span: Span) -> Vec<Span> {
+        let mut below = span
+            .id
+            .as_ref()
+            .and_then(|id| self.below.remove(id))
+            .unwrap_or_default();
+        let mut calls = Vec::new();
+        if span.is_remote_agent && !below.model && span.model.is_some() {
+            calls.push(Span {
+                operation: Operation::Model,
+                tool: None,
+                ..span.clone()
+            });
+        }
+        let is_action = span.is_remote_agent && !below.tool;
+        below.model |= span.operation == Operation::Model;
+        below.tool |= span.operation == Operation::Tool;
+        if let Some(parent) = span.parent.clone().filter(|_| below.model || below.tool) {
+            if self.below.len() >= GENERATION {
+                self.below.clear();
+            }
+            let above = self.below.entry(parent).or_default();
+            above.model |= below.model;
+            above.tool |= below.tool;
+        }
+        calls.push(Span {
+            operation: if is_action {
+                Operation::Tool
+            } else {
+                span.operation
+            },
+            ..span
+        });
+        calls
+    }
+
     /// Remembers a span for its descendants, and queues it if it `is_recorded`.
     pub(crate) fn push_span(&mut self, span: Span, is_recorded: bool) {
         let lineage = Lineage {
@@ -109,6 +157,7 @@ impl Traces {
         let call = Call {
             operation: span.operation,
             model: span.model,
+            error: span.error,
             lineage,
             since: Instant::now(),
         };
@@ -135,6 +184,7 @@ impl Traces {
         if let Some(Call {
             operation,
             model,
+            error,
             lineage,
             ..
         }) = call
@@ -155,9 +205,12 @@ impl Traces {
             } else {
                 String::new()
             };
+            let error = error
+                .map(|error| format!("\"althing.error\":{},", json!(error)))
+                .unwrap_or_default();
             let [kind, actor, person] = [json!(kind), json!(actor), json!(lineage.person)];
             row = format!(
-                "{{\"althing.call\":{kind},\"althing.actor\":{actor},\"althing.person\":{person},{orphan}{aliases}{row}"
+                "{{\"althing.call\":{kind},\"althing.actor\":{actor},\"althing.person\":{person},{orphan}{aliases}{error}{row}"
             );
         }
         Some(row)

@@ -123,10 +123,13 @@ fn every_route_answers_as_it_is_described() {
     let token = format!("Bearer {}", created.unwrap().secret);
     let description = server.get("/openapi.json");
     let ask = |method: &str, path: &str, body: &str| {
-        let headers = [
+        let mut headers = vec![
             ("authorization", token.as_str()),
             ("x-althing-token", token.trim_start_matches("Bearer ")),
         ];
+        if path == "/v1/traces" {
+            headers.push(("content-type", "application/json"));
+        }
         server.ask(method, path, &headers, body).is(200)
     };
     let note = signed(&group, &ask("POST", "/v1/state-records", "").text());

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use althing::testing::actions;
 
-use crate::harness::{Group, Server};
+use crate::harness::{Answer, Group, Server};
 
 #[test]
 fn what_a_service_did_is_recorded_and_signed_into_the_ledger() {
@@ -168,4 +168,123 @@ fn a_reformatted_statement_is_accepted_and_changes_the_state_hash() {
         )
         .is(200);
     assert_ne!(server.get("/v1/ledger")["state_hash"], before);
+}
+
+#[test]
+fn a_named_mapping_reads_a_body_and_unjudged_calls_are_counted_apart() {
+    let mut group = Group::new();
+    group.pass(actions::authorize("triage"));
+    let server = Server::start(&group, "signs");
+    let post = |name: &str| {
+        let path = format!("/v1/records/prediction?mapping={name}");
+        server.ask(
+            "POST",
+            &path,
+            &[("content-type", "application/json")],
+            "{\"llm\":\"tri\"}\n{\"llm\":\"other\"}",
+        )
+    };
+    let dir = group.dir.join("ledger/mappings");
+    std::fs::create_dir(&dir).unwrap();
+    assert!(
+        post("gateway")
+            .is(400)
+            .text()
+            .contains("mappings/gateway.toml")
+    );
+    post("..%2Fgateway").is(400);
+    std::fs::write(dir.join("gateway.toml"), "version = 1\nmodle = 'llm'").unwrap();
+    assert!(post("gateway").is(400).text().contains("line 2"));
+    std::fs::write(
+        dir.join("gateway.toml"),
+        "version = 1\nmodel = 'llm'\nnames = { tri = 'triage' }",
+    )
+    .unwrap();
+    let report = post("gateway").is(200).json();
+    assert_eq!(
+        ["first_record", "recorded", "denied", "unjudged"].map(|name| &report[name]),
+        [1, 2, 0, 1]
+    );
+    let status = server.get("/v1/status");
+    assert_eq!(status["unjudged"][0]["name"], "other");
+    for (path, shown) in [
+        ("/metrics", "althing_unjudged_calls 1\n"),
+        ("/metrics", "althing_unauthorized_uses 0\n"),
+        ("/uses.csv", ",model,other,unjudged,1\n"),
+    ] {
+        assert!(
+            server.ask("GET", path, &[], "").text().contains(shown),
+            "{shown}"
+        );
+    }
+}
+
+fn export(server: &Server, media_type: &str, body: &[u8]) -> Answer {
+    let head = format!(
+        "POST /v1/traces HTTP/1.0\r\nhost: localhost\r\ncontent-type: {media_type}\r\ncontent-length: {}\r\n\r\n",
+        body.len()
+    );
+    let answer = server.send(&[head.as_bytes(), body].concat()).unwrap();
+    assert_eq!(answer.header("content-type"), Some(media_type));
+    answer
+}
+
+#[test]
+fn traces_arrive_in_both_encodings_and_get_the_responses_of_otlp() {
+    const PROTOBUF: &str = "application/x-protobuf";
+    const JSON: &str = "application/json";
+    let mut group = Group::new();
+    group.pass(actions::authorize("triage"));
+    let server = Server::start(&group, "signs");
+    let field = |tag: u8, bytes: &[u8]| {
+        [&[tag << 3 | 2, u8::try_from(bytes.len()).unwrap()], bytes].concat()
+    };
+    let model = [
+        field(1, b"gen_ai.request.model"),
+        field(2, &field(1, b"triage")),
+    ]
+    .concat();
+    let call = [field(2, &[1; 8]), field(9, &model)].concat();
+    let spans = [field(2, &call), field(2, &field(5, b"GET /"))].concat();
+    let request = field(1, &field(2, &spans));
+    assert_eq!(export(&server, PROTOBUF, &request).is(200).body, b"");
+    assert_eq!(export(&server, PROTOBUF, b"").is(200).body, b"");
+    let refused = export(&server, PROTOBUF, &request[..request.len() - 1]).is(400);
+    assert_eq!(refused.body[0], 2 << 3 | 2, "the message of a Status");
+
+    let json = |model: &str| {
+        let attribute =
+            serde_json::json!({"key": "gen_ai.request.model", "value": {"stringValue": model}});
+        let spans = serde_json::json!([{"spanId": "02", "attributes": [attribute]}, {"name": "x".repeat(2 << 20)}]);
+        format!(
+            "{:#}",
+            serde_json::json!({"new": 1, "resourceSpans": [{"scopeSpans": [{"spans": spans}]}]})
+        )
+    };
+    for body in [
+        json("triage"),
+        "{}".to_owned(),
+        r#"{"resourceSpans":[]}"#.to_owned(),
+    ] {
+        assert_eq!(export(&server, JSON, body.as_bytes()).is(200).text(), "{}");
+    }
+    let warned = export(&server, JSON, json("triage:v2").as_bytes())
+        .is(200)
+        .json();
+    assert!(
+        warned["partialSuccess"]["errorMessage"]
+            .as_str()
+            .unwrap()
+            .contains("not listed")
+    );
+    assert!(export(&server, JSON, b"{\"resourceSpans\":").is(400).json()["message"].is_string());
+    let table = server.ask("GET", "/uses.csv", &[], "").text();
+    assert_eq!(table.lines().count(), 3, "{table}");
+    assert!(
+        table.contains("urn:model:triage,granted,2\n") && table.contains("triage:v2,unjudged,1\n")
+    );
+
+    drop(server);
+    let server = Server::start(&group, "signs tokens");
+    assert!(export(&server, JSON, b"{}").is(401).json()["message"].is_string());
 }

@@ -359,6 +359,7 @@ fn usage(uses: &UseCounts, names: &Names<'_>, period: Period) -> Markup {
             }
             (parts::table("Use", &["System", "Uses", "Not allowed"], &rows))
         }
+        (pages::uses::set_aside(uses))
     }
 }
 

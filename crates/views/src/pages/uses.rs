@@ -91,7 +91,17 @@ pub fn names(uses: &UseCounts, links: LinkStyle) -> Markup {
             p { @if counted.len() > MOST { (counted.len() - MOST) " more are in the table of all days: " }
                 a href=(TABLE) { "uses.csv" } }
         }
+        (set_aside(uses))
     }
+}
+
+/// The unjudged calls and the retracted imports; nothing where there are none.
+pub(crate) fn set_aside(uses: &UseCounts) -> Markup {
+    let sentences = crate::uses::set_aside(uses);
+    html! { @if !sentences.is_empty() {
+        p { "Counted neither as allowed nor as not allowed:" }
+        ul { @for sentence in &sentences { li { (said(sentence)) } } }
+    } }
 }
 
 fn summary(kind: GrantKind, uses: &DailyUses) -> String {

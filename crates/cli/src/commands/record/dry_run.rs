@@ -1,7 +1,7 @@
 //! `--dry-run` of `althing record`: how a log would be read and judged.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -13,20 +13,20 @@ use crate::error::CliError;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{bold, escaped, fields};
-use althing::records::{LogOptions, LogReport, RecordKind, RecordsError};
-use althing::rules::grants::CheckReason;
-use althing_logs::Rows;
+use althing::records::{CallGroup, LogOptions, LogReport, RecordKind, RecordsError};
+use althing_logs::{Rows, Unmapped};
 
 const SHOWN_CALLS: usize = 5;
+const SHOWN_PATHS: usize = 40;
+const SHOWN_CHARS: usize = 300;
 
 /// The rows of a file among which the first calls are looked for.
 const SEARCHED_ROWS: usize = 200;
 
 #[derive(Serialize)]
-struct Verdicts {
-    kind: RecordKind,
-    subject: String,
-    reason: CheckReason,
+struct Total {
+    #[serde(flatten)]
+    group: CallGroup,
     calls: u64,
 }
 
@@ -34,44 +34,71 @@ struct Verdicts {
 struct CallPreview {
     #[serde(flatten)]
     fields: IndexMap<&'static str, Option<String>>,
-    /// The totals of all files. Only the last preview has them.
+    /// Only the last preview has the totals of all files, and what they leave out.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    verdicts: Vec<Verdicts>,
+    verdicts: Vec<Total>,
+    #[serde(flatten)]
+    unmapped: Option<Unmapped>,
 }
 
 impl CommandReport for CallPreview {
     const SCHEMA: &'static str = "althing.line-preview/1";
 
     fn text(&self) -> String {
-        let shown = |value: &Option<String>| escaped(value.as_deref().unwrap_or("(not found)"));
+        let shown = |value: &str| match value.char_indices().nth(SHOWN_CHARS) {
+            Some((end, _)) => escaped(&value[..end]) + "…",
+            None => escaped(value),
+        };
         let lines = self
             .fields
             .iter()
-            .map(|(name, value)| (*name, shown(value)));
+            .map(|(name, value)| (*name, shown(value.as_deref().unwrap_or("(not found)"))));
         let mut text = fields(&lines.collect::<Vec<_>>()) + "\n";
+        if let Some(Unmapped { paths, hints, .. }) = self
+            .unmapped
+            .as_ref()
+            .filter(|it| it.paths.len() + it.hints.len() > 0)
+        {
+            let (listed, rest) = paths.split_at(paths.len().min(SHOWN_PATHS));
+            let more = if rest.is_empty() {
+                String::new()
+            } else {
+                format!(", and {} more (see --json)", rest.len())
+            };
+            text += &format!(
+                "{}\n  {}{more}\n",
+                bold("Unmapped paths"),
+                escaped(&listed.join(", "))
+            );
+            text.extend(
+                hints
+                    .iter()
+                    .map(|hint| format!("  note: {}\n", escaped(hint))),
+            );
+            text += "\n";
+        }
         if !self.verdicts.is_empty() {
             text += &format!(
                 "{} of all input, including calls that are already recorded or in several files\n",
                 bold("Verdicts")
             );
         }
-        for Verdicts {
-            kind,
-            subject,
-            reason,
-            calls,
-        } in &self.verdicts
-        {
-            let subject = if subject.is_empty() {
+        for Total { group, calls } in &self.verdicts {
+            let subject = if group.subject.is_empty() {
                 "(not found)"
             } else {
-                subject
+                &group.subject
+            };
+            let why = if group.why.is_empty() {
+                String::new()
+            } else {
+                format!(": {}", group.why)
             };
             text += &format!(
                 "{calls:>9}  {:<15}  {:<10}  {}\n",
-                reason.name(),
-                kind.name(),
-                escaped(subject)
+                group.reason,
+                group.kind.name(),
+                escaped(&format!("{subject}{why}"))
             );
         }
         text
@@ -81,38 +108,103 @@ impl CommandReport for CallPreview {
 /// Shows how the first calls of each log would be read and, if there is a ledger, checks and judges the logs.
 pub(super) fn run(
     paths: &[PathBuf],
+    kind: RecordKind,
     log: &RecordedLogArgs,
-    options: &Arc<LogOptions>,
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<(), CliError> {
-    let (mut previews, mut total) = (Vec::new(), LogReport::default());
+    let draft = log.rows.mapping.as_ref().filter(|path| !path.exists());
+    let draft = draft
+        .map(|path| write_draft(path, paths, kind, log, session, output))
+        .transpose()?;
+    let options = &Arc::new(log.rows.options(kind)?);
+    let files = Vec::from_iter(paths.iter().filter(|path| path.is_file()).cloned());
+    let (mut previews, mut total, mut refusal) = (Vec::new(), LogReport::default(), Ok(()));
     let judged = paths.iter().try_for_each(|path| -> Result<(), CliError> {
         let lines = first_lines(path, log, options)?;
         let calls = options.preview_calls(&lines, session.now());
         previews.extend(calls.into_iter().take(SHOWN_CALLS));
-        total.add(judge(path, &lines, log, options, session, output)?);
         if previews.is_empty() && !lines.is_empty() {
             previews.push(options.preview(b"", session.now()));
         }
+        total.add(judge(
+            path,
+            &lines,
+            &mut refusal,
+            log,
+            options,
+            session,
+            output,
+        )?);
         Ok(())
     });
+    let mut unmapped = None;
+    if !files.is_empty() && session.view().is_ok() {
+        let importer = log.importer(options, session.node_for_records()?.ledger(), output)?;
+        // A file that can't be read has its error from `judge`.
+        unmapped = importer.lenient(true).unmapped(&files).ok();
+    }
     let count = previews.len();
     for (index, fields) in previews.into_iter().enumerate() {
-        let has_totals = index + 1 == count && judged.is_ok();
-        let totals = total.verdicts().filter(|_| has_totals);
-        let totals = totals.map(|(kind, subject, reason, calls)| Verdicts {
-            kind,
-            subject: subject.to_owned(),
-            reason,
-            calls,
-        });
+        let is_last = index + 1 == count;
+        let totals = total.totals().filter(|_| is_last && judged.is_ok());
         output.show(&CallPreview {
             fields: fields.into_iter().collect(),
-            verdicts: totals.collect(),
+            verdicts: totals
+                .map(|(group, calls)| Total {
+                    group: group.clone(),
+                    calls,
+                })
+                .collect(),
+            unmapped: unmapped.take_if(|_| is_last),
         })?;
     }
-    judged
+    draft.inspect(|summary| output.note(summary));
+    refusal.and(judged)
+}
+
+/// Writes a new mapping file, and returns what to tell the user about it.
+fn write_draft(
+    path: &Path,
+    logs: &[PathBuf],
+    kind: RecordKind,
+    log: &RecordedLogArgs,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<String, CliError> {
+    if let Some(other) = logs.iter().find(|path| !path.is_file()) {
+        if other != Path::new("-") {
+            other
+                .metadata()
+                .map_err(|error| CliError::file(other, &error))?;
+        }
+        return Err(CliError::usage(
+            "record.mapping",
+            "a mapping is drafted from files, not from a stream",
+        )
+        .hint("save a part of the log to a file"));
+    }
+    let options = Arc::new(log.rows.without_mapping(kind)?);
+    let importer = log.importer(&options, session.node_for_records()?.ledger(), output)?;
+    let text = importer.draft_mapping(logs)?;
+    let written = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
+    written.map_err(|error| CliError::file(path, &error))?;
+    let open = text
+        .lines()
+        .enumerate()
+        .filter(|(_, line)| line.contains("# guess") || line.contains("# decide"));
+    let open = String::from_iter(
+        open.map(|(index, line)| format!("\n{:>5}  {}", index + 1, escaped(line))),
+    );
+    let advice = if open.is_empty() {
+        "."
+    } else {
+        ". Check these lines:"
+    };
+    Ok(format!(
+        "\nWrote the draft {}, and read the log with it{advice}{open}",
+        path.display()
+    ))
 }
 
 fn first_lines(
@@ -134,9 +226,11 @@ fn first_lines(
     Ok(rows.take_lines())
 }
 
+/// Totals a log's verdicts. If an import would refuse it, the first such error goes to `refusal`.
 fn judge(
     path: &Path,
     first_lines: &[u8],
+    refusal: &mut Result<(), CliError>,
     log: &RecordedLogArgs,
     options: &Arc<LogOptions>,
     session: &CliSession,
@@ -149,10 +243,12 @@ fn judge(
     let ledger = session.node_for_records()?.ledger().clone();
     if path.is_file() {
         let importer = log.importer(options, &ledger, output)?;
-        let report = importer
-            .lenient(log.lenient || log.follow.is_some())
-            .dry_run(path)?;
-        return Ok(report);
+        let importer = importer.lenient(true);
+        let report = importer.dry_run(path);
+        if refusal.is_ok() && !log.lenient && log.follow.is_none() {
+            *refusal = importer.lenient(false).check(path).map_err(CliError::from);
+        }
+        return Ok(report?);
     }
     // A stream may never end.
     let authorizer = ledger

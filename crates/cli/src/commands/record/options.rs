@@ -11,11 +11,15 @@ use crate::statement_file::read_text;
 use althing::records::{LogForm, LogMember, LogOptions, Preset, RecordKind};
 use althing::values::scope::ScopeKey;
 use althing::{GrantKind, SubjectName};
-use althing_logs::{Format, Zone};
+use althing_logs::{Format, Zone, read_mapping};
 
 /// How to read the rows of a log.
 #[derive(Debug, Args)]
 pub struct RowArgs {
+    /// A file that says where the log keeps each field, and what its names mean. With --dry-run,
+    /// a file that does not exist is drafted. The other options take precedence over its entries.
+    #[arg(long, value_name = "FILE")]
+    pub mapping: Option<PathBuf>,
     /// The model or agent of rows that name none that the group knows. [default: the one in each row]
     #[arg(long)]
     subject: Option<SubjectName>,
@@ -101,6 +105,22 @@ fn parse_filter(text: &str) -> Result<(String, String), &'static str> {
 impl RowArgs {
     /// Builds the library's options.
     pub fn options(&self, kind: RecordKind) -> Result<LogOptions, CliError> {
+        let options = self.without_mapping(kind)?;
+        let Some(path) = &self.mapping else {
+            return Ok(options);
+        };
+        let text = read_text(path).map_err(|error| match path.exists() {
+            true => error,
+            false => error.hint("add --dry-run to draft this mapping from the log"),
+        })?;
+        let mapping = read_mapping(&text).map_err(|error| {
+            CliError::usage(error.code(), format!("{}: {error}", path.display()))
+        })?;
+        Ok(options.mapping(mapping))
+    }
+
+    /// Builds the options that a draft starts from.
+    pub fn without_mapping(&self, kind: RecordKind) -> Result<LogOptions, CliError> {
         let preset = self.preset.unwrap_or(self.format.default_preset());
         let mut options = LogOptions::new(self.form(kind)?)
             .preset(preset)

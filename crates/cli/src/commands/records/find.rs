@@ -10,7 +10,7 @@ use crate::error::CliError;
 use crate::output::CliOutput;
 use crate::resolve;
 use crate::session::CliSession;
-use althing::records::{OpenedRecord, RecordLog, RecordQuery, flat};
+use althing::records::{OpenedRecord, RecordLog, RecordQuery, Retraction, flat};
 use althing::values::slug::Slug;
 use althing::{GrantKind, SubjectName, Timestamp};
 use althing_views::text::csv_line;
@@ -82,7 +82,9 @@ pub fn export(
 ) -> Result<(), CliError> {
     let verified = verify_all(&export.find.logs.dirs(session)?, &export.owner, session)?;
     let mut selection = Selection::new(&export.find, session)?;
-    for (log, (name, verified)) in selection.logs.iter_mut().zip(verified) {
+    for (log, (name, audit)) in selection.logs.iter_mut().zip(verified) {
+        let verified = audit.verified;
+        log.retractions = audit.retractions;
         log.last = verified.head.seq;
         if let deleted @ 1.. = verified.deleted {
             session.warn(&format!("in the log `{name}`, records up to number {deleted} were pruned and are not exported"));
@@ -107,6 +109,7 @@ struct SelectedLog {
     name: Option<Slug>,
     /// The last record that counts: more may come meanwhile.
     last: u64,
+    retractions: Vec<Retraction>,
 }
 
 impl<'a> Selection<'a> {
@@ -123,6 +126,7 @@ impl<'a> Selection<'a> {
                 None
             };
             logs.push(SelectedLog {
+                retractions: log.retractions()?,
                 log,
                 name,
                 last: u64::MAX,
@@ -169,11 +173,21 @@ impl<'a> Selection<'a> {
         &self,
         mut see: impl FnMut(String, &OpenedRecord<'_>) -> Result<(), CliError>,
     ) -> Result<(), CliError> {
-        self.logs
-            .iter()
-            .try_for_each(|SelectedLog { log, name, last }| {
+        self.logs.iter().try_for_each(
+            |SelectedLog {
+                 log,
+                 name,
+                 last,
+                 retractions,
+             }| {
                 log.search(&self.query, self.person, |record| {
                     let mut json = record.to_json();
+                    if let Some(retraction) =
+                        retractions.iter().find(|it| it.covers(record.stored()))
+                    {
+                        let reason = serde_json::json!(retraction.reason());
+                        json.insert_str(json.len() - 1, &format!(",\"retracted\":{reason}"));
+                    }
                     if let Some(name) = name {
                         json.insert_str(1, &format!("\"log\":\"{name}\","));
                     }
@@ -183,7 +197,8 @@ impl<'a> Selection<'a> {
                         Ok(())
                     }
                 })
-            })
+            },
+        )
     }
 
     fn print(

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::calls::{RUN, judge, place, take_verdicts};
+use super::calls::{RUN, assert_judged, judge, place, take_verdicts};
 use super::formats::sample;
 use super::once::Follower;
 use super::*;
@@ -112,8 +112,8 @@ fn a_trace_that_is_split_over_files_is_not_judged_in_parts() {
         .exits(0);
     assert!(live.stderr.contains("parent span"), "{live:?}");
     let marks = &found(&place, "")[0]["marks"];
-    assert_eq!(*marks, json!(["conflict", "missing-field"]));
-    assert_eq!(take_verdicts(&place), ["agent:booker refill out-of-scope"]);
+    assert_eq!(*marks, json!(["conflict", "missing-field", "unjudged"]));
+    assert_eq!(take_verdicts(&place), ["agent:booker refill unjudged"]);
 }
 
 /// Returns a line with a tool call, and one with its parent.
@@ -184,7 +184,7 @@ fn a_tool_call_has_the_agent_of_a_remote_parent_an_id_or_a_resource() {
 }
 
 #[test]
-fn an_amount_in_an_unknown_part_of_a_span_is_not_ignored() {
+fn an_amount_counts_in_the_arguments_of_a_span_and_where_it_is_named() {
     let place = place();
     let (refund, large) = (("gen_ai.tool.name", "refund"), r#"{"amount":9000}"#);
     let with = |name| span(1, None, &[refund, (name, large)]);
@@ -198,8 +198,8 @@ fn an_amount_in_an_unknown_part_of_a_span_is_not_ignored() {
     for (span, expected) in [
         (with("tool_arguments"), RUN[3]),
         (with("gcp.vertex.agent.tool_call_args"), RUN[3]),
-        (with("acme.payload"), "refused"),
-        (with_events(&["gen_ai.tool.message"]), "refused"),
+        (with("acme.payload"), granted),
+        (with_events(&["gen_ai.tool.message"]), granted),
         (
             with_events(&["gen_ai.tool.message", "gen_ai.choice"]),
             RUN[3],
@@ -363,7 +363,7 @@ fn of_an_agent_and_a_graph_within_it_the_worse_verdict_counts() {
     place.pass("authorize-agent payer --scope tool=wire");
     for (outer, inner, tool, expected) in [
         ("booker", "rogue", "refill", "agent:rogue refill revoked"),
-        ("booker", "Rogue-v2", "refill", "refused"),
+        ("booker", "Rogue-v2", "refill", "refill unjudged"),
         ("booker", "payer", "wire", "agent:booker wire out-of-scope"),
         (
             "booker",
@@ -431,4 +431,77 @@ fn a_tool_model_or_node_with_agent_in_its_name_is_no_agent() {
         judge(&place, "action", &export(&[(&[], &spans)])),
         "model:large revoked, agent:booker pay_agent out-of-scope"
     );
+}
+
+#[test]
+fn a_call_that_was_refused_is_a_denied_attempt_and_any_other_failure_is_a_use() {
+    let place = place();
+    let failed = |id, pairs: &[(&str, &str)]| {
+        let mut span = span(
+            id,
+            None,
+            &[
+                &[("gen_ai.request.model", "large"), ("user.id", "Mira")],
+                pairs,
+            ]
+            .concat(),
+        );
+        span["status"] = json!({"code": 2});
+        span["startTimeUnixNano"] = json!(place.now());
+        span
+    };
+    let mut raised = failed(3, &[]);
+    raised["events"] = json!([{"name": "exception", "attributes": attributes(&[("exception.type", "openai.PermissionDeniedError")])}]);
+    let spans = [
+        failed(1, &[("error.type", "PermissionDeniedError")]),
+        failed(2, &[("error.type", "403")]),
+        raised,
+        failed(4, &[("error.type", "timeout")]),
+    ];
+    let log = place.file("log", export(&[(&[], &spans.each_ref())]).to_string());
+    let report = place.json(&format!("record prediction {log}"));
+    assert_eq!([&report["denied_attempts"], &report["denied"]], [3, 1]);
+    assert_eq!(place.json("status")["unauthorized"][0]["uses"], 1);
+    assert_eq!(found(&place, "--person Mira").len(), 1);
+    let overlapping = place.file(
+        "later",
+        export(&[(&[], &[&spans[1], &spans[0]])]).to_string(),
+    );
+    assert_eq!(
+        place.json(&format!("record prediction {overlapping}"))["recorded"],
+        0
+    );
+}
+
+#[test]
+fn the_span_of_a_remote_agent_is_a_call_unless_its_own_calls_are_traced() {
+    let place = place();
+    place.pass("authorize-agent rogue");
+    place.pass("revoke-agent rogue");
+    let pairs = [
+        ("gen_ai.operation.name", "invoke_agent"),
+        ("gen_ai.agent.name", "rogue"),
+        ("gen_ai.request.model", "large"),
+    ];
+    let (mut remote, mut local) = (span(1, None, &pairs), span(1, None, &pairs));
+    (remote["kind"], local["kind"]) = (json!(3), json!(1));
+    let step = span(2, Some(1), &[]);
+    let chat = span(3, Some(2), &[("gen_ai.request.model", "small")]);
+    let tool = span(4, Some(2), &[("gen_ai.tool.name", "refill")]);
+    let cases = [
+        (
+            export(&[(&[], &[&remote])]),
+            "model:large revoked, agent:rogue revoked",
+        ),
+        (
+            export(&[(&[], &[&chat, &step, &remote])]),
+            "model:small granted, agent:rogue revoked",
+        ),
+        (
+            export(&[(&[], &[&chat, &tool, &step, &remote])]),
+            "model:small granted, agent:rogue refill revoked",
+        ),
+        (export(&[(&[], &[&chat, &step, &local])]), RUN[0]),
+    ];
+    assert_judged(&place, "prediction", &cases);
 }

@@ -1,0 +1,51 @@
+"""OpenTelemetry's own exporter delivers traces to a member's server."""
+
+import pytest
+from opentelemetry.exporter.otlp.proto.http import Compression
+from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
+from opentelemetry.sdk.trace import TracerProvider
+from opentelemetry.sdk.trace.export import SimpleSpanProcessor, SpanExportResult
+from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+from opentelemetry.trace import SpanKind, StatusCode
+
+
+def traced_run():
+    finished, provider = InMemorySpanExporter(), TracerProvider()
+    provider.add_span_processor(SimpleSpanProcessor(finished))
+    tracer = provider.get_tracer("desk")
+
+    def span(operation, attributes, kind=SpanKind.INTERNAL):
+        named = {f"gen_ai.{name}": value for name, value in attributes.items()}
+        named["gen_ai.operation.name"] = operation
+        return tracer.start_as_current_span(operation, kind=kind, attributes=named)
+
+    with tracer.start_as_current_span("POST /chat"), span("invoke_agent", {"agent.name": "booker"}):
+        # The prompt is longer than the 1 MiB that other routes accept.
+        prompt = {"input.messages": "private prompt " * 100_000, "response.finish_reasons": ["stop"]}
+        with span("chat", {"request.model": "safe", "response.model": "safe-2026-01-01", **prompt}, SpanKind.CLIENT):
+            pass
+        with span("execute_tool", {"tool.name": "refund", "tool.call.arguments": '{"amount": 900}'}):
+            pass
+        with span("chat", {"request.model": "shadow"}, SpanKind.CLIENT) as refused:
+            refused.set_status(StatusCode.ERROR)
+            refused.set_attribute("error.type", "403")
+    return finished.get_finished_spans()
+
+
+@pytest.mark.parametrize("compression", [Compression.NoCompression, Compression.Gzip])
+def test_the_calls_in_a_trace_are_recorded(clinic, compression):
+    clinic.propose("authorize-model", "safe")
+    clinic.propose("authorize-agent", "booker", "--scope", "max_amount=500")
+
+    def export(token):
+        headers = {"Authorization": f"Bearer {token}"}
+        exporter = OTLPSpanExporter(f"{clinic.url}/v1/traces", headers=headers, compression=compression)
+        return exporter.export(traced_run())
+
+    assert export(clinic.token("read")) == SpanExportResult.FAILURE
+    assert export(clinic.token("record")) == SpanExportResult.SUCCESS
+    chat, refund, attempt = records = clinic.run("records", "find")
+    assert (chat["subject"], chat["judgement"]["reason"]) == ("urn:model:safe", "granted")
+    assert (refund["subject"], refund["judgement"]["reason"]) == ("urn:agent:booker", "out-of-scope")
+    assert (attempt["model"], attempt["marks"]) == ("shadow", ["event"])
+    assert "private prompt" not in str(records)

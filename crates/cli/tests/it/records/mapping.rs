@@ -1,0 +1,440 @@
+//! A new log takes a preview, which drafts its mapping, and an import.
+
+use serde_json::json;
+
+use super::calls::{RUN, assert_judged, place, take_verdicts};
+use super::formats::sample;
+use super::once::Follower;
+use super::*;
+
+fn lines(rows: &[Value]) -> String {
+    rows.iter().map(|row| format!("{row}\n")).collect()
+}
+
+fn read(place: &Place, name: &str) -> String {
+    fs::read_to_string(place.path(name)).unwrap()
+}
+
+#[test]
+fn a_preview_drafts_a_mapping_that_one_edit_completes() {
+    let place = place();
+    let row = |id: u8, answering: &str, status: u16| json!({"logged": place.now(), "id": id, "llm": {"model": "small"}, "served_model": answering, "status": status, "prompt": "Is model=large better?", "took": 3});
+    place.file(
+        "log",
+        lines(&[
+            row(1, "small-2024-08-06", 200),
+            row(2, "shadow", 200),
+            row(3, "small", 403),
+        ]),
+    );
+    let record = "record prediction log --mapping log.toml";
+    assert!(place.run(record).stderr.contains("add --dry-run"));
+    let preview = place.run(&format!("{record} --dry-run")).exits(1);
+    for shown in [
+        "Unmapped paths",
+        "took",
+        "1  unjudged",
+        "\"shadow\" is not listed",
+        "1  denied-attempt",
+        "1  granted",
+    ] {
+        assert!(preview.stdout.contains(shown), "{shown}: {preview:?}");
+    }
+    assert!(
+        place
+            .run(record)
+            .exits(1)
+            .stderr
+            .contains("\"shadow\" = \"unapproved\"")
+    );
+    assert!(!place.path("althing-ledger/records").exists());
+
+    let draft = read(&place, "log.toml").replace("# \"shadow\"", "\"shadow\"");
+    place.file("log.toml", &draft);
+    place.ok(&format!("{record} --dry-run"));
+    assert_eq!(read(&place, "log.toml"), draft);
+    let report = place.json(record);
+    let id = report["mapping"].as_str().unwrap();
+    assert!(
+        althing::Digest::of(draft.as_bytes())
+            .to_string()
+            .starts_with(id)
+    );
+    assert_eq!(
+        read(
+            &place,
+            &format!("althing-ledger/records/mappings/{id}.toml")
+        ),
+        draft
+    );
+    let records = found(&place, "");
+    assert!(
+        records
+            .iter()
+            .all(|record| record["mapping"] == id && !record.to_string().contains("better"))
+    );
+    assert_eq!(records[1]["model"], "shadow");
+    assert_eq!(take_verdicts(&place), [RUN[0], "no-grant", "model:small"]);
+}
+
+#[test]
+fn a_draft_finds_tool_calls_by_their_shape_and_lists_their_amounts() {
+    let place = place();
+    let steps = json!([
+        {"tool": "refill", "args": {"count": 9000}},
+        {"tool": "refund", "args": {"order": {"refund_amount": 9000}}},
+        {"thought": "done"},
+    ]);
+    place.file(
+        "log",
+        lines(&[json!({"at": place.now(), "run": {"steps": steps}})]),
+    );
+    place.ok("record action log --mapping log.toml --subject booker --dry-run");
+    place.ok("record action log --mapping log.toml");
+    assert_eq!(
+        take_verdicts(&place),
+        [RUN[1], RUN[3]],
+        "{}",
+        read(&place, "log.toml")
+    );
+}
+
+#[test]
+fn a_draft_tells_calls_from_the_rows_and_results_around_them() {
+    let place = place();
+    let rows = [
+        json!({"at": place.now(), "event": "startup"}),
+        json!({"at": place.now(), "model": "small"}),
+    ];
+    place.file("app", lines(&rows));
+    let record = "record prediction app --mapping app.toml";
+    place.run(&format!("{record} --dry-run")).exits(2);
+    let draft = read(&place, "app.toml").replace("# where", "where");
+    place.file("app.toml", draft);
+    place.ok(record);
+    assert_eq!(take_verdicts(&place), [RUN[0]]);
+
+    let parts = json!([
+        {"part_kind": "tool-call", "tool_name": "refund", "args": {"amount": 9000}},
+        {"part_kind": "tool-return", "tool_name": "refund", "content": "done"},
+    ]);
+    place.file("run", lines(&[json!({"at": place.now(), "parts": parts})]));
+    place.ok("record action run --mapping run.toml --subject booker --dry-run");
+    place.ok("record action run --mapping run.toml");
+    assert_eq!(take_verdicts(&place), [RUN[3]]);
+}
+
+#[test]
+fn an_import_warns_of_unmapped_names_and_reads_a_status_with_a_decimal_point() {
+    let place = place();
+    place.file(
+        "log.csv",
+        "model,Served Model,status\nsmall,large,200.0\nlarge,,403.0\n",
+    );
+    place.file(
+        "m.toml",
+        "version = 1\nmodel = 'model'\ndenied = { status = 403 }",
+    );
+    place.ok("record prediction log.csv --mapping m.toml");
+    assert_eq!(take_verdicts(&place), [RUN[0], "model:large"]);
+    place.file("other.csv", "model,Served Model\nsmall,shadow\n");
+    for options in ["--mapping m.toml", "--subject small"] {
+        let told = place.ok(&format!("record prediction other.csv {options}"));
+        assert!(told.stderr.contains("Served Model may name"), "{told:?}");
+        assert_eq!(take_verdicts(&place), [RUN[0]]);
+    }
+}
+
+#[test]
+fn a_draft_expects_refusals_at_the_status_of_the_call_and_not_of_its_tool() {
+    let place = place();
+    let row =
+        |status: u16| json!({"model": "large", "status": status, "tool_result": {"status": 403}});
+    place.file("sample", lines(&[row(200)]));
+    place.ok("record prediction sample --mapping m.toml --dry-run");
+    place.file("log", lines(&[row(200), row(403)]));
+    place.ok("record prediction log --mapping m.toml");
+    assert_eq!(take_verdicts(&place), [RUN[2], "model:large"]);
+}
+
+#[test]
+fn an_index_in_the_path_of_a_tool_does_not_hide_the_other_calls() {
+    let place = place();
+    let (refill, wire) = (json!({"name": "refill"}), json!({"name": "wire"}));
+    let cases = [
+        (json!({"calls": [refill]}), RUN[1]),
+        (json!({"calls": [refill, wire]}), "refused"),
+    ];
+    assert_judged(
+        &place,
+        "action --subject booker --tool calls[0].name",
+        &cases,
+    );
+}
+
+#[test]
+fn the_draft_of_a_known_platform_reads_like_its_preset() {
+    let place = place();
+    place.pass("authorize-model triage");
+    let names = [
+        "agent-otel.jsonl",
+        "agent-mlflow.jsonl",
+        "litellm.jsonl",
+        "bedrock.jsonl",
+        "openai-batch.jsonl",
+        "pandas.csv.gz",
+    ];
+    for name in names {
+        place.file(name, sample(name));
+        let import = |options: &str| {
+            place.ok(&format!("record prediction {name} {options}"));
+            let fields = [
+                "happened_at",
+                "subject",
+                "model",
+                "tool",
+                "request",
+                "input",
+                "output",
+                "judgement",
+            ];
+            let records = Vec::from_iter(
+                found(&place, "")
+                    .iter()
+                    .map(|record| fields.map(|name| record[name].clone())),
+            );
+            take_verdicts(&place);
+            records
+        };
+        place.ok(&format!(
+            "record prediction {name} --mapping {name}.toml --dry-run"
+        ));
+        assert_eq!(
+            import(&format!("--mapping {name}.toml")),
+            import(""),
+            "{name}"
+        );
+    }
+    place.file(
+        "printed.toml",
+        place.ok("records preset mlflow").stdout
+            + "[tools]\nrefill = { amount = 'amount' }\nrefund = { amount = 'amount' }",
+    );
+    place.ok("record prediction agent-mlflow.jsonl --mapping printed.toml");
+    assert_eq!(take_verdicts(&place), RUN);
+}
+
+#[test]
+fn names_and_tools_are_closed_lists() {
+    let place = place();
+    place.pass("authorize-agent rogue");
+    place.pass("revoke-agent rogue");
+    let mapping = "version = 1\nmodel = ['model', 'answer']\nagent = 'agent'\ndefault_model = 'small'\n\
+        [[calls]]\nname = 'tool'\narguments = 'args'\n\
+        [names]\ntiny = 'small'\ntypo = 'smal'\nshadow = 'unapproved'\nlarge = 'unapproved'\n\
+        [tools]\nrefund = { amount = ['sum', 'items.*.sum'] }\n";
+    place.file("m.toml", mapping);
+    let models = [
+        (json!({"risk": 1}), RUN[0]),
+        (json!({"model": "tiny"}), RUN[0]),
+        (json!({"model": "tiny", "answer": "shadow"}), "no-grant"),
+        (json!({"model": "large", "answer": "other"}), RUN[2]),
+        (
+            json!({"model": "small", "answer": "small-0613"}),
+            "unjudged",
+        ),
+        (json!({"model": "other"}), "unjudged"),
+        (json!({"model": "typo"}), "unjudged"),
+    ];
+    assert_judged(&place, "prediction --mapping m.toml --lenient", &models);
+    let call =
+        |agent: &str, tool: &str, args: Value| json!({"agent": agent, "tool": tool, "args": args});
+    let tools = [
+        (
+            call("booker", "refund", json!({"sum": 5, "amount": 9000})),
+            "agent:booker refund granted",
+        ),
+        (
+            call(
+                "booker",
+                "refund",
+                json!({"sum": 5, "items": [{"sum": 9000}]}),
+            ),
+            RUN[3],
+        ),
+        (
+            call(
+                "booker",
+                "refund",
+                json!({"sum": "$5", "items": [{"sum": 9000}]}),
+            ),
+            RUN[3],
+        ),
+        (
+            call("booker", "refund", json!({"sum": "$5"})),
+            "agent:booker refund unjudged",
+        ),
+        (
+            call("booker", "refund", json!("REDACTED")),
+            "agent:booker refund unjudged",
+        ),
+        (
+            call("booker", "refill", json!({})),
+            "agent:booker refill unjudged",
+        ),
+        (
+            call("booker", "wire", json!({})),
+            "agent:booker wire out-of-scope",
+        ),
+        (
+            call("rogue", "refund", json!({"sum": "$5"})),
+            "agent:rogue refund revoked",
+        ),
+    ];
+    assert_judged(&place, "action --mapping m.toml --lenient", &tools);
+    for (kind, cases) in [("prediction", &models[..]), ("action", &tools[..])] {
+        let unjudged = cases
+            .iter()
+            .filter(|(_, verdict)| verdict.ends_with("unjudged"));
+        let refused = Vec::from_iter(unjudged.map(|(row, _)| (row.clone(), "refused")));
+        assert_judged(&place, &format!("{kind} --mapping m.toml"), &refused);
+    }
+}
+
+#[test]
+fn a_value_that_the_grant_needs_and_the_log_lacks_is_no_violation() {
+    let place = Place::founded();
+    place.file("weights", "1");
+    place.pass("authorize-model small --artifact weights --scope environment=prod");
+    place.file(
+        "log",
+        lines(&[json!({"model": "small", "environment": "prod"})]),
+    );
+    let preview = place.run("record prediction log --dry-run").exits(1);
+    assert!(
+        preview.stdout.contains("without a value for artifact"),
+        "{preview:?}"
+    );
+    assert!(
+        place
+            .run("record prediction log")
+            .exits(1)
+            .stderr
+            .contains("--artifact")
+    );
+    let cases = [
+        (
+            json!({"model": "small", "environment": "prod"}),
+            "model:small unjudged",
+        ),
+        (
+            json!({"model": "small", "environment": "test"}),
+            "model:small out-of-scope",
+        ),
+    ];
+    place.ok("record prediction log --mapping m.toml --artifact weights --dry-run");
+    place.ok("record prediction log --mapping m.toml");
+    assert_eq!(take_verdicts(&place), [RUN[0]]);
+    assert_judged(&place, "prediction --lenient", &cases);
+}
+
+#[test]
+fn a_bad_mapping_is_refused_with_its_line() {
+    let place = place();
+    place.file("log", "{\"model\":\"small\"}");
+    for (text, line, cause) in [
+        ("model = 'model'", 1, "version = 1"),
+        ("\nversion = 2", 2, "later Althing"),
+        ("version = 1\nmodle = 'model'", 2, "unknown field"),
+        ("version = 1\n\nmodel = 'model", 3, ""),
+        ("version = 1\ntimezone = 'Europe/Atlantis'", 2, "time zone"),
+        ("version = 1\ntime_format = 'european'", 2, "day-first"),
+        ("version = 1\n[names]\ngpt-3.5 = 'small'", 3, "needs quotes"),
+        (
+            "version = 1\n[names]\na = 'small'\nb = 'two words'",
+            4,
+            "without spaces",
+        ),
+        (
+            "version = 1\n[[calls]]\nname = 'tool'\nmodel = 'model'",
+            4,
+            "unknown field",
+        ),
+        (
+            "version = 1\n[names]\ntimezone = 'UTC'",
+            3,
+            "above the first heading",
+        ),
+        ("version = 1\n[constants]\nward = 'Süd'", 3, "ASCII"),
+    ] {
+        let told = place
+            .run(&format!(
+                "record prediction log --mapping {}",
+                place.file("m.toml", text)
+            ))
+            .exits(2);
+        assert!(
+            told.stderr.contains(&format!("m.toml: line {line}:")) && told.stderr.contains(cause),
+            "{told:?}"
+        );
+    }
+    place.file("m.toml", "version = 1\nmodel = 'model'\ntime = 'tmie'");
+    let told = place.run("record prediction log --mapping m.toml").exits(1);
+    assert!(told.stderr.contains("no time at \"tmie\""), "{told:?}");
+    assert!(!place.path("althing-ledger/records").exists());
+}
+
+#[test]
+fn a_followed_log_keeps_going_and_status_counts_its_unjudged_calls_apart() {
+    let place = place();
+    let utf16 =
+        "\u{feff}version = 1\r\nmodel = 'llm'\r\ntime = 'at'\r\ntimezone = 'Europe/Berlin'\r\n"
+            .encode_utf16();
+    place.file("m.toml", Vec::from_iter(utf16.flat_map(u16::to_le_bytes)));
+    place.file(
+        "log",
+        lines(&[
+            json!({"llm": "other", "at": "2020-05-04 02:00"}),
+            json!({"llm": "small"}),
+        ]),
+    );
+    let follow = format!(
+        "record prediction --follow log --mapping m.toml --now {}",
+        place.now()
+    );
+    let follower = Follower(place.command(&follow).spawn().unwrap());
+    let is_done = (0..600).any(|_| {
+        std::thread::sleep(Duration::from_millis(100));
+        place.run("records find").stdout.lines().count() == 2
+    });
+    assert!(is_done);
+    drop(follower);
+    assert_eq!(
+        found(&place, "")[0]["happened_at"],
+        "2020-05-04T00:00:00.000000Z"
+    );
+    let (status, verified) = (place.json("status"), place.json("records verify"));
+    assert_eq!(status["unauthorized"], json!([]));
+    assert_eq!(
+        [
+            &status["unjudged"][0]["calls"],
+            &verified["unjudged"],
+            &verified["denied"]
+        ],
+        [1, 1, 0]
+    );
+    assert!(
+        place
+            .ok("status")
+            .stdout
+            .contains("other: 1 prediction could not be judged")
+    );
+    assert!(
+        place
+            .ok("report --since 2020-01-01 --out -")
+            .stdout
+            .contains("could not be judged")
+    );
+    // The third record is the confirmation of the stop of `large`, which `status` wrote.
+    assert_eq!(take_verdicts(&place)[..2], ["unjudged", RUN[0]]);
+}

@@ -1,0 +1,103 @@
+//! Looks at all paths of a log, to draft a mapping or to say what one leaves out.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use althing::records::{MappingDraft, RecordsError, Survey};
+use serde::Serialize;
+
+use crate::file::{FileReader, LogFile};
+use crate::{Importer, LogError, Result};
+
+/// The rows at the start of a file in which an import looks for unmapped names.
+const SAMPLED_ROWS: usize = 200;
+
+/// What an import would not read.
+#[derive(Debug, Clone, Default, Serialize)]
+#[non_exhaustive]
+pub struct Unmapped {
+    /// The outermost paths that no verdict or field of a record comes from.
+    #[serde(rename = "unmapped")]
+    pub paths: Vec<String>,
+    /// Sentences about paths that probably need an entry in the mapping.
+    pub hints: Vec<String>,
+}
+
+impl Importer {
+    /// Returns the text of a mapping file for some logs. It holds the importer's options, and marks each guess.
+    ///
+    /// # Errors
+    /// [`LogError`] if a file or the ledger cannot be read.
+    pub fn draft_mapping(&self, paths: &[PathBuf]) -> Result<String> {
+        let state = self.ledger.state().map_err(RecordsError::Ledger)?;
+        let survey = self.survey(paths)?;
+        let mut draft = MappingDraft::new(&survey, &self.options, &state, self.ledger.now());
+        self.each_chunk(paths, |lines| draft.add(lines))?;
+        Ok(draft.finish())
+    }
+
+    /// Returns what an import of some logs would not read.
+    ///
+    /// # Errors
+    /// [`LogError`] if a file or the ledger cannot be read.
+    pub fn unmapped(&self, paths: &[PathBuf]) -> Result<Unmapped> {
+        let state = self.ledger.state().map_err(RecordsError::Ledger)?;
+        let survey = self.survey(paths)?;
+        Ok(Unmapped {
+            paths: survey.unmapped(&self.options, &state),
+            hints: survey.hints(&self.options, &state),
+        })
+    }
+
+    /// Warns if the first rows of a file seem to have names at unmapped paths.
+    pub(crate) fn warn_of_unmapped_names(&self, path: &Path) -> Result {
+        let state = self.ledger.state().map_err(RecordsError::Ledger)?;
+        let file = &File::open(path)?;
+        let mut reader = FileReader::new(LogFile::whole(file, path)?, self);
+        let (mut survey, mut rows, mut has_more) = (Survey::default(), 0, true);
+        while has_more && rows < SAMPLED_ROWS {
+            has_more = reader.advance(&mut |_, row| {
+                if rows < SAMPLED_ROWS {
+                    survey.add(row);
+                }
+                rows += 1;
+                Ok(())
+            })?;
+        }
+        for hint in survey.name_hints(&self.options, &state).iter().take(5) {
+            (self.warn)(&format!(
+                "{hint}; to judge it, add it to a mapping (see --mapping)"
+            ));
+        }
+        Ok(())
+    }
+
+    fn survey(&self, paths: &[PathBuf]) -> Result<Survey> {
+        let mut survey = Survey::default();
+        self.each_chunk(paths, |lines| survey.add(lines))?;
+        Ok(survey)
+    }
+
+    /// Shows the rows of files as JSON Lines, some at a time.
+    fn each_chunk(&self, paths: &[PathBuf], mut see: impl FnMut(&[u8])) -> Result {
+        for path in paths {
+            let mut read = || -> Result {
+                let file = &File::open(path)?;
+                let mut reader = FileReader::new(LogFile::whole(file, path)?, self);
+                let (mut lines, mut has_more) = (Vec::new(), true);
+                while has_more {
+                    has_more = reader.advance(&mut |_, row| {
+                        lines.extend_from_slice(row);
+                        lines.push(b'\n');
+                        Ok(())
+                    })?;
+                    see(&lines);
+                    lines.clear();
+                }
+                Ok(())
+            };
+            read().map_err(|error: LogError| error.in_file(path))?;
+        }
+        Ok(())
+    }
+}
