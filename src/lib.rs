@@ -11,6 +11,8 @@ pub mod authorization;
 mod builders;
 pub mod chain;
 mod denials;
+#[doc(hidden)]
+pub mod guards;
 pub mod keys;
 pub mod ledger;
 pub mod names;

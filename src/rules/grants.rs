@@ -33,6 +33,9 @@ pub struct Grants {
     /// The models whose revocation ended no grant, as happens when the grant is under another spelling.
     #[serde(skip)]
     revoked_names: SharedSet<Subject>,
+    /// The revocations that passed without a grant to end.
+    #[serde(skip)]
+    idle_revocations: SharedSet<ProposalId>,
 }
 
 /// A grant.
@@ -191,6 +194,9 @@ impl Grants {
                 if grant_ids.is_empty() && *kind == GrantKind::Model {
                     self.revoked_names.insert(subject.clone(), ());
                 }
+                if grant_ids.is_empty() {
+                    self.idle_revocations.insert(*proposal_id, ());
+                }
                 for grant in grant_ids {
                     self.end(*grant, *proposal_id, at);
                 }
@@ -239,6 +245,11 @@ impl Grants {
     /// Returns whether a revocation of this model passed without a grant to end.
     pub(crate) fn is_revoked_name(&self, subject: &Subject) -> bool {
         self.revoked_names.contains(subject)
+    }
+
+    /// The revocations that passed without a grant to end.
+    pub(crate) fn idle_revocations(&self) -> impl Iterator<Item = ProposalId> {
+        self.idle_revocations.keys().copied()
     }
 
     /// Returns whether a grant exists and was neither revoked nor replaced. It may have expired.

@@ -12,6 +12,7 @@ const PARTS: &[(&str, &[&str])] = &[
     ("replay", &["chain", "rules", "values"]),
     ("receipts", &["chain", "replay", "rules", "values"]),
     ("analysis", &["chain", "replay", "rules", "values"]),
+    ("guards", &["rules", "values"]),
     ("storage", &["chain", "values"]),
     ("keys", &["rules", "storage", "values"]),
     (
@@ -80,7 +81,9 @@ const IMPURE: &[&str] = &[
 ];
 
 /// The parts that are free of all that.
-const PURE: &[&str] = &["values", "rules", "chain", "replay", "receipts", "analysis"];
+const PURE: &[&str] = &[
+    "values", "rules", "chain", "replay", "receipts", "analysis", "guards",
+];
 
 /// What reaches a file without looking at what stands in its place.
 const UNGUARDED: &[&str] = &[

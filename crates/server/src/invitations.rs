@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::side_file::SideFile;
+use althing::guards::Hazard;
 use althing::ledger::signing::ClaimedKey;
 use althing::rules::statements::MemberKeys;
 use althing::values::label::Name;
@@ -17,7 +18,6 @@ use althing::values::slug::Slug;
 use althing::{
     Action, Command, Decision, Digest, MlDsaVerifier, NodeId, ProposalId, State, Timestamp,
 };
-use althing_views::board::hazards::Hazard;
 use althing_views::board::names::{Names, PersonName};
 use althing_views::board::progress::offered_key;
 use althing_views::forms::ProposalForm;

@@ -12,6 +12,7 @@ use crate::session::CliSession;
 use crate::statement_file;
 use crate::style::{bold, dim, fields, numbers};
 use althing::chain::entry::Entry;
+use althing::guards::Hazard;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::signing::JournaledKey;
 use althing::rules::event::Event;
@@ -22,7 +23,6 @@ use althing::values::time::Timestamp;
 use althing::{Decision, Digest, Signed};
 use althing_hosting::Node;
 use althing_views::SettledState;
-use althing_views::board::hazards::Hazard;
 use althing_views::proposals::ProposalView;
 
 /// The key that signs, and where the statement goes.

@@ -9,6 +9,7 @@ use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::resolve;
 use crate::session::CliSession;
+use althing::guards::Hazard;
 use althing::rules::kind::Decision;
 use althing::rules::state::{ProposalState, ProposalStatus};
 use althing::rules::statements::{hash_of, id_of};
@@ -19,7 +20,6 @@ use althing::values::time::Timestamp;
 use althing::{Action, ProposalId, State};
 use althing_server::invitations::Invitations;
 use althing_views::board::card::earlier_objections;
-use althing_views::board::hazards::Hazard;
 use althing_views::board::names::Names;
 use althing_views::board::progress::{OUTGROWN, again, can_be_proposed_again, is_outgrown};
 

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::columns::{Field, Register, Stage};
 use super::facts::{FactChange, SystemFacts, parameters};
-use super::hazards::Hazard;
 use super::inventory::{short_name, system_kind};
 use super::outcome::Outcome as VoteOutcome;
 use super::register::{approved_facts, current_grant, same_again};
@@ -16,6 +15,7 @@ use super::words::{self, shortened};
 use crate::input;
 use crate::text::{escaped, plural};
 use crate::uses::date;
+use althing::guards::Hazard;
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::action::RevocationTerms;
 use althing::rules::state::ProposalState;

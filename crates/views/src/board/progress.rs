@@ -4,13 +4,12 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::consequences;
-use super::hazards::Hazard;
 use super::outcome::Outcome;
-use super::servers::has_own_server;
 use crate::SettledState;
 use crate::proposals::ProposalView;
 use crate::text::plural;
 use crate::uses::date;
+use althing::guards::{Hazard, has_own_server};
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;

@@ -1,12 +1,9 @@
 //! The facts on record about approved systems, and changing them.
 
-use std::collections::BTreeSet;
-
 use super::facts::SystemFacts;
+pub use althing::guards::same_again;
 use althing::rules::grants::CheckReason;
-use althing::{
-    Action, Grant, GrantId, GrantKind, GrantTerms, ProposalId, State, Subject, Timestamp,
-};
+use althing::{Action, Grant, GrantId, GrantKind, ProposalId, State, Subject, Timestamp};
 
 /// The facts that the group has approved, in the decisions before `before` if that is one of them.
 pub fn approved_facts(
@@ -38,21 +35,6 @@ pub fn current_grant<'a>(
     let mut grants = newest_first.filter_map(|id| Some((*id, state.grants.get(*id)?)));
     grants
         .find(|(_, grant)| !matches!(grant.state(at), CheckReason::Revoked | CheckReason::Expired))
-}
-
-/// Replaces a grant by one with the same limits and the same end. Facts can change only along with a grant.
-pub fn same_again(id: GrantId, grant: &Grant) -> Action {
-    let terms = GrantTerms {
-        duration_seconds: None,
-        expires_at: grant.expires_at,
-        replaces: BTreeSet::from([id]),
-        ..grant.terms.clone()
-    };
-    match (grant.kind, grant.parent) {
-        (GrantKind::Model, _) => Action::AuthorizeModel(terms),
-        (_, Some(parent)) => Action::Delegation { parent, terms },
-        (_, None) => Action::AuthorizeAgent(terms),
-    }
 }
 
 /// Whether a proposal allows exactly what was allowed before. Not if another decision has ended that grant.

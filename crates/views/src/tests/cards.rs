@@ -10,7 +10,6 @@ use serde_json::{Map, Value, json};
 
 use super::{approve, settled};
 use crate::board::card::Card;
-use crate::board::hazards::Hazard;
 use crate::board::names::{Names, PersonName};
 use crate::board::progress::can_be_proposed_again;
 use crate::board::register::same_again;
@@ -20,6 +19,7 @@ use crate::forms::ProposalForm;
 use crate::pages::LinkStyle;
 use crate::search::search;
 use crate::status::StatusView;
+use althing::guards::Hazard;
 
 pub(super) fn propose(group: &mut TestGroup, action: Action, parameters: Value) -> ProposalId {
     let proposal = Proposal {

@@ -1,0 +1,108 @@
+//! Statements that the rules accept, but that would not do what their voters mean. This is pure.
+//!
+//! These are not voting rules, so replay accepts such decisions. An installation refuses to record or forward them.
+//! The module is shared between Althing's own crates and is not part of the stable API.
+
+mod hosting;
+mod replacements;
+mod revocations;
+
+use serde_json::{Map, Value};
+
+use crate::rules::action::Action;
+use crate::rules::kind::Decision;
+use crate::rules::state::ProposalState;
+use crate::rules::statements::hash_of;
+use crate::rules::{Command, State};
+use crate::values::time::Timestamp;
+
+pub use hosting::has_own_server;
+pub use replacements::same_again;
+pub use revocations::{is_leftover, overtaken_revocations};
+
+/// Why a proposal, or an approval of it, is refused.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct Hazard {
+    /// The stable code.
+    pub code: &'static str,
+    message: String,
+    /// What to do instead.
+    pub hint: &'static str,
+}
+
+impl Hazard {
+    /// The admission of a key whose invitation was cancelled.
+    #[must_use]
+    pub fn cancelled_invitation() -> Self {
+        Self {
+            code: "invitation.cancelled",
+            message: "the invitation for this key was cancelled, so the key may be lost or someone else's".to_owned(),
+            hint: "reject this admission, and propose the key from the newest invitation",
+        }
+    }
+
+    /// # Errors
+    /// If the command opens or approves a hazardous proposal.
+    pub fn check(state: &State, command: &Command) -> Result<(), Self> {
+        match command {
+            Command::Propose(signed) => {
+                if state.proposals.named(&hash_of(&signed.statement)).is_some() {
+                    return Ok(());
+                }
+                let proposal = signed.content();
+                revocations::spare_new_grant(state, proposal)?;
+                Self::check_draft(state, &proposal.action, &proposal.parameters)
+            }
+            Command::Vote(signed) if signed.content().decision == Decision::Approve => {
+                let ballot = signed.content();
+                match state.proposals.named(&ballot.proposal) {
+                    Some(vote) => Self::check_approval_at(state, vote, ballot.cast_at),
+                    None => Ok(()),
+                }
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// # Errors
+    /// If the proposal is open, and it has become hazardous to approve it.
+    pub fn check_approval(state: &State, vote: &ProposalState) -> Result<(), Self> {
+        Self::check_approval_at(state, vote, Timestamp::MAX)
+    }
+
+    fn check_approval_at(
+        state: &State,
+        vote: &ProposalState,
+        signed_at: Timestamp,
+    ) -> Result<(), Self> {
+        if vote.ended.is_some() {
+            return Ok(());
+        }
+        let proposal = &vote.content;
+        hosting::keep_host(state, &proposal.action)?;
+        revocations::end_something(state, &proposal.action, signed_at)?;
+        revocations::spare_new_grant(state, proposal)?;
+        replacements::keep_replaced(state, &proposal.action, &proposal.parameters)
+    }
+
+    /// # Errors
+    /// If it is hazardous to propose this now.
+    pub fn check_draft(
+        state: &State,
+        action: &Action,
+        parameters: &Map<String, Value>,
+    ) -> Result<(), Self> {
+        hosting::keep_host(state, action)?;
+        replacements::keep_replaced(state, action, parameters)?;
+        replacements::avoid_rival(state, action, parameters)
+    }
+
+    const fn contested(message: String, hint: &'static str) -> Self {
+        Self {
+            code: "grant.contested",
+            message,
+            hint,
+        }
+    }
+}
