@@ -22,7 +22,7 @@ named_enum! {
         IllegalEntry = "illegal-entry",
         /// The host signed entries that this version doesn't understand.
         UpgradeRequired = "upgrade-required",
-        /// The host signed entries that can't be stored here.
+        /// Entries that the group decided, or a complete stop, can't be stored here.
         CannotStore = "cannot-store",
         /// This host lacks its current machine key, so replicas can't verify what it records.
         MissingKey = "missing-key",
@@ -78,7 +78,7 @@ impl Fault {
             ),
             Self::CannotStore => (
                 "replica.cannot-store",
-                "this replica can't store the host's new entries",
+                "this installation can't store the group's new decisions",
             ),
             Self::MissingKey => (
                 "key.no-machine",

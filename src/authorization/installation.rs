@@ -280,6 +280,26 @@ impl Installation {
         });
     }
 
+    /// Makes grants unavailable in every process of this directory, because a complete stop could not be stored, or
+    /// ends that. An installation that can't store one stop can't be trusted to remember the next.
+    #[doc(hidden)]
+    pub fn set_unstored_stop(&self, is_unstored: bool) {
+        let marker = Marker::UnstoredStop;
+        if !is_unstored {
+            self.discard(|other| other == marker);
+        } else if marker.create(&self.dir, &Note::default()).is_err() {
+            marker.set_in_memory(&self.dir, Some(Note::default()));
+        }
+    }
+
+    /// Returns whether a complete stop could not be stored.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_unstored_stop(&self) -> bool {
+        let markers = self.markers().unwrap_or_default();
+        markers.contains(&Marker::UnstoredStop)
+    }
+
     /// As [`unblock_at`](Self::unblock_at), by the machine's clock.
     pub fn unblock(&self, subject: &Subject) -> io::Result<bool> {
         self.unblock_at(subject, system_time())

@@ -60,6 +60,8 @@ pub(super) enum Marker {
     },
     /// A stop that enough members have signed, and that is not recorded.
     Pending(PendingMarker),
+    /// The statements of a complete stop could not be stored.
+    UnstoredStop,
     /// Copied on a machine without the host's key.
     Copy,
     /// Exported with this many entries: a copy until someone appends to it.
@@ -102,6 +104,7 @@ impl Marker {
                 format!("freeze.{by}.{target}.{}.{}", micros(from), micros(until))
             }
             Self::Pending(stop) => format!("pending.{stop}"),
+            Self::UnstoredStop => "unstored-stop".to_owned(),
             Self::Copy => "copy".to_owned(),
             Self::Export(entries) => format!("export.{entries}"),
             Self::Quorum(at) => format!("quorum.{}", micros(at)),
@@ -145,6 +148,7 @@ impl Marker {
                 from: time(from)?,
                 until: time(until)?,
             }),
+            ["unstored-stop"] => Self::UnstoredStop,
             ["copy"] => Self::Copy,
             ["export", entries] => Self::Export(entries.parse().ok()?),
             ["quorum", at] => Self::Quorum(time(at)?),

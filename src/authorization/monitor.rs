@@ -68,6 +68,12 @@ impl Snapshot {
                 periods.push(from..until);
             }
             Marker::Pending(stop) => self.dropped.extend(stop.in_force(note, state)),
+            Marker::UnstoredStop => self.faults.push(ReportedFault {
+                fault: Fault::CannotStore,
+                term: state.term,
+                size: 0,
+                detail: "a stop that enough members have signed could not be saved".to_owned(),
+            }),
             Marker::Fault { fault, term, size } => {
                 let detail = note.text.clone();
                 let reported = ReportedFault {

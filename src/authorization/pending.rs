@@ -1,5 +1,6 @@
 //! Stops that enough members have signed, and that the ledger does not show.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -7,7 +8,7 @@ use super::DroppedDecision;
 use super::dropped::{digest_of_target, target_with};
 use super::markers::{Marker, Note};
 use crate::rules::State;
-use crate::rules::action::{Action, FreezeTarget};
+use crate::rules::action::{Action, FreezeTarget, GrantTerms};
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
 use crate::rules::state::ProposalStatus;
@@ -63,6 +64,30 @@ impl PendingDenial {
         self
     }
 
+    /// The proposal that it is for.
+    #[cfg(feature = "testing")]
+    #[must_use]
+    pub const fn proposal(&self) -> ProposalId {
+        self.marker.by
+    }
+
+    /// When it ends; [`Timestamp::MAX`] if it has no end of its own.
+    #[must_use]
+    pub const fn until(&self) -> Timestamp {
+        self.marker.until
+    }
+
+    /// Returns whether it denies this grant at `now`, as the authorizer would find from its marker.
+    #[cfg(feature = "testing")]
+    #[must_use]
+    pub fn denies(&self, id: GrantId, state: &State, now: Timestamp) -> bool {
+        let in_force = self.marker.in_force(&self.marker().1, state);
+        match (in_force, state.grants.get(id)) {
+            (Some(stop), Some(grant)) => now < self.until() && stop.covers(id, grant, true, state),
+            _ => false,
+        }
+    }
+
     /// Returns whether it still has something to deny at `now`.
     #[must_use]
     pub fn applies(&self, state: &State, now: Timestamp) -> bool {
@@ -99,8 +124,7 @@ pub(super) enum Scope {
 impl PendingMarker {
     /// `None` once the ledger has recorded the stop, has lifted it, or holds nothing for it to deny.
     pub(super) fn in_force(self, note: &Note, state: &State) -> Option<DroppedDecision> {
-        let own = state.proposals.get(self.by);
-        if own.is_some_and(|vote| vote.status == ProposalStatus::Passed) {
+        if self.has_taken_effect(state) {
             return None;
         }
         let target = target_with(self.target, note, state)?;
@@ -116,6 +140,19 @@ impl PendingMarker {
             since: Some(self.from),
             marker: Marker::Pending(self),
         })
+    }
+
+    /// The revocation of one grant passes without effect if a renewal has replaced that grant first.
+    fn has_taken_effect(self, state: &State) -> bool {
+        let vote = state.proposals.get(self.by);
+        if vote.is_none_or(|vote| vote.status != ProposalStatus::Passed) {
+            return false;
+        }
+        let Scope::Grant(revoked) = self.scope else {
+            return true;
+        };
+        let ended = state.grants.get(revoked).and_then(|grant| grant.ended);
+        ended.is_none_or(|(by, _)| state.grants.get(by).is_none())
     }
 
     fn is_lifted(self, frozen: &FreezeTarget, state: &State) -> bool {
@@ -147,18 +184,41 @@ impl PendingMarker {
     ) -> bool {
         match self.scope {
             Scope::Freeze => true,
-            Scope::Grant(revoked) => revoked == id,
+            Scope::Grant(revoked) => revoked == id || self.reaches_successor(id, revoked, state),
             Scope::Kind(revoked) => {
                 let is_delegate =
                     is_shared && (revoked, kind) == (GrantKind::Agent, GrantKind::Delegation);
-                // An old revocation must not end a grant that the group gave knowing of it.
-                let is_older = state
-                    .proposals
-                    .get(id)
-                    .is_some_and(|vote| vote.content.created_at <= self.from);
-                (revoked == kind || is_delegate) && is_older
+                (revoked == kind || is_delegate) && self.earlier_grant(id, state).is_some()
             }
         }
+    }
+
+    /// Returns whether `id` replaces `revoked`, directly or through other renewals, and was proposed before this stop
+    /// was complete.
+    fn reaches_successor(self, id: GrantId, revoked: GrantId, state: &State) -> bool {
+        let mut seen = BTreeSet::new();
+        let mut unvisited = vec![id];
+        while let Some(id) = unvisited.pop() {
+            if id == revoked {
+                return true;
+            }
+            if seen.insert(id)
+                && let Some(terms) = self.earlier_grant(id, state)
+            {
+                unvisited.extend(&terms.replaces);
+            }
+        }
+        false
+    }
+
+    /// The terms of a grant that was proposed before this stop was complete. An old revocation must not end a grant
+    /// that the group gave knowing of it.
+    fn earlier_grant(self, id: GrantId, state: &State) -> Option<&GrantTerms> {
+        let proposal = &state.proposals.get(id)?.content;
+        if proposal.created_at > self.from {
+            return None;
+        }
+        Some(proposal.action.grants()?.1)
     }
 }
 

@@ -344,6 +344,16 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         }
     }
 
+    /// Ends the writer and the refreshing of a cache, and waits for their threads. The next submission starts a writer.
+    #[doc(hidden)]
+    pub fn join_threads(&self) {
+        // Taken first, so that a writer which another handle starts meanwhile is not waited for.
+        let running = self.0.live.threads.take();
+        self.rest();
+        self.0.live.stop_refreshing();
+        running.join();
+    }
+
     /// Refuses further submissions. The writer thread exits once its queue is empty.
     pub fn close(&self) {
         *self.queue() = Queue::Closed;

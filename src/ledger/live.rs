@@ -13,9 +13,11 @@
 use std::borrow::Cow;
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::threads::Threads;
 use super::time_control::TimeControl;
 use super::trouble::WriteTrouble;
 use super::{LedgerError, LedgerOptions, LedgerView, LedgerWriter};
@@ -42,6 +44,9 @@ pub(super) struct LiveView<S: Storage> {
     /// When the files were last refreshed, if something other than the writer does that.
     refreshed: Mutex<Option<Timestamp>>,
     pub(super) time: TimeControl,
+    pub(super) threads: Arc<Threads>,
+    /// Dropping these ends the threads that refresh the files.
+    refreshers: Mutex<Vec<Sender<()>>>,
     /// The inode of the last history that was found to be of no later term.
     examined: Mutex<Option<u64>>,
     view: Mutex<Option<Arc<LedgerView>>>,
@@ -69,6 +74,8 @@ impl<S: Storage> LiveView<S> {
         Self {
             monitor: Monitor::new(files.dir(), options.checked),
             time: TimeControl::default(),
+            threads: Arc::default(),
+            refreshers: Mutex::default(),
             examined: Mutex::default(),
             refreshed: Mutex::default(),
             files,
@@ -202,9 +209,10 @@ impl<S: Storage> LiveView<S> {
     {
         *lock(&self.refreshed) = Some((self.options.clock)());
         let live = Arc::downgrade(self);
+        let (stop, stopped) = channel();
+        lock(&self.refreshers).push(stop);
         let repeat = move || {
-            loop {
-                std::thread::sleep(REFRESH);
+            while stopped.recv_timeout(REFRESH) == Err(RecvTimeoutError::Timeout) {
                 let Some(live) = live.upgrade() else { return };
                 let begun = (live.options.clock)();
                 if refresh() {
@@ -212,10 +220,11 @@ impl<S: Storage> LiveView<S> {
                 }
             }
         };
-        std::thread::Builder::new()
-            .name("refresh".into())
-            .spawn(repeat)
-            .map(drop)
+        self.threads.spawn("refresh", repeat)
+    }
+
+    pub(super) fn stop_refreshing(&self) {
+        lock(&self.refreshers).clear();
     }
 
     /// Returns whether the view is all that was acknowledged, as far as two looks at the files tell.

@@ -11,6 +11,7 @@ pub mod repair;
 pub mod signing;
 mod subscription;
 mod thread;
+mod threads;
 mod time_control;
 mod trouble;
 

@@ -12,7 +12,6 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use super::live::LiveView;
@@ -51,9 +50,9 @@ pub(super) fn start<S: Storage + Send + Sync + 'static>(
     live: Arc<LiveView<S>>,
     jobs: Receiver<Job>,
 ) -> io::Result<()> {
+    let threads = Arc::clone(&live.threads);
     let run = move || WriterThread::new(writer, live).run(&jobs);
-    thread::Builder::new().name("writer".into()).spawn(run)?;
-    Ok(())
+    threads.spawn("writer", run)
 }
 
 struct WriterThread<S: Storage> {

@@ -186,6 +186,10 @@ fn the_modules_of_hosting_import_each_other_without_a_cycle() {
         imports.entry(module).or_default().extend(others);
     }
     assert!(imports["node"].contains("replica"));
+    assert_no_cycle(imports);
+}
+
+fn assert_no_cycle(mut imports: BTreeMap<String, BTreeSet<String>>) {
     let leaf = |imports: &BTreeMap<String, BTreeSet<String>>| {
         let found = imports
             .iter()
@@ -199,6 +203,81 @@ fn the_modules_of_hosting_import_each_other_without_a_cycle() {
         imports.is_empty(),
         "these are in a cycle, or import one: {imports:#?}"
     );
+}
+
+const PROTOCOL: &str = "crates/hosting/src/protocol";
+
+#[test]
+fn the_protocol_has_no_files_clocks_threads_or_connections() {
+    for (place, line) in code_below(PROTOCOL) {
+        // A length of time is a value, unlike a reading of the clock.
+        let line = line.replace("std::time::Duration", "");
+        let impure = IMPURE
+            .iter()
+            .chain(&["std::io", "std::sync", "system_time"]);
+        assert_eq!(
+            impure.copied().find(|word| line.contains(word)),
+            None,
+            "{place}"
+        );
+        for after in line.split("crate::").skip(1) {
+            assert!(
+                after.starts_with("protocol::"),
+                "{place}: it must not name {after}"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_files_of_the_protocol_import_each_other_without_a_cycle() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join(PROTOCOL);
+    let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for file in sources(&root) {
+        let text = fs::read_to_string(&file).unwrap();
+        let paths = text.lines().filter_map(|line| {
+            let path = line.strip_prefix("use ")?;
+            path.strip_prefix("super::")
+                .or(path.strip_prefix("crate::protocol::"))
+        });
+        let used = paths.filter_map(|path| path.split("::").next());
+        let name = file.file_stem().unwrap().to_str().unwrap().to_owned();
+        if let Some(parent) = file.parent().filter(|parent| *parent != root) {
+            let parent = parent.file_name().unwrap().to_str().unwrap().to_owned();
+            imports.entry(parent).or_default().insert(name.clone());
+        }
+        imports
+            .entry(name)
+            .or_default()
+            .extend(used.map(str::to_owned));
+    }
+    assert!(imports["queue"].contains("stops") && imports["stops"].contains("pool"));
+    assert_no_cycle(imports);
+}
+
+#[test]
+fn hosting_starts_threads_and_sleeps_in_one_file() {
+    for (place, line) in code_below("crates/hosting/src") {
+        let is_allowed = place.contains("src/threads.rs") || !names(&line, "thread::");
+        assert!(is_allowed, "{place}: use crate::threads");
+    }
+}
+
+#[test]
+fn a_host_has_one_way_into_its_ledger() {
+    let mut ways = code_below("crates/hosting/src");
+    ways.retain(|(_, line)| {
+        let calls = [
+            ".submit_all(",
+            ".submit_then(",
+            "ledger.submit(",
+            "ledger().submit(",
+        ];
+        // Without statements, the call only wakes the writer for the deadlines.
+        calls.iter().any(|call| line.contains(call)) && !line.contains("(Vec::new(), ")
+    });
+    let is_the_one = matches!(&ways[..], [(place, _)] if place.contains("node/record.rs"));
+    assert!(is_the_one, "{ways:#?}");
 }
 
 #[test]

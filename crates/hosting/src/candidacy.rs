@@ -10,7 +10,8 @@ use crate::connection::{Connection, HostConnection};
 use crate::discarded::Discarded;
 use crate::error::CopyError;
 use crate::http::HttpHost;
-use crate::{outbox, place};
+use crate::place;
+use crate::store::queue;
 use althing::keys::{JournalError, MlDsaVerifier};
 use althing::ledger::clock::system_time;
 use althing::ledger::proofs::{consistency, root_at};
@@ -169,10 +170,12 @@ impl Candidacy {
     /// If that can't be stored.
     pub fn take_over(dir: &Path, election: &HostElection, old: &Host) -> io::Result<Vec<Command>> {
         Self::finish(dir, election, old)?;
-        let _lock = place::Lock::side_files(dir)?;
-        let sent = outbox::in_term(dir, election.statement.content().term, system_time())?;
-        outbox::keep(dir, &[])?;
-        Ok(sent.into_iter().map(|sent| sent.command).collect())
+        queue::change(dir, |queue| {
+            queue.enter_term(election.statement.content().term, system_time());
+            let waiting = queue.waiting_commands();
+            waiting.iter().for_each(|command| queue.answered(command));
+            waiting
+        })
     }
 
     /// Makes `dir` the host's. The candidacy goes last, so that a crash leaves the sign that this has to be repeated.

@@ -2,8 +2,9 @@
 
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
-use std::thread;
 use std::time::Duration;
+
+use crate::threads;
 
 /// The pause where the kernel reports nothing: outside Linux, or once the user's inotify instances are used up.
 const POLL: Duration = Duration::from_millis(100);
@@ -32,7 +33,7 @@ impl Changes {
     /// Returns when something may have changed, and after `limit` at the latest.
     pub fn wait(&mut self, limit: Duration) {
         let Some(events) = &self.events else {
-            return thread::sleep(limit.min(POLL));
+            return threads::sleep(limit.min(POLL));
         };
         if kernel::wait(events, limit.min(self.pause)) {
             // A failover replaces the directory of the entries.

@@ -46,12 +46,12 @@ fn is_former_enrolment(signed: &Signed<Confirmation>, state: &State) -> bool {
 }
 
 /// The directory, as it was when it was listed.
-pub(crate) struct Shelf {
+pub(crate) struct ConfirmationStore {
     dir: PathBuf,
     names: BTreeSet<String>,
 }
 
-impl Shelf {
+impl ConfirmationStore {
     /// A directory that can't be listed confirms nothing.
     pub(crate) fn open(ledger: &Path) -> Self {
         let dir = CONFIRMATIONS.path(ledger);

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::confirmations::Holdings;
 use crate::history::RestoredEntries;
 use crate::leases::Lease;
-use crate::peers::{Parcel, PeerRequest, StopFeed, Summary};
+use crate::peers::{PeerRequest, StopFeed, SyncMessage};
+use crate::protocol::exchange::Summary;
 use althing::receipts::confirmation::Confirmation;
 use althing::rules::statements::HostElection;
 use althing::values::merkle::ConsistencyProof;
@@ -73,9 +74,13 @@ pub trait HostConnection {
         None
     }
 
+    /// Makes the requests that are under way fail, and all later ones.
+    #[doc(hidden)]
+    fn shut_down(&self) {}
+
     /// Trades pending stops, entries, elections and addresses with a member's server.
     #[doc(hidden)]
-    fn exchange(&self, _request: &PeerRequest) -> Result<Parcel, HostError> {
+    fn exchange(&self, _request: &PeerRequest) -> Result<SyncMessage, HostError> {
         Err(unsupported())
     }
 

@@ -19,7 +19,8 @@ use std::path::{Path, PathBuf};
 use crate::connection::HostConnection;
 use crate::error::CopyError;
 use crate::heads::LeafCache;
-use crate::outbox::{self, SentStatement};
+use crate::store::queue;
+use crate::store::statements::{SentStatement, sent};
 use althing::authorization::Installation;
 use althing::chain::line::Head;
 use althing::keys::KeyStore;
@@ -137,7 +138,7 @@ impl LedgerCopy {
     ) -> Result<Synced, CopyError> {
         if let Ok(Some(view)) = self.existing() {
             // Nothing about the outbox may stop the fetch. Resending reports the same failure.
-            let _ = outbox::migrate(&self.dir, view.state.term);
+            let _ = queue::migrate(&self.dir, view.state.term);
         }
         let mut synced = self.pull_and_cosign(host, now)?;
         let resent = self.resend(host, &synced.status, now);
@@ -149,7 +150,7 @@ impl LedgerCopy {
             self.check_omitted(waiting, &synced.status);
         }
         match resent.and(waiting) {
-            Ok(_) => synced.status.missing = outbox::sent(&self.dir)?,
+            Ok(_) => synced.status.missing = sent(&self.dir)?,
             Err(error) => synced.warning = Some(error),
         }
         Ok(synced)

@@ -12,6 +12,7 @@ use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
 use althing::ledger::proofs::{consistency, root_at};
 use althing::replay::Replay;
+use althing::rules::state::ProposalState;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::{ConsistencyProof, TreeRoot};
 use althing::{Checkpoint, Command, Digest, Entry, Head, State};
@@ -157,4 +158,17 @@ pub(crate) fn read_batches(
         }
     }
     Ok((lines, last))
+}
+
+/// The signed proposal and ballots of a recorded vote.
+pub(crate) fn recorded_statements(vote: &ProposalState, files: &LedgerFiles) -> Vec<Command> {
+    let proposal = entry(files, vote.entry).and_then(|entry| Command::that_causes(&entry.event));
+    let ballots = vote
+        .electorate
+        .values()
+        .filter_map(|elector| elector.vote.as_ref());
+    let ballots = ballots
+        .filter(|cast| !cast.is_contradicted)
+        .map(|cast| Command::Vote(cast.ballot.clone()));
+    proposal.into_iter().chain(ballots).collect()
 }

@@ -15,9 +15,10 @@ use crate::connection::{ClusterStart, HostConnection, HostError};
 use crate::history::RestoredEntries;
 use crate::leases::Lease;
 use crate::login::{self, HostLogin};
-use crate::peers::{self, Parcel, PeerRequest, StopFeed, Summary};
+use crate::peers::{self, PeerRequest, StopFeed, SyncMessage};
+use crate::protocol::exchange::{self, Summary};
 use crate::time::seconds;
-use crate::transport::{self, CONNECT, PATIENCE, connect};
+use crate::transport::{self, CONNECT, REQUEST_TIMEOUT, connect};
 use crate::{keyring, lock};
 use althing::keys::{KeyStore, SigningKey};
 use althing::ledger::clock::system_time;
@@ -98,7 +99,7 @@ impl HttpHost {
             keys,
             key_store: None,
             read_token: None,
-            timeout: PATIENCE,
+            timeout: REQUEST_TIMEOUT,
             session: Mutex::default(),
             clock_offset: Mutex::default(),
         }
@@ -182,7 +183,7 @@ impl HttpHost {
             .body_mut()
             .with_config()
             .limit(if self.is_peer {
-                peers::MAX_BYTES as u64
+                exchange::MAX_BYTES as u64
             } else {
                 MAX_BYTES
             })
@@ -356,11 +357,15 @@ impl HostConnection for HttpHost {
         Some(self.read::<Instance>(&answer).ok()?.instance)
     }
 
+    fn shut_down(&self) {
+        self.agent.clone().shutdown();
+    }
+
     fn clock_offset(&self) -> Option<i64> {
         *lock(&self.clock_offset)
     }
 
-    fn exchange(&self, request: &PeerRequest) -> Result<Parcel, HostError> {
+    fn exchange(&self, request: &PeerRequest) -> Result<SyncMessage, HostError> {
         self.read(&self.ask(
             "/v1/peers/exchange",
             Some(&self.text(request)?),
@@ -399,7 +404,7 @@ impl HostConnection for HttpHost {
     }
 
     fn stops(&self, seen: Option<Digest>, now: Timestamp) -> Result<StopFeed, HostError> {
-        let wait = seen.map_or(Duration::ZERO, |_| peers::LONG_POLL);
+        let wait = seen.map_or(Duration::ZERO, |_| peers::FEED_POLL);
         let poll = seen.map(|seen| format!("&seen={seen}&wait={}", wait.as_secs()));
         let path = format!(
             "/v1/stops?version={}&clock={now}{}",

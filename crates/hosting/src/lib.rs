@@ -12,7 +12,6 @@
     reason = "it is about files and connections"
 )]
 
-mod attendant;
 mod candidacy;
 mod changes;
 mod cluster;
@@ -20,10 +19,8 @@ mod confirmations;
 mod connection;
 mod copy;
 mod discarded;
-mod dropped;
+mod driver;
 mod error;
-mod fate;
-mod follower;
 mod heads;
 mod history;
 mod http;
@@ -33,14 +30,15 @@ mod leases;
 mod login;
 mod machine_key;
 mod node;
-mod outbox;
 mod peers;
 mod place;
+mod protocol;
 mod published;
 mod replica;
 mod restore;
 mod service_client;
-mod stops;
+mod store;
+mod threads;
 mod time;
 mod transport;
 mod witness;
@@ -50,9 +48,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 pub use candidacy::Candidacy;
 pub use connection::{HostConnection, HostError};
 pub use copy::{CopyStatus, LedgerCopy};
-pub use dropped::{DroppedStatement, dropped_statements};
+pub use driver::follower::{Follower, FollowerBuilder};
 pub use error::CopyError;
-pub use follower::{Follower, FollowerBuilder};
 pub use heads::SignedHeads;
 #[allow(deprecated, reason = "released")]
 pub use heads::merged;
@@ -60,33 +57,37 @@ pub use history::RestoredEntries;
 pub use http::HttpHost;
 pub use login::HostLogin;
 pub use machine_key::MachineKey;
-pub use node::{Declined, Node, NodeBuilder, NodeError, SyncReport};
-pub use outbox::{SentStatement, sent};
+pub use node::{
+    Declined, Node, NodeBuilder, NodeError, StopOutcome, StopRequest, Submission, SyncReport,
+};
 pub use place::{followed_host, known_checkpoint};
 #[allow(deprecated, reason = "released")]
 pub use place::{set_followed_host, vouched_until};
 pub use published::compare_published;
 pub use service_client::ServiceClient;
+pub use store::statements::{DroppedStatement, SentStatement, dropped_statements, sent};
 pub use transport::HttpReceiver;
 
 /// Shared with Althing's own server and CLI. Not part of the stable API.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::attendant::Attendant;
     pub use crate::changes::Changes;
     pub use crate::cluster::{ClusterStatus, RECORD_STATE};
     pub use crate::confirmations::Holdings;
     pub use crate::connection::{ClusterStart, Connection, Connector};
-    pub use crate::installation::admit::Reason;
+    pub use crate::driver::worker::BackgroundWorker;
     pub use crate::installation::roster::ReplicaId;
     pub use crate::leases::{Lease, Point, RENEWAL};
     pub use crate::node::{ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{
         Election, JoinOptions, NodeReport, Reach, Serving, SyncOptions, check_address,
+        sign_first_ballot,
     };
-    pub use crate::peers::{Parcel, PeerRequest, StopFeed, Summary};
-    pub use crate::place::is_node_running;
-    pub use crate::stops::{StopProgress, StopState, open_stop};
+    pub use crate::peers::{PeerRequest, StopFeed, SyncMessage};
+    pub use crate::place::{check_room, is_node_running};
+    pub use crate::protocol::exchange::Summary;
+    pub use crate::protocol::role::Reason;
+    pub use crate::protocol::stops::{StopProgress, StopState, open_stop};
 }
 
 /// A panic can't leave these values inconsistent: they are caches of what is on disk.

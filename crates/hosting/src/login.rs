@@ -7,12 +7,10 @@
 use serde::{Deserialize, Serialize};
 
 use crate::connection::HostError;
+pub(crate) use crate::protocol::role::{NO_MEMBER, WRONG_CLOCK};
 use crate::time::{from_seconds, seconds};
 use althing::rules::statement::StatementContent;
 use althing::{PublicKey, Timestamp};
-
-pub(crate) const NO_MEMBER: &str = "session.no-member";
-pub(crate) const WRONG_CLOCK: &str = "session.clock";
 
 /// What precedes the host's time in its refusal, in every release.
 const HOST_TIME: &str = "here it is ";

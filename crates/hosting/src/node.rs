@@ -3,7 +3,6 @@
 //! Everything here blocks and takes its time from the ledger's clock. The command line and the server only parse and
 //! format around it, so simulations run the same code.
 
-mod ballots;
 mod builder;
 mod cluster;
 mod confirm;
@@ -16,9 +15,12 @@ mod heartbeats;
 mod leasing;
 mod mesh;
 mod outcomes;
+mod record;
 mod report;
 mod requests;
+mod signing;
 mod stop;
+mod stop_outcome;
 mod submit;
 mod sync;
 
@@ -44,12 +46,14 @@ use althing::{Context, Head, Ledger, SubjectName, Subscription, Timestamp};
 pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub use election::{Election, check_address};
 pub use error::{Declined, NodeError};
-pub(crate) use gossip::Peer;
 pub use heartbeats::FindVotingKey;
 pub use leasing::OpenLease;
 pub use mesh::Mesh;
 pub use outcomes::ConfirmedStop;
 pub use report::{NodeReport, Reach};
+pub use signing::{Submission, sign_first_ballot};
+pub use stop::StopRequest;
+pub use stop_outcome::StopOutcome;
 pub use sync::{SyncOptions, SyncReport};
 
 /// An installation: a ledger directory with its keys, as the host, a replica or a cluster node.
@@ -74,6 +78,8 @@ pub struct Node {
     settings: Settings,
     options: builder::Options,
     ledger: Ledger,
+    /// False if the caller gave the ledger, and so owns its threads.
+    owns_ledger: bool,
     /// The database of which the files are a cache.
     database: Option<Arc<dyn Upstream>>,
     /// True if the files must not be written directly.
@@ -190,6 +196,12 @@ impl Node {
         self.options.is_offline
     }
 
+    /// The ledger now or, while that can't be read, as it last was.
+    fn latest_view(&self) -> Result<Arc<LedgerView>, NodeError> {
+        let view = self.ledger.view();
+        Ok(view.or_else(|error| self.ledger.last_view().ok_or(error))?)
+    }
+
     fn local(&self) -> Installation {
         Installation::at(self.dir())
     }
@@ -225,6 +237,14 @@ impl Node {
 
     fn replica(&self) -> Replica {
         Replica::new(self.settings.clone())
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        if self.owns_ledger {
+            self.ledger.join_threads();
+        }
     }
 }
 

@@ -9,16 +9,17 @@ mod message;
 
 use std::time::Duration;
 
-pub(crate) use book::Book;
-pub(crate) use cache::{CachedBook, CachedStops, SharedStops};
-pub(crate) use message::{Announcement, Budget, RequestHeader, id_of, tag_of};
-pub use message::{Parcel, PeerRequest, StopFeed, Summary};
+pub(crate) use book::AddressBook;
+pub(crate) use cache::{CachedBook, CachedStops};
+pub(crate) use message::{Announcement, RequestHeader};
+pub use message::{PeerRequest, StopFeed, SyncMessage};
 
-/// The most bytes of one request or reply.
-pub(crate) const MAX_BYTES: usize = 1 << 20;
-
-/// How long a poll waits for news.
+/// How long a poll of a peer waits for news.
 pub(crate) const LONG_POLL: Duration = Duration::from_secs(30);
+
+/// How long a replica with a token waits for the feed. It has one server to ask, so it must notice a dead connection
+/// soon.
+pub(crate) const FEED_POLL: Duration = Duration::from_secs(5);
 
 /// The version that this installation reports.
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -4,11 +4,11 @@ use std::fs::File;
 use std::io;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::threads;
 use althing::authorization::quorum::is_attested;
 use althing::authorization::{Installation, host_signature};
 use althing::side_files::{self, CHECKPOINT, CLUSTER, HOST, NODE_SOCKET, SideFile};
@@ -65,6 +65,13 @@ pub fn is_node_running(dir: &Path) -> bool {
     UnixStream::connect(NODE_SOCKET.path(dir)).is_ok()
 }
 
+/// Fails if `dir` has no room for a decision of its cluster. A node exits on any failed write, without saying why.
+pub fn check_room(dir: &Path) -> io::Result<()> {
+    let probe = dir.join("room.tmp");
+    files::replace(&probe, 0o600, &vec![0; 256 << 10])?;
+    files::remove_if_there(&probe)
+}
+
 /// Takes `dir` out of its cluster, if it is in one. Its node notices, exits and releases the ledger's write lock.
 pub(crate) fn leave_cluster(dir: &Path) -> io::Result<()> {
     if !CLUSTER.exists(dir) {
@@ -73,10 +80,12 @@ pub(crate) fn leave_cluster(dir: &Path) -> io::Result<()> {
     // If it named the host, the directory would otherwise pass for the host's.
     Installation::at(dir).mark_copy()?;
     CLUSTER.remove(dir)?;
-    let start = Instant::now();
-    while is_node_running(dir) && start.elapsed() < Duration::from_secs(10) {
-        thread::sleep(Duration::from_millis(20));
-    }
+    let has_exited = || (!is_node_running(dir)).then_some(());
+    threads::retry(
+        Duration::from_secs(10),
+        Duration::from_millis(20),
+        has_exited,
+    );
     Ok(())
 }
 
@@ -164,12 +173,11 @@ impl Lock {
     }
 
     fn acquire(dir: &Path, file: SideFile) -> io::Result<Self> {
-        let start = Instant::now();
-        while start.elapsed() < Duration::from_secs(10) {
-            if let Some(lock) = Self::attempt(dir, file)? {
-                return Ok(lock);
-            }
-            thread::sleep(Duration::from_millis(2));
+        let attempt = || Self::attempt(dir, file).transpose();
+        if let Some(outcome) =
+            threads::retry(Duration::from_secs(10), Duration::from_millis(2), attempt)
+        {
+            return outcome;
         }
         let message = format!("another process holds {}", file.path(dir).display());
         Err(io::Error::new(io::ErrorKind::WouldBlock, message))

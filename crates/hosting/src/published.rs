@@ -1,10 +1,9 @@
 //! Detects split views by comparing the heads that members publish at their domains.
 
-use std::thread;
-
 use crate::copy::LedgerCopy;
 use crate::error::CopyError;
 use crate::http::HttpHost;
+use crate::threads::Executor;
 use althing::keys::MlDsaVerifier;
 use althing::rules::record::HeadSigner;
 use althing::{Checkpoint, State};
@@ -23,12 +22,10 @@ pub fn compare_published(copy: &LedgerCopy, state: &State) -> Result<(), CopyErr
         let domain = state.members.get(member.node)?.domain.as_ref()?;
         Some((member, domain.to_string()))
     });
-    let asked: Vec<_> = members
-        .take(MOST)
-        .map(|(member, domain)| thread::spawn(move || Some((published(&domain)?, member, domain))))
-        .collect();
-    for answer in asked {
-        let Some((head, member, domain)) = answer.join().ok().flatten() else {
+    let asked: Vec<_> = members.take(MOST).collect();
+    let heads = Executor::Threads.map(&asked, |(_, domain)| published(domain));
+    for ((member, domain), head) in asked.into_iter().zip(heads) {
+        let Some(head) = head else {
             continue;
         };
         check_member(&head, &member, domain)?;

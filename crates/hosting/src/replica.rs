@@ -15,11 +15,12 @@ use crate::copy::{LedgerCopy, Synced};
 use crate::discarded::Discarded;
 use crate::error::CopyError;
 use crate::http::HttpHost;
-use crate::installation::admit::Reason;
 use crate::machine_key::MachineKey;
-use crate::peers::Book;
+use crate::peers::AddressBook;
 use crate::place::{change_role, followed_host, is_same_url};
-use crate::transport::PATIENCE;
+use crate::protocol::role::Reason;
+use crate::threads::Executor;
+use crate::transport::REQUEST_TIMEOUT;
 use althing::authorization::{Fault, Role};
 use althing::side_files::{ELECTION, HOST_TOKEN};
 use althing::storage::LockTimeout;
@@ -45,6 +46,8 @@ pub(crate) struct Settings {
     pub timeout: Duration,
     /// Replaces HTTP.
     pub connector: Option<Connector>,
+    /// How to ask several servers.
+    pub executor: Executor,
 }
 
 impl Settings {
@@ -54,8 +57,9 @@ impl Settings {
             dir: dir.to_owned(),
             keys,
             wait: LockTimeout::default(),
-            timeout: PATIENCE,
+            timeout: REQUEST_TIMEOUT,
             connector: None,
+            executor: Executor::Threads,
         }
     }
 
@@ -194,7 +198,7 @@ impl Replica {
         self.copy.discards_history = false;
         // A wrong address says nothing about the server that this replica still follows.
         let synced = synced?;
-        Book::forget_upstream(&dir, url)?;
+        AddressBook::forget_upstream(&dir, url)?;
         let synced = self.copy.report_health(Ok(synced), host.clock_offset())?;
         self.settings.store_token(url, token)?;
         change_role(&dir, Some(url))?;

@@ -9,13 +9,9 @@ use crate::connection::HostConnection;
 use crate::error::CopyError;
 use crate::history::RestoredEntries;
 use crate::place::known_checkpoint;
+use crate::protocol::role::BEHIND_HINT;
 use althing::ledger::LedgerView;
 use althing::storage::LedgerFiles;
-
-pub(crate) const HINT: &str = "wait for a replica to return the entries, or stop the host's server and run `althing join \
-                               MEMBER-URL` there; if they are lost for good, have another member take over with \
-                               `althing host stand` (`althing host resume` on the host works only if its signing \
-                               journal was lost too)";
 
 /// Sends the host what it has signed and lacks. Returns whether its ledger grew.
 pub(crate) fn supply(host: &dyn HostConnection, dir: &Path, view: &LedgerView) -> bool {
@@ -51,5 +47,5 @@ pub(crate) fn host_is_behind(at_host: u64, here: u64) -> CopyError {
     let detail = format!(
         "the server has only {at_host} of this replica's {here} entries; it may have been restored from a backup"
     );
-    CopyError::coded("host.behind", detail, HINT)
+    CopyError::coded("host.behind", detail, BEHIND_HINT)
 }

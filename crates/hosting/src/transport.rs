@@ -15,7 +15,7 @@ use crate::connection::HostError;
 use private::PublicOnly;
 
 /// How long the other side may stay silent.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(crate) const CONNECT: Duration = Duration::from_secs(5);
 
@@ -68,7 +68,10 @@ impl HttpReceiver {
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        let request = request.config().timeout_global(Some(PATIENCE)).build();
+        let request = request
+            .config()
+            .timeout_global(Some(REQUEST_TIMEOUT))
+            .build();
         let response = request
             .send(body)
             .map_err(|error| self.unreachable(error.to_string()))?;

@@ -24,7 +24,7 @@ use althing::ledger::clock::system_time;
 use althing::receipts::confirmation::Confirmation;
 use althing::{GrantId, Signed, Timestamp};
 use althing_hosting::Node;
-use althing_hosting::internal::{Attendant, Holdings, Lease, Point, RENEWAL};
+use althing_hosting::internal::{BackgroundWorker, Holdings, Lease, Point, RENEWAL};
 
 pub(crate) const ROUTE: &str = "/v1/leases";
 
@@ -129,8 +129,8 @@ async fn confirmations(asker: Asker, body: RequestBody) -> Result<Json<Missing>,
 
 /// Tells waiting requests of every change in the directory, and keeps the stops recorded and confirmed, until the
 /// service ends.
-pub(crate) fn watch(service: Arc<Service>) -> std::io::Result<()> {
-    let mut attendant = Attendant::start(&service.node, |error| {
+pub(crate) fn watch(service: Arc<Service>) -> std::io::Result<thread::JoinHandle<()>> {
+    let mut worker = BackgroundWorker::start(&service.node, |error| {
         tracing::warn!(%error, "stops could not be recorded or confirmed");
     });
     let run = move || {
@@ -138,12 +138,12 @@ pub(crate) fn watch(service: Arc<Service>) -> std::io::Result<()> {
         while !*service.ending.borrow() {
             // Reading the entries of other processes also wakes the replicas' polls.
             service.answers.send_replace(service.node.authorizer().ok());
-            attendant.tick();
+            worker.tick();
             changes.wait(TICK);
         }
     };
     let thread = thread::Builder::new().name("changes".into());
-    thread.spawn(run).map(drop)
+    thread.spawn(run)
 }
 
 /// The leases that the server holds for proxies, which keep no state: one for each grant and client.

@@ -94,7 +94,7 @@ impl Listener {
             .node
             .follow_with(|trouble| tracing::warn!(trouble, "replication needs attention"));
         let follower = follower.map_err(std::io::Error::other)?;
-        leases::watch(Arc::clone(&service))?;
+        let watcher = leases::watch(Arc::clone(&service))?;
         // They end where this is dropped.
         let mut besides = JoinSet::new();
         besides.spawn(health::alert(Arc::clone(&service), mail.clone()));
@@ -130,6 +130,8 @@ impl Listener {
             tracing::warn!("some connections did not end in time");
         }
         drop((besides, follower));
+        // A thread that is still signing when the process exits can abort it.
+        let _ = watcher.join();
         service.denials.flush();
         service.ledger.close();
         Ok(())

@@ -18,7 +18,7 @@ use crate::parameters::{MAX_BODY, Parameters};
 use crate::service::{Asker, Service};
 use althing::values::label::Label;
 use althing::{Digest, Timestamp};
-use althing_hosting::internal::{Parcel, PeerRequest, StopFeed, Summary};
+use althing_hosting::internal::{PeerRequest, StopFeed, Summary, SyncMessage};
 
 /// Anyone can send a request, so only a few are verified at a time.
 static EXCHANGES: Semaphore = Semaphore::const_new(8);
@@ -43,7 +43,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 async fn exchange(
     State(service): State<Arc<Service>>,
     request: Request,
-) -> Result<Json<Parcel>, HttpError> {
+) -> Result<Json<SyncMessage>, HttpError> {
     let body = timeout(service.patience, to_bytes(request.into_body(), MAX_BODY)).await;
     let body = body.map_err(|_| {
         HttpError::new(

@@ -18,6 +18,7 @@ use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
 use althing::{Command, Decision, Entry, ProposalId, State, Timestamp};
 use althing_hosting::Node;
+use althing_hosting::internal::sign_first_ballot;
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::ProposalView;
 use althing_views::summary::EventSummary;
@@ -200,9 +201,7 @@ pub(crate) async fn open(asker: &Asker, draft: ProposalDraft, vote: Option<VoteR
         let mut commands = vec![Command::Propose(signed.clone())];
         if let Some(vote) = vote {
             let choice = (vote.decision, vote.rationale);
-            commands.push(Node::sign_first_ballot(
-                key, choice, &signed, state, state.at,
-            )?);
+            commands.push(sign_first_ballot(key, choice, &signed, state, state.at)?);
         }
         Ok(SignResult::Signed(commands))
     })

@@ -21,7 +21,7 @@ use althing::rules::{Command, State, decide};
 use althing::values::label::Prose;
 use althing::values::time::Timestamp;
 use althing::{Decision, Digest, Signed};
-use althing_hosting::Node;
+use althing_hosting::internal::sign_first_ballot;
 use althing_views::SettledState;
 use althing_views::proposals::ProposalView;
 
@@ -233,9 +233,7 @@ pub fn approval(
     now: Timestamp,
 ) -> Result<Command, CliError> {
     let choice = (Decision::Approve, Prose::default());
-    Ok(Node::sign_first_ballot(
-        signer, choice, proposal, state, now,
-    )?)
+    Ok(sign_first_ballot(signer, choice, proposal, state, now)?)
 }
 
 impl From<Hazard> for CliError {

@@ -21,7 +21,7 @@ use althing::records::{EventKind, LogForm, RecordEvent, RecordKind};
 use althing::rules::grants::CheckReason;
 use althing::{Context, DenialLog, Digest, GrantId, GrantKind, Records, Subject, Timestamp};
 use althing_hosting::Node;
-use althing_hosting::internal::Attendant;
+use althing_hosting::internal::BackgroundWorker;
 use althing_views::answer::AnswerView;
 
 /// How a wrapper logs in to the server in `ALTHING_URL`.
@@ -68,7 +68,7 @@ pub enum Authority {
         records: Records,
         /// Started by the first denial, so that an idle wrapper has no timer for it.
         denials: OnceLock<Option<DenialLog>>,
-        attendant: Mutex<Option<Attendant>>,
+        worker: Mutex<Option<BackgroundWorker>>,
     },
     Remote(Server),
 }
@@ -82,12 +82,9 @@ impl Authority {
     ) -> Result<T, CliError> {
         let authority = Arc::new(Self::open(session, token.token_file.as_deref())?);
         let outcome = work(&authority);
-        if let Self::Local { attendant, .. } = &*authority {
-            let attendant = attendant
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .take();
-            attendant.into_iter().for_each(Attendant::finish);
+        if let Self::Local { worker, .. } = &*authority {
+            let worker = worker.lock().unwrap_or_else(PoisonError::into_inner).take();
+            worker.into_iter().for_each(BackgroundWorker::finish);
         }
         outcome
     }
@@ -110,7 +107,7 @@ impl Authority {
         }
         session.sync_briefly()?;
         let node = session.node_for_records()?;
-        let attendant = Attendant::start(node, |error| {
+        let worker = BackgroundWorker::start(node, |error| {
             warn(
                 "stops are not being recorded or confirmed",
                 &error.to_string(),
@@ -120,15 +117,15 @@ impl Authority {
             node: Arc::clone(node),
             records: Records::open(node.ledger())?,
             denials: OnceLock::new(),
-            attendant: Mutex::new(Some(attendant)),
+            worker: Mutex::new(Some(worker)),
         })
     }
 
     /// Keeps a local replica current, if no other process does. Call it every second.
     pub fn tick(&self) {
-        if let Self::Local { attendant, .. } = self {
-            let mut attendant = attendant.lock().unwrap_or_else(PoisonError::into_inner);
-            attendant.iter_mut().for_each(Attendant::tick);
+        if let Self::Local { worker, .. } = self {
+            let mut worker = worker.lock().unwrap_or_else(PoisonError::into_inner);
+            worker.iter_mut().for_each(BackgroundWorker::tick);
         }
     }
 

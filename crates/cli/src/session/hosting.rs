@@ -108,6 +108,7 @@ impl From<NodeError> for CliError {
                 let exit = match error.reason() {
                     Some(Reason::Copy | Reason::ClusterNode) => ExitReason::NoAuthority,
                     Some(Reason::Offline) => ExitReason::Usage,
+                    Some(Reason::Guarded { .. }) => ExitReason::Refused,
                     _ => ExitReason::Failure,
                 };
                 let mut failure = Self::new(exit, error.code(), error.to_string());

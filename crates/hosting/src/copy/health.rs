@@ -3,7 +3,7 @@
 use super::{LedgerCopy, Synced, check_offset};
 use crate::error::CopyError;
 use crate::keyring;
-use crate::peers::Book;
+use crate::peers::AddressBook;
 use althing::State;
 use althing::authorization::Fault;
 use althing::ledger::LedgerView;
@@ -54,7 +54,7 @@ impl LedgerCopy {
             Some(_) => "",
             None => "; the remaining members elect a new host with `althing host stand`",
         };
-        if let Some(upstream) = Book::upstream(&self.dir)
+        if let Some(upstream) = AddressBook::upstream(&self.dir)
             && view.state.members.present(upstream).is_none()
         {
             let name = view.state.members.name_of(upstream);

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{CopyStatus, LedgerCopy, cosign};
-use crate::dropped::describe;
-use crate::peers::id_of;
+use crate::protocol::exchange::id_of;
+use crate::protocol::statements::describe;
 use crate::time::seconds;
 use althing::Command;
 use althing::authorization::Fault;

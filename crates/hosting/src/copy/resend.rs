@@ -3,13 +3,13 @@
 use super::{CopyStatus, LedgerCopy, cosign};
 use crate::connection::HostConnection;
 use crate::error::CopyError;
-use crate::fate::{self, Fate};
 use crate::machine_key::MachineKey;
 use crate::place::Lock;
-use crate::stops::Pool;
+use crate::protocol::facts::Facts;
+use crate::store::queue::{StoredQueue, has_stops};
+use crate::store::statements::sent;
 use crate::time::from_seconds;
-use crate::{dropped, outbox};
-use althing::side_files::{DROPPED, PENDING_STOPS};
+use althing::side_files::DROPPED;
 use althing::{Command, State, Timestamp};
 
 /// The time by which to judge statements. A fast local clock must not make an open vote look closed.
@@ -50,59 +50,35 @@ impl LedgerCopy {
         }
     }
 
-    /// Forgets what is recorded, and notes what never will be. Returns what to send, in order. `now` is the time that
-    /// the host has reached, and `clock` this machine's.
+    /// Forgets what is recorded, and notes what never will be. Returns what to send, in order. `host_time` is the time
+    /// that the host has reached, and `now` this machine's.
     pub(crate) fn reconcile(
         &mut self,
+        host_time: Timestamp,
         now: Timestamp,
-        clock: Timestamp,
     ) -> Result<Vec<Command>, CopyError> {
-        if outbox::sent(&self.dir)?.is_empty()
-            && !DROPPED.exists(&self.dir)
-            && !PENDING_STOPS.exists(&self.dir)
-        {
+        let dir = self.dir.clone();
+        let is_empty = sent(&dir)?.is_empty() && !DROPPED.exists(&dir);
+        if is_empty && !has_stops(&dir, &self.current()?.state) {
             return Ok(Vec::new());
         }
         // The state is read under the lock, so that a history switch can't come in between.
-        let _lock = Lock::side_files(&self.dir)?;
+        let _lock = Lock::side_files(&dir)?;
         let state = self.current()?.state;
-        let all = outbox::in_term(&self.dir, state.term, now)?;
-        let mut queue = dropped::reconcile(&self.dir, &state, now)?;
-        let own: Vec<_> = all.iter().map(|sent| sent.command.clone()).collect();
-        let pool = Pool::update_locked(&self.dir, &state, clock, |pool| {
-            pool.admit(&own, &state, clock)
-        });
-        let (mut pooled, held_back) = (pool.to_send(&state, clock), pool.held_back(&state, clock));
-        if !pooled.is_empty() && !self.is_member(&state) {
-            pooled.clear();
+        let facts = Facts::new(&state, now);
+        let mut stored = StoredQueue::open(&dir);
+        stored.queue.receive(&[], &[], facts);
+        stored.settle_stops(facts);
+        stored.check_readable()?;
+        let mut outgoing = stored.queue.reconcile(facts, host_time);
+        let is_own = |command: &Command| {
+            let mut own = stored.queue.statements.iter();
+            own.any(|queued| queued.command == *command)
+        };
+        if !outgoing.iter().all(is_own) && !self.is_member(&state) {
+            outgoing.retain(is_own);
         }
-        for command in &pooled {
-            if !queue.contains(command)
-                && matches!(fate::of(command, now, &queue, &state, now), Fate::Awaited)
-            {
-                queue.push(command.clone());
-            }
-        }
-        let mut kept = Vec::new();
-        for sent in &all {
-            let fate = fate::of(&sent.command, sent.sent_at, &queue, &state, now);
-            let held = fate::proposal_of(&sent.command).and_then(|hash| held_back.get(&hash));
-            let held = held.filter(|_| matches!(fate, Fate::Awaited | Fate::Lost(_)));
-            match held.map_or(fate, |reason| Fate::Lost((*reason).to_owned())) {
-                Fate::Recorded => continue,
-                Fate::Lost(reason) => {
-                    dropped::add_lost(&self.dir, &sent.command, &reason, now)?;
-                    continue;
-                }
-                Fate::Awaited if !queue.contains(&sent.command) => queue.push(sent.command.clone()),
-                Fate::Awaited | Fate::Deferred | Fate::Missing => {}
-            }
-            kept.push(sent.clone());
-        }
-        if kept != all {
-            outbox::keep(&self.dir, &kept)?;
-        }
-        fate::stops_first(&mut queue, &state);
-        Ok(queue)
+        stored.save_statements()?;
+        Ok(outgoing)
     }
 }

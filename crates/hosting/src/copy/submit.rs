@@ -8,8 +8,10 @@ use std::slice;
 use super::{CopyStatus, LedgerCopy, health, resend};
 use crate::connection::{HostConnection, HostError};
 use crate::error::CopyError;
-use crate::fate::{self, Fate};
-use crate::{history, outbox, place};
+use crate::protocol::facts::Facts;
+use crate::protocol::statements::{Prospect, is_recorded, prospect};
+use crate::store::queue;
+use crate::{history, place};
 use althing::{Command, Entry, Timestamp};
 
 /// The entries that followed from one statement, or why there are none.
@@ -40,7 +42,7 @@ impl LedgerCopy {
         let before = self.existing()?;
         let term = before.as_ref().map_or(0, |view| view.state.term);
         let known = before.map_or(0, |view| view.head.seq);
-        outbox::add(&self.dir, commands, term, now)?;
+        queue::change(&self.dir, |queue| queue.accept(commands, term, now))?;
         let mut replies = Vec::new();
         for command in commands {
             replies.push(match host.submit(command) {
@@ -58,9 +60,7 @@ impl LedgerCopy {
             |(command, reply): (&Command, Result<Result<Vec<u64>, HostError>, HostError>)| {
                 let is_waiting = status.missing.iter().any(|sent| sent.command == *command);
                 match reply? {
-                    Err(refusal)
-                        if is_waiting || !fate::is_recorded(command, &status.view.state) =>
-                    {
+                    Err(refusal) if is_waiting || !is_recorded(command, &status.view.state) => {
                         Err(CopyError::Kept(refusal))
                     }
                     Ok(_) if is_waiting => Err(CopyError::Dropped),
@@ -94,16 +94,14 @@ impl LedgerCopy {
         if !history::entries_of(&self.files(), command, known).is_empty() {
             return Ok(false);
         }
-        let (state, at) = (&status.view.state, resend::host_time(&status, now));
-        let pooled = crate::stops::Pool::load(&self.dir)
-            .unwrap_or_default()
-            .to_send(state, now);
-        let is_refused = !matches!(
-            fate::of(command, now, &pooled, state, at),
-            Fate::Awaited | Fate::Deferred
-        );
+        let facts = Facts::new(&status.view.state, now);
+        let queue = queue::load(&self.dir);
+        let at_host = facts.at(resend::host_time(&status, now));
+        let prospect = prospect(command, now, &queue.recordable_stops(facts), at_host);
+        let is_refused = !matches!(prospect, Prospect::Awaited | Prospect::Deferred)
+            || queue.objection(command, facts).is_some();
         if is_refused {
-            outbox::remove(&self.dir, command)?;
+            queue::change(&self.dir, |queue| queue.answered(command))?;
         }
         Ok(is_refused)
     }

@@ -10,10 +10,10 @@ use std::path::Path;
 use super::LedgerCopy;
 use super::diagnose::may_succeed;
 use crate::connection::HostConnection;
-use crate::dropped;
 use crate::error::CopyError;
 use crate::history::contains;
 use crate::place::{self, Lock};
+use crate::store::queue::StoredQueue;
 use althing::authorization::quorum::vouched_at;
 use althing::authorization::{Fault, host_signature};
 use althing::chain::line::Line;
@@ -152,7 +152,9 @@ impl LedgerCopy {
         self.local().keep_dropped(&old.state, &new.state)?;
         let (shared, lost) = self.statements_missing_from(&staged.copy, old, &new)?;
         LAST_SHARED.store(&self.dir, &shared)?;
-        dropped::add_from_history(&self.dir, lost, &old.state, now)?;
+        let mut stored = StoredQueue::open(&self.dir);
+        stored.queue.recover(&lost, &old.state, now);
+        stored.save_statements()?;
         if self.discards_history {
             CHECKPOINT.remove(&self.dir)?;
             SETTLED.remove(&self.dir)?;

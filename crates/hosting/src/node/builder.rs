@@ -12,6 +12,7 @@ use crate::lock;
 use crate::machine_key::MachineKey;
 use crate::place::followed_host;
 use crate::replica::{Replica, Settings};
+use crate::threads::Executor;
 use althing::authorization::PinnedHeads;
 use althing::ledger::{LedgerObserver, LedgerOptions, LedgerWriter};
 use althing::storage::{FileStore, Upstream};
@@ -204,6 +205,7 @@ impl NodeBuilder {
             ..
         } = self;
         let dir = &settings.dir;
+        let owns_ledger = self.ledger.is_none();
         let ledger = match self.ledger {
             Some(ledger) => ledger,
             None => {
@@ -235,6 +237,7 @@ impl NodeBuilder {
             _ => {}
         }
         let node = Node {
+            owns_ledger,
             is_cache: self.database.is_some(),
             database: self.database,
             pins: pins.map(Mutex::new),
@@ -293,6 +296,7 @@ impl NodeBuilder {
     /// Replaces HTTP. Peers are then asked one after the other, so that a simulation repeats.
     pub fn connector(mut self, connector: Connector) -> Self {
         self.settings.connector = Some(connector);
+        self.settings.executor = Executor::InOrder;
         self
     }
 
@@ -341,6 +345,7 @@ impl NodeBuilder {
         }
         let replica = self.replica()?;
         let mut node = self.open_from(replica)?;
+        node.owns_ledger |= has_writer;
         node.is_cache |= is_cache;
         // A caller that opened the writer vouches for the directory.
         node.is_entitled = has_writer.into();

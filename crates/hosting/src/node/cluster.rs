@@ -1,21 +1,24 @@
 //! A node's role in a cluster. The engine runs in another process, which alone appends to the ledger.
 
 use std::path::PathBuf;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::submit::Outcome;
 use super::{Node, NodeError};
 use crate::cluster::{self, ClusterStatus, Ordered};
 use crate::connection::{ClusterStart, HostError};
 use crate::error::CopyError;
-use crate::fate::{self, Fate};
-use crate::installation::admit::Reason;
 use crate::installation::guards;
-use crate::place::{Lock, known_checkpoint};
+use crate::place::{check_room, is_node_running, known_checkpoint};
+use crate::protocol::facts::Facts;
+use crate::protocol::role::Reason;
+use crate::protocol::statements::{Prospect, prospect};
 use crate::replica::Replica;
-use crate::{dropped, history, lock, outbox};
+use crate::store::queue;
+use crate::store::statements::sent;
+use crate::{history, lock, threads};
 use althing::authorization::{Fault, Role};
+use althing::ledger::LedgerView;
 use althing::ledger::cluster::changes_members;
 use althing::side_files::HOST;
 use althing::storage::files;
@@ -106,12 +109,12 @@ impl Node {
     /// Gives the cluster the kept statements and the pending stops. The node's own process does this.
     pub fn resend_to_cluster(&self) -> Result<(), NodeError> {
         let now = self.now();
-        let queue = self.with(&mut self.replica(), |replica| {
+        let outgoing = self.with(&mut self.replica(), |replica| {
             replica.copy.reconcile(now, now)
         })?;
-        for command in queue {
+        for command in outgoing {
             let sent_at = || {
-                let kept = outbox::sent(self.dir()).unwrap_or_default().into_iter();
+                let kept = sent(self.dir()).unwrap_or_default().into_iter();
                 kept.filter(|sent| sent.command == command)
                     .map(|sent| sent.sent_at)
                     .min()
@@ -124,10 +127,7 @@ impl Node {
                 && code.starts_with("cluster.")
                 && let Some(since) = sent_at()
             {
-                let side_files = Lock::side_files(self.dir())?;
-                dropped::add_lost(self.dir(), &command, &message, since)?;
-                drop(side_files);
-                outbox::remove(self.dir(), &command)?;
+                queue::change(self.dir(), |queue| queue.give_up(&command, &message, since))?;
             }
         }
         Ok(())
@@ -159,7 +159,26 @@ impl Node {
 
     pub(super) fn cluster_step(&self, replica: &mut Replica) -> Result<(), NodeError> {
         self.stop_hosting();
-        Ok(replica.copy.check_membership(&*self.ledger.view()?)?)
+        let view = self.ledger.view()?;
+        self.check_node_storage(&view);
+        Ok(replica.copy.check_membership(&view)?)
+    }
+
+    /// A node that has exited on a full disk misses the group's decisions, so the installation is `cannot-store` until
+    /// the node has stored another entry or takes part again.
+    fn check_node_storage(&self, view: &LedgerView) {
+        let local = self.local();
+        if !is_node_running(self.dir()) {
+            if let Err(error) = check_room(self.dir()) {
+                let mut next = view.tree_head();
+                next.tree.size += 1;
+                local.report(Fault::CannotStore, &next, &error.to_string());
+            }
+        } else if local.has(Fault::CannotStore)
+            && cluster::status(self.dir()).is_ok_and(|status| status.quorum.has_quorum())
+        {
+            local.clear(Fault::CannotStore);
+        }
     }
 
     /// Has the cluster decide `commands`. They stay in the outbox until it has.
@@ -168,7 +187,9 @@ impl Node {
         let mut signed = commands.to_vec();
         signed.retain(|command| *command != Command::RecordState);
         if !signed.is_empty() {
-            outbox::add(self.dir(), &signed, before.state.term, now)?;
+            queue::change(self.dir(), |queue| {
+                queue.accept(&signed, before.state.term, now)
+            })?;
         }
         let submit = |command: &Command| {
             cluster::submit(self.dir(), command).map_err(|error| match signed.is_empty() {
@@ -176,7 +197,8 @@ impl Node {
                 false => CopyError::Kept(error),
             })
         };
-        for command in self.prerequisites(commands, &before.state) {
+        let facts = Facts::new(&before.state, self.ledger.now());
+        for command in queue::load(self.dir()).prerequisites(commands, facts) {
             submit(&command)?;
         }
         let mut outcomes = Vec::new();
@@ -196,10 +218,9 @@ impl Node {
                         detail: message,
                         hint: None,
                     };
-                    if matches!(
-                        fate::of(command, now, &[], &view.state, now),
-                        Fate::Deferred
-                    ) {
+                    if prospect(command, now, &[], Facts::new(&view.state, now))
+                        == Prospect::Deferred
+                    {
                         outcomes.push(Err(CopyError::Kept(refusal).into()));
                         continue;
                     }
@@ -209,7 +230,7 @@ impl Node {
                 Ordered::Unchanged {} | Ordered::Refused { .. } => Ok(earlier),
             });
             if signed.contains(command) {
-                outbox::remove(self.dir(), command)?;
+                queue::change(self.dir(), |queue| queue.answered(command))?;
             }
         }
         Ok(outcomes)
@@ -217,14 +238,16 @@ impl Node {
 
     /// Waits for the attestations of a head that was decided a moment ago, so that a replica gets them with its entries.
     pub(super) fn await_attestations(&self) -> Result<(), NodeError> {
-        let (view, start) = (self.ledger.view()?, Instant::now());
+        let view = self.ledger.view()?;
         let is_covered = || {
             known_checkpoint(self.dir())
                 .is_some_and(|known| known.head().tree.size >= view.head.seq)
         };
         let is_recent = self.now() < view.state.now.saturating_add(RESEND_AFTER);
-        while is_recent && !is_covered() && start.elapsed() < ATTESTING {
-            thread::sleep(Duration::from_millis(10));
+        if is_recent {
+            threads::retry(ATTESTING, Duration::from_millis(10), || {
+                is_covered().then_some(())
+            });
         }
         Ok(())
     }

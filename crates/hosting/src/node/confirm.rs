@@ -1,21 +1,22 @@
 //! Turning this installation's leases into records and signed confirmations.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::time::{Duration, Instant, UNIX_EPOCH};
-use std::{io, thread};
+use std::time::{Duration, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::gossip::TIMEOUT;
 use super::{Node, NodeError};
-use crate::confirmations::{ENROLMENTS, Shelf, is_valid};
+use crate::confirmations::{ConfirmationStore, ENROLMENTS, is_valid};
 use crate::error::CopyError;
 use crate::leases::{self, MAX_LEASES, Start, Stop, Stored};
 use crate::place::Lock;
+use crate::threads;
 use althing::authorization::{Authorizer, Role};
 use althing::receipts::confirmation::{Confirmation, PointCount};
 use althing::records::{EventKind, RecordEvent};
@@ -69,13 +70,13 @@ struct Signer<'a> {
     state: &'a State,
     member: NodeId,
     installation: Uuid,
-    shelf: Shelf,
+    store: ConfirmationStore,
 }
 
 impl Signer<'_> {
     /// The member's latest valid statements on a stop, by installation.
     fn statements(&self, stop: ProposalId) -> BTreeMap<Uuid, Confirmation> {
-        let mut own = self.node.verified(&self.shelf, stop, self.state);
+        let mut own = self.node.verified(&self.store, stop, self.state);
         own.retain(|statement| statement.member == self.member);
         own.into_iter().map(|it| (it.installation, it)).collect()
     }
@@ -85,10 +86,10 @@ impl Signer<'_> {
     fn ever_signed(&self, stop: ProposalId) -> BTreeMap<Uuid, Confirmation> {
         let member = self.member.digest().to_string();
         let names = self
-            .shelf
+            .store
             .names_of(stop)
             .filter(|name| name.contains(&member));
-        let own = names.filter_map(|name| Some(self.shelf.read(name)?.content().clone()));
+        let own = names.filter_map(|name| Some(self.store.read(name)?.content().clone()));
         own.map(|it| (it.installation, it)).collect()
     }
 
@@ -108,7 +109,7 @@ impl Signer<'_> {
         content.at = content.at.next().max(self.node.ledger.now());
         let signed = self.node.sign(self.member, self.state, content.clone());
         let signed = signed.ok_or_else(|| io::Error::other("the machine key can't sign"))?;
-        if !self.shelf.admit(&signed, self.state)? {
+        if !self.store.admit(&signed, self.state)? {
             return Ok(());
         }
         self.node.confirming.has_news.store(true, Relaxed);
@@ -154,9 +155,9 @@ impl Signer<'_> {
         let slot = format!("{}.{installation}", self.member.digest());
         let names = stops
             .chain([ENROLMENTS])
-            .flat_map(|stop| self.shelf.names_of(stop));
+            .flat_map(|stop| self.store.names_of(stop));
         let own = names.filter(|name| name.contains(&slot));
-        let mut own: Vec<_> = own.filter_map(|name| self.shelf.read(name)).collect();
+        let mut own: Vec<_> = own.filter_map(|name| self.store.read(name)).collect();
         own.retain(|signed| !is_valid(signed, self.state));
         (own.iter()).try_for_each(|signed| self.sign(signed.content().clone(), progress))
     }
@@ -437,7 +438,7 @@ impl Node {
             state,
             member: self.own_member(state)?,
             installation: Uuid::from_bytes(*hash.as_bytes().first_chunk()?),
-            shelf: Shelf::open(self.dir()),
+            store: ConfirmationStore::open(self.dir()),
         })
     }
 
@@ -544,13 +545,11 @@ impl Node {
         timeout: Duration,
         change: impl FnOnce(&mut Progress) -> Result<T, NodeError>,
     ) -> Result<Option<T>, NodeError> {
-        let started = Instant::now();
-        let _lock = loop {
-            match Lock::attempt(self.dir(), CONFIRMING_LOCK)? {
-                Some(lock) => break lock,
-                None if started.elapsed() >= timeout => return Ok(None),
-                None => thread::sleep((started.elapsed() / 4).max(Duration::from_millis(5))),
-            }
+        let attempt = || Lock::attempt(self.dir(), CONFIRMING_LOCK).transpose();
+        let Some(_lock) =
+            threads::retry(timeout, Duration::from_millis(20), attempt).transpose()?
+        else {
+            return Ok(None);
         };
         let before = self.progress()?;
         if !CONFIRMING.exists(self.dir()) {

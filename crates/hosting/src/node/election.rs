@@ -6,9 +6,10 @@ use super::{Node, NodeError, SyncReport};
 use crate::candidacy::Candidacy;
 use crate::connection::HostError;
 use crate::error::CopyError;
-use crate::installation::admit::Reason;
 use crate::machine_key::MachineKey;
 use crate::place::change_role;
+use crate::protocol::queue::Queue;
+use crate::protocol::role::Reason;
 use crate::{lock, transport};
 use althing::authorization::Role;
 use althing::ledger::signing::JournaledKey;
@@ -168,8 +169,10 @@ impl Node {
         let election = Candidacy::add(self.dir(), given, &state)?.ok_or_else(other)?;
         if Candidacy::is_won(&election, &state, now) {
             if self.is_cache {
-                self.ledger
-                    .submit(Command::ChangeHost(Box::new(election.clone())))?;
+                let change = [Command::ChangeHost(Box::new(election.clone()))];
+                for outcome in self.write(&change, &Queue::default(), None)? {
+                    outcome?;
+                }
                 replica.become_host(&election, &state, now)?;
             } else {
                 self.with(&mut replica, |replica| replica.take_over(&election, now))?;

@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use crate::connection::HostError;
 use crate::error::CopyError;
-use crate::installation::admit::Reason;
-use althing::LedgerError;
+use crate::protocol::queue::Objection;
+use crate::protocol::role::Reason;
 use althing::authorization::{HeadError, Unavailable};
+use althing::guards::Hazard;
 use althing::ledger::past::NoSuchPoint;
 use althing::ledger::signing::SignError;
 use althing::names::NameError;
+use althing::{LedgerError, StatementFailure};
 
 /// Why a [`Node`](crate::Node) could not do what it was asked to.
 #[derive(Debug, thiserror::Error)]
@@ -37,6 +39,9 @@ pub enum NodeError {
     /// The history has no such point.
     #[error(transparent)]
     NoSuchPoint(#[from] NoSuchPoint),
+    /// A proposal could not be built.
+    #[error(transparent)]
+    Statement(#[from] StatementFailure),
 }
 
 /// A request that an installation turns down.
@@ -68,6 +73,7 @@ impl NodeError {
             Self::Unavailable(error) => error.code(),
             Self::Name(error) => error.code(),
             Self::NoSuchPoint(error) => error.code(),
+            Self::Statement(error) => error.code(),
         }
     }
 
@@ -127,6 +133,23 @@ impl NodeError {
             detail: self.to_string(),
             hint: self.hint().map(str::to_owned),
         }
+    }
+}
+
+impl From<Objection> for NodeError {
+    fn from(objection: Objection) -> Self {
+        let Objection {
+            code,
+            message,
+            hint,
+        } = objection;
+        Reason::Guarded { code, hint }.because(message)
+    }
+}
+
+impl From<Hazard> for NodeError {
+    fn from(hazard: Hazard) -> Self {
+        Objection::from(hazard).into()
     }
 }
 

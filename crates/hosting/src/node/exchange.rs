@@ -5,49 +5,43 @@ use std::collections::BTreeSet;
 use super::requests::no_member;
 use super::{Node, NodeError};
 use crate::copy::check_not_future;
-use crate::history::{RestoredEntries, contains, has_entry};
-use crate::installation::admit::Reason;
+use crate::history::{RestoredEntries, contains, has_entry, recorded_statements};
 use crate::installation::roster::ReplicaId;
-use crate::peers::{
-    Announcement, Book, Budget, Parcel, PeerRequest, SharedStops, StopFeed, Summary, id_of, tag_of,
-};
+use crate::lock;
+use crate::peers::{AddressBook, Announcement, PeerRequest, StopFeed, SyncMessage};
 use crate::place::{self, followed_host, is_same_url};
-use crate::stops::recorded_statements;
+use crate::protocol::exchange::{Budget, SharedStops, Summary, id_of, tag_of};
+use crate::protocol::role::Reason;
+use crate::store::statements::sent;
 use crate::time::seconds;
-use crate::{fate, lock, outbox};
 use althing::authorization::quorum::{is_attested, vouched_at};
 use althing::authorization::{Fault, Role, host_signature};
 use althing::ledger::LedgerView;
 use althing::rules::statements::HostElection;
-use althing::{
-    Checkpoint, Command, Digest, MlDsaVerifier, NodeId, ProposalStatus, Seconds, Signed, State,
-};
+use althing::{Checkpoint, Command, Digest, MlDsaVerifier, NodeId, Signed, State};
 
 /// How far a request's date may be off, in seconds. A clock that is too wrong to cosign with must still pass stops on.
 const REQUEST_WINDOW: u64 = 2 * 3_600;
 
-/// How long a recorded stop is offered to a peer whose history lacks it.
-const RECENT: Seconds = Seconds::days(30);
-
 #[doc(hidden)]
 impl Node {
     /// Answers a peer's request with what the peer lacks.
-    pub fn exchange(&self, request: &PeerRequest) -> Result<Parcel, NodeError> {
+    pub fn exchange(&self, request: &PeerRequest) -> Result<SyncMessage, NodeError> {
         let host_time = self.is_host().then(|| self.now());
         let view = self.ledger.view()?;
         let (header, state) = (request.header.content(), &view.state);
-        let parcel = self.open_request(request, state)?;
+        let message = self.open_request(request, state)?;
         // A cluster's replicas address whichever node they follow as the host.
         let is_for_cluster = header.to == state.host.node && self.role() == Role::ClusterNode;
         if !is_for_cluster && !self.speaks_for(header.to, state) {
             return Err(for_another());
         }
         self.heard_from(header.from, header.at, &view);
-        self.unpack(&parcel);
-        lock(&self.peers.terms).insert(header.from, parcel.summary.term);
+        self.unpack(&message);
+        lock(&self.peers.terms).insert(header.from, message.summary.term);
         let view = self.ledger.view()?;
         if !self.speaks_for(header.from, &view.state) {
-            let theirs = parcel.summary;
+            let theirs = message.summary;
             let entries = (theirs.term <= view.state.term).then_some(theirs.entries);
             self.note_replica(
                 &ReplicaId::Member(header.from),
@@ -56,15 +50,15 @@ impl Node {
             );
         }
         if self.is_host() {
-            self.collect(&parcel.ballots)?;
+            self.collect(&message.ballots)?;
             self.note_delivery(header.from);
         }
         self.refresh_news();
-        Ok(Parcel {
+        Ok(SyncMessage {
             visitors: lock(&self.gate).roster.peers(&view.state),
             ticket: self.ticket(header.from),
             host_time,
-            ..self.pack(&view, Some(&parcel), header.from)
+            ..self.pack(&view, Some(&message), header.from)
         })
     }
 
@@ -87,12 +81,7 @@ impl Node {
     pub fn stop_feed(&self) -> Result<StopFeed, NodeError> {
         let view = self.ledger.view()?;
         let (stops, mut budget) = (self.shared_stops(&view), Budget::new());
-        let statements = stops.complete.iter().flat_map(|(hash, pooled)| {
-            // The receiver may not have fetched the recorded part yet.
-            let vote = view.state.proposals.named(hash).into_iter();
-            vote.flat_map(|vote| recorded_statements(vote, &self.files()))
-                .chain(pooled.iter().cloned())
-        });
+        let statements = stops.feed(&view.state, |vote| recorded_statements(vote, &self.files()));
         let upstream = match self.stored_book().upstream.clone() {
             Some((_, upstream)) => Some(upstream),
             None => self.sign_announcement(None, &view.state),
@@ -101,7 +90,10 @@ impl Node {
         Ok(StopFeed {
             tag: summary.with_confirmations(stops.complete_tag),
             confirmations: summary.confirmations,
-            statements: statements.filter(|command| budget.fits(command)).collect(),
+            statements: statements
+                .into_iter()
+                .filter(|command| budget.fits(command))
+                .collect(),
             upstream,
         })
     }
@@ -118,12 +110,12 @@ fn for_another() -> NodeError {
 }
 
 impl Node {
-    /// The parcel of a request that a current member has signed for this ledger lately.
+    /// The message of a request that a current member has signed for this ledger lately.
     pub(super) fn open_request(
         &self,
         request: &PeerRequest,
         state: &State,
-    ) -> Result<Parcel, NodeError> {
+    ) -> Result<SyncMessage, NodeError> {
         let header = request.header.content();
         let key = state
             .members
@@ -151,7 +143,12 @@ impl Node {
         ))
     }
 
-    pub(super) fn summary(&self, view: &LedgerView, stops: &SharedStops, book: &Book) -> Summary {
+    pub(super) fn summary(
+        &self,
+        view: &LedgerView,
+        stops: &SharedStops,
+        book: &AddressBook,
+    ) -> Summary {
         Summary {
             term: view.state.term,
             entries: view.head.seq,
@@ -162,11 +159,16 @@ impl Node {
         }
     }
 
-    /// A parcel for the member `to`, whose last one was `theirs`. Without that, it holds only what is urgent.
-    pub(super) fn pack(&self, view: &LedgerView, theirs: Option<&Parcel>, to: NodeId) -> Parcel {
+    /// A message for the member `to`, whose last one was `theirs`. Without that, it holds only what is urgent.
+    pub(super) fn pack(
+        &self,
+        view: &LedgerView,
+        theirs: Option<&SyncMessage>,
+        to: NodeId,
+    ) -> SyncMessage {
         let (state, book, mut budget) = (&view.state, self.book(view), Budget::new());
         let pooled = self.shared_stops(view);
-        let mut parcel = Parcel {
+        let mut message = SyncMessage {
             summary: self.summary(view, &pooled, &book),
             has: BTreeSet::new(),
             is_diverged: false,
@@ -174,6 +176,7 @@ impl Node {
             entries: None,
             addresses: Vec::new(),
             stops: Vec::new(),
+            complete: Vec::new(),
             ballots: Vec::new(),
             confirmed: None,
             confirmations: Vec::new(),
@@ -188,61 +191,43 @@ impl Node {
             .range(their_term.saturating_add(1)..)
             .rev()
             .map(|(_, election)| election);
-        parcel.elections = later
+        message.elections = later
             .filter(|election| budget.fits(election))
             .cloned()
             .collect();
         if state.members.present(to).is_none() && !self.follows_cluster(state) {
             // A former host that has left the group needs to learn of its successor, and nothing else.
-            return parcel;
+            return message;
         }
         let ids = pooled
             .ids
             .iter()
             .cloned()
             .chain(book.addresses(state).map(id_of));
-        parcel.has = ids.take(8_000).filter(|id| budget.fits(id)).collect();
+        message.has = ids.take(8_000).filter(|id| budget.fits(id)).collect();
         let is_new = |id: String| theirs.is_none_or(|theirs| !theirs.has.contains(&id));
-        let mut recorded = Vec::new();
-        if let Some(Parcel {
-            summary,
-            is_diverged,
-            ..
-        }) = theirs
-        {
-            parcel.is_diverged =
+        let mut common = view.head.seq;
+        if let Some(theirs) = theirs {
+            let summary = theirs.summary;
+            message.is_diverged =
                 summary.entries <= view.head.seq && !has_entry(view, &self.files(), summary.head());
-            let shared = if parcel.is_diverged || *is_diverged {
-                0
-            } else {
-                summary.entries
-            };
-            recorded = self.recorded_stops(state, shared);
+            let has_forked = message.is_diverged || theirs.is_diverged;
+            common = if has_forked { 0 } else { summary.entries };
         }
-        let stops = recorded.iter().chain(&pooled.statements);
-        parcel.stops = stops
-            .filter(|command| is_new(id_of(*command)) && budget.fits(command))
-            .cloned()
-            .collect();
-        if to == state.host.node && !self.is_host() {
-            let kept = outbox::sent(self.dir())
-                .unwrap_or_default()
+        let offer = pooled.offer(common, state, |vote| {
+            recorded_statements(vote, &self.files())
+        });
+        let fitting = |statements: Vec<Command>, budget: &mut Budget| -> Vec<Command> {
+            let new = statements
                 .into_iter()
-                .map(|sent| sent.command);
-            parcel.ballots = kept
-                .filter(|command| matches!(command, Command::Vote(_)) && budget.fits(command))
-                .collect();
-        }
-        let is_own = |signed: &Signed<Announcement>| self.speaks_for(signed.content().node, state);
-        let addresses = book
-            .addresses(state)
-            .filter(|signed| theirs.is_some() || self.server.is_some() && is_own(signed));
-        parcel.addresses = addresses
-            .filter(|signed| is_new(id_of(*signed)) && budget.fits(signed))
-            .cloned()
-            .collect();
+                .filter(|command| is_new(id_of(command)));
+            new.filter(|command| budget.fits(command)).collect()
+        };
+        message.complete = pooled.complete();
+        message.complete.retain(|hash| budget.fits(hash));
+        message.stops = fitting(offer.urgent, &mut budget);
         if let Some(theirs) =
-            theirs.filter(|theirs| !parcel.is_diverged && theirs.summary.entries < view.head.seq)
+            theirs.filter(|theirs| !message.is_diverged && theirs.summary.entries < view.head.seq)
         {
             let signed = self.host_checkpoint(state).filter(|_| !self.is_host());
             let entries = signed.and_then(|signed| {
@@ -253,39 +238,34 @@ impl Node {
                     view.head.seq,
                 )
             });
-            parcel.entries = entries.filter(|entries| budget.fits(entries));
+            message.entries = entries.filter(|entries| budget.fits(entries));
         }
-        let own = parcel.summary.confirmations;
+        message.stops.extend(fitting(offer.others, &mut budget));
+        if to == state.host.node && !self.is_host() {
+            let kept = sent(self.dir())
+                .unwrap_or_default()
+                .into_iter()
+                .map(|sent| sent.command);
+            message.ballots = kept
+                .filter(|command| matches!(command, Command::Vote(_)) && budget.fits(command))
+                .collect();
+        }
+        let is_own = |signed: &Signed<Announcement>| self.speaks_for(signed.content().node, state);
+        let addresses = book
+            .addresses(state)
+            .filter(|signed| theirs.is_some() || self.server.is_some() && is_own(signed));
+        message.addresses = addresses
+            .filter(|signed| is_new(id_of(*signed)) && budget.fits(signed))
+            .cloned()
+            .collect();
+        let own = message.summary.confirmations;
         if let Some(theirs) = theirs.filter(|theirs| theirs.summary.confirmations != own) {
-            parcel.confirmed = Some(self.holdings()).filter(|has| budget.fits(has));
+            message.confirmed = Some(self.holdings()).filter(|has| budget.fits(has));
             if let Some(has) = &theirs.confirmed {
-                parcel.confirmations = self.missing_from(has, &mut budget);
+                message.confirmations = self.missing_from(has, &mut budget);
             }
         }
-        parcel
-    }
-
-    /// The statements of recent stops with an entry after `shared`. They reach a peer even if the host has not signed
-    /// them, or has shown the peer another history.
-    fn recorded_stops(&self, state: &State, shared: u64) -> Vec<Command> {
-        let recent = state
-            .proposals
-            .iter()
-            .rev()
-            .take_while(|vote| state.now < vote.opened_at.saturating_add(RECENT));
-        let stops = recent.filter(|vote| {
-            let ballots = vote
-                .electorate
-                .values()
-                .filter_map(|elector| Some(elector.vote.as_ref()?.entry));
-            fate::stops(&vote.content.action)
-                && matches!(vote.status, ProposalStatus::Open | ProposalStatus::Passed)
-                && ballots.chain([vote.entry]).any(|entry| entry > shared)
-        });
-        stops
-            .take(100)
-            .flat_map(|vote| recorded_statements(vote, &self.files()))
-            .collect()
+        message
     }
 
     /// Returns whether a cluster has attested the stored checkpoint in the current term.
@@ -312,21 +292,24 @@ impl Node {
     }
 
     /// Takes whatever verifies. Anything else is ignored and blames nobody: it may only be out of date.
-    pub(super) fn unpack(&self, parcel: &Parcel) {
-        let _ = self.accept_elections(&parcel.elections);
-        if let Some(entries) = &parcel.entries {
+    pub(super) fn unpack(&self, message: &SyncMessage) {
+        // Stops go first, so that no denial waits for entries to be verified and stored.
+        self.receive_stops(&message.stops, &message.complete);
+        let _ = self.accept_elections(&message.elections);
+        if let Some(entries) = &message.entries {
             let _ = self.accept_entries(entries);
             self.refresh_stops();
+            // The entries may have brought a ballot's proposal, or its signer.
+            self.receive_stops(&message.stops, &message.complete);
         }
-        self.receive_stops(&parcel.stops);
-        self.receive_confirmations(&parcel.confirmations);
+        self.receive_confirmations(&message.confirmations);
         if let Some(view) = self
             .ledger
             .last_view()
-            .filter(|_| !parcel.addresses.is_empty())
+            .filter(|_| !message.addresses.is_empty())
         {
-            let _ = Book::update(self.dir(), |book| {
-                parcel
+            let _ = AddressBook::update(self.dir(), |book| {
+                message
                     .addresses
                     .iter()
                     .for_each(|signed| book.learn(signed, &view.state))
@@ -334,14 +317,14 @@ impl Node {
         }
     }
 
-    pub(super) fn receive_stops(&self, statements: &[Command]) {
+    pub(super) fn receive_stops(&self, statements: &[Command], complete: &[Digest]) {
         let known = self.ledger.last_view().map(|view| self.shared_stops(&view));
         let is_new = |command: &Command| {
             known
                 .as_ref()
                 .is_none_or(|known| !known.ids.contains(&id_of(command)))
         };
-        if statements.iter().any(is_new) && self.pool(statements) {
+        if statements.iter().any(is_new) && self.pool(statements, complete) {
             self.peers.mark_received();
         }
     }
@@ -381,7 +364,7 @@ impl Node {
         {
             self.follow_winner(url.as_str())?;
         }
-        Ok(Book::update(self.dir(), |book| {
+        Ok(AddressBook::update(self.dir(), |book| {
             drop(book.elections.insert(change.term, election.clone()))
         })?)
     }

@@ -5,12 +5,12 @@ use std::sync::atomic::Ordering::SeqCst;
 use super::{Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
-use crate::installation::admit::{Admission, Facts, Reason, admit};
 use crate::installation::guards::{self, TrustedClock};
 use crate::installation::roster::{ReplicaId, Roster};
-use crate::installation::start::{Phase, Start};
 use crate::lock;
 use crate::place::{self, Lock};
+use crate::protocol::role::{Admission, Reason, WriteFacts, admit};
+use crate::protocol::start::{Phase, Start};
 use crate::time::{agree, seconds};
 use althing::authorization::{Fault, Role};
 use althing::keys::JournalError;
@@ -55,7 +55,7 @@ impl Node {
                 Some(url) => self.follow_winner(url.as_str()),
                 None => Err(self.declined(Reason::Copy, &view.state)),
             },
-            _ => match (self.ledger.submit_all(Vec::new(), None), self.pin()) {
+            _ => match (self.write_deadlines(None), self.pin()) {
                 // Replicas can supply missing entries, but only to a running server.
                 (_, Err(error))
                     if error.is_rollback()
@@ -63,8 +63,12 @@ impl Node {
                 {
                     Err(error.into())
                 }
-                (Ok(_) | Err(LedgerError::Behind | LedgerError::OtherHistory(_)), _) => Ok(()),
-                (Err(error), _) => Err(error.into()),
+                (Err(NodeError::Ledger(error)), _)
+                    if matches!(*error, LedgerError::Behind | LedgerError::OtherHistory(_)) =>
+                {
+                    Ok(())
+                }
+                (written, _) => written,
             },
         }
     }
@@ -83,7 +87,7 @@ impl Node {
                 .filter(|_| role == Role::Replica)
                 .ok_or(error)
         })?;
-        let mut facts = Facts {
+        let mut facts = WriteFacts {
             role,
             is_offline: self.options.is_offline,
             is_entitled: false,

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
-use std::thread;
 use std::time::Duration;
 
 use serde_json::value::to_raw_value;
@@ -11,12 +10,15 @@ use serde_json::value::to_raw_value;
 use super::{Node, NodeError};
 use crate::connection::{Connection, HostError};
 use crate::error::CopyError;
-use crate::installation::admit::Reason;
 use crate::peers::{
-    self, Announcement, Book, CachedBook, CachedStops, Parcel, PeerRequest, RequestHeader,
-    SharedStops, StopFeed, Summary,
+    self, AddressBook, Announcement, CachedBook, CachedStops, PeerRequest, RequestHeader, StopFeed,
+    SyncMessage,
 };
 use crate::place::{followed_host, is_same_url};
+use crate::protocol::exchange::{SharedStops, Summary};
+use crate::protocol::links::Peer;
+use crate::protocol::role::Reason;
+use crate::protocol::statements::proposal_of;
 use crate::time::difference;
 use crate::{keyring, lock, transport};
 use althing::authorization::Role;
@@ -34,15 +36,6 @@ const MAX_ROUNDS: usize = 6;
 
 /// A process that polls the peers touches its lock every second.
 const POLLER_SILENCE: Duration = Duration::from_secs(3);
-
-/// A member's server.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Peer {
-    pub(crate) member: NodeId,
-    pub(crate) url: String,
-    /// The operator chose this address, so it may be private.
-    pub(crate) is_followed: bool,
-}
 
 type MachineKeys = Arc<Vec<(NodeId, SigningKey)>>;
 
@@ -98,37 +91,19 @@ impl Node {
                 .into_iter()
                 .filter(|peer| asked.insert(peer.clone()))
                 .collect();
-            let ask = |peer: &Peer| drop(self.exchange_with(peer, None, TIMEOUT));
-            if peers.len() < 2 || self.settings.connector.is_some() {
-                peers.iter().for_each(ask);
-                continue;
-            }
-            thread::scope(|scope| {
-                for peer in &peers {
-                    if thread::Builder::new()
-                        .spawn_scoped(scope, || ask(peer))
-                        .is_err()
-                    {
-                        ask(peer);
-                    }
-                }
-            });
+            self.settings
+                .executor
+                .map(&peers, |peer| match self.connect_to_peer(peer, TIMEOUT) {
+                    // The outcome is noted for `status`.
+                    Ok(connection) => drop(self.exchange_with(peer, &connection, None)),
+                    Err(error) => self.note_unreachable(peer, &error),
+                });
         }
     }
 
-    /// Runs both, at the same time except in a simulation, so that a hung host delays no peer.
-    pub(super) fn in_parallel<T>(&self, work: impl FnOnce() -> T, gossip: impl Fn() + Sync) -> T {
-        if self.settings.connector.is_some() || self.is_alone() {
-            let done = work();
-            gossip();
-            return done;
-        }
-        thread::scope(|scope| {
-            if thread::Builder::new().spawn_scoped(scope, &gossip).is_err() {
-                gossip();
-            }
-            work()
-        })
+    /// Notes that a peer's address can't be used.
+    pub(crate) fn note_unreachable(&self, peer: &Peer, error: &HostError) {
+        lock(&self.peers.answers).insert(peer.clone(), Err(error.to_string()));
     }
 
     /// Returns whether this is a host that knows of no peer.
@@ -156,9 +131,11 @@ impl Node {
 
     /// The server that a replica without the key of a current member follows.
     pub(crate) fn upstream(&self, timeout: Duration) -> Option<(String, Connection)> {
-        let (url, view) = (self.followed_url()?, self.ledger.last_view()?);
-        let connect = || self.settings.within(timeout).connect(&url).ok();
-        let server = self.own_member(&view.state).is_none().then(connect)??;
+        let url = self.followed_url()?;
+        if self.own_member(&self.ledger.last_view()?.state).is_some() {
+            return None;
+        }
+        let server = self.settings.within(timeout).connect(&url).ok()?;
         Some((url, server))
     }
 
@@ -269,21 +246,22 @@ impl Node {
             .connect_to_peer(&peer.url, allows_private)
     }
 
-    /// Trades with one peer until neither has more for the other. `theirs` is its last parcel; returns the new one.
+    /// Trades with one peer until neither has more for the other. `theirs` is its last message; returns the new one.
     pub(crate) fn exchange_with(
         &self,
         peer: &Peer,
-        theirs: Option<Parcel>,
-        timeout: Duration,
-    ) -> Result<Parcel, NodeError> {
-        let outcome = self.trade(peer, theirs, timeout);
-        let answer = outcome.as_ref().map(|parcel| parcel.visitors.clone());
+        connection: &Connection,
+        theirs: Option<SyncMessage>,
+    ) -> Result<SyncMessage, NodeError> {
+        let outcome = self.trade(peer, connection, theirs);
+        let answer = outcome.as_ref().map(|message| message.visitors.clone());
         lock(&self.peers.answers).insert(peer.clone(), answer.map_err(ToString::to_string));
-        if let (Ok(Parcel { summary, .. }), Some(view)) = (&outcome, self.ledger.last_view()) {
+        if let (Ok(SyncMessage { summary, .. }), Some(view)) = (&outcome, self.ledger.last_view()) {
             lock(&self.peers.terms).insert(peer.member, summary.term);
-            let is_former = |book: &Book| book.former_hosts().any(|(_, url)| url == peer.url);
+            let is_former =
+                |book: &AddressBook| book.former_hosts().any(|(_, url)| url == peer.url);
             if peer.is_followed || is_former(&self.stored_book()) {
-                let _ = Book::update(self.dir(), |book| {
+                let _ = AddressBook::update(self.dir(), |book| {
                     if peer.is_followed {
                         book.note_answer(peer.member, &peer.url, &view.state);
                     }
@@ -320,16 +298,15 @@ impl Node {
     fn trade(
         &self,
         peer: &Peer,
-        theirs: Option<Parcel>,
-        timeout: Duration,
-    ) -> Result<Parcel, NodeError> {
-        let connection = self.connect_to_peer(peer, timeout)?;
-        let mut parcel = self.pack(&*self.ledger.view()?, theirs.as_ref(), peer.member);
+        connection: &Connection,
+        theirs: Option<SyncMessage>,
+    ) -> Result<SyncMessage, NodeError> {
+        let mut message = self.pack(&*self.ledger.view()?, theirs.as_ref(), peer.member);
         let mut rounds = 1..MAX_ROUNDS;
         let mut last = None;
         loop {
             let mut reply = connection
-                .exchange(&self.sign_request(&parcel, peer.member)?)
+                .exchange(&self.sign_request(&message, peer.member)?)
                 .inspect_err(|error| {
                     if peer.is_followed && error.code() == Reason::Recipient.code() {
                         lock(&self.peers.relays).insert((peer.member, peer.url.clone()));
@@ -338,7 +315,7 @@ impl Node {
             self.unpack(&reply);
             let next = self.pack(&*self.ledger.view()?, Some(&reply), peer.member);
             let has_gained = reply.has_content()
-                && next.summary != parcel.summary
+                && next.summary != message.summary
                 && next.summary != reply.summary;
             // A peer that takes nothing of what it is sent would be sent the same again.
             let is_stuck = last.replace(reply.summary) == Some(reply.summary);
@@ -351,7 +328,7 @@ impl Node {
                 reply.answered = Some(next.summary).filter(|_| !(has_gained || owes));
                 return Ok(reply);
             }
-            parcel = next;
+            message = next;
         }
     }
 
@@ -379,18 +356,18 @@ impl Node {
 
     pub(super) fn sign_request(
         &self,
-        parcel: &Parcel,
+        message: &SyncMessage,
         to: NodeId,
     ) -> Result<PeerRequest, NodeError> {
-        let (view, parcel) = (
+        let (view, message) = (
             self.ledger.view()?,
-            to_raw_value(parcel).map_err(std::io::Error::from)?,
+            to_raw_value(message).map_err(std::io::Error::from)?,
         );
         let from = self
             .own_member(&view.state)
             .ok_or(SignError::NoMember { was_known: false })?;
         let header = peers::VERSION.parse().ok().and_then(|version| {
-            let digest = Digest::of(parcel.get().as_bytes());
+            let digest = Digest::of(message.get().as_bytes());
             self.sign(
                 from,
                 &view.state,
@@ -406,13 +383,14 @@ impl Node {
         });
         Ok(PeerRequest {
             header: header.ok_or(SignError::NoMember { was_known: true })?,
-            parcel,
+            parcel: message,
         })
     }
 
     /// Takes the complete stops of the server at `url`, and learns whose server it is. Returns the feed's tag.
     pub(crate) fn receive_feed(&self, url: &str, feed: StopFeed) -> Result<Digest, NodeError> {
-        self.receive_stops(&feed.statements);
+        let complete: Vec<_> = feed.statements.iter().filter_map(proposal_of).collect();
+        self.receive_stops(&feed.statements, &complete);
         let view = self.ledger.view()?;
         if let Some(upstream) = feed
             .upstream
@@ -421,7 +399,7 @@ impl Node {
             let is_known = |(known, signed): &(String, Signed<Announcement>)| {
                 known == url && signed.content().node == upstream.content().node
             };
-            Book::update(self.dir(), |book| {
+            AddressBook::update(self.dir(), |book| {
                 if !book.upstream.as_ref().is_some_and(is_known) {
                     book.upstream = Some((url.to_owned(), upstream.clone()));
                 }
@@ -479,7 +457,7 @@ impl Node {
         };
         if !known.as_ref().is_some_and(is_current) {
             let signed = self.sign_announcement(Some((url, known.as_ref())), &view.state)?;
-            Book::update(self.dir(), |book| book.learn(&signed, &view.state)).ok()?;
+            AddressBook::update(self.dir(), |book| book.learn(&signed, &view.state)).ok()?;
         }
         self.peers.has_announced.store(true, SeqCst);
         Some(())
@@ -509,18 +487,18 @@ impl Node {
     }
 
     /// The book, with the elections that the ledger has.
-    pub(super) fn book(&self, view: &LedgerView) -> Arc<Book> {
+    pub(super) fn book(&self, view: &LedgerView) -> Arc<AddressBook> {
         if self.stored_book().is_outdated(&view.state) {
-            let _ = Book::read_elections(self.dir(), view);
+            let _ = AddressBook::read_elections(self.dir(), view);
         }
         self.stored_book()
     }
 
     pub(super) fn shared_stops(&self, view: &LedgerView) -> Arc<SharedStops> {
-        lock(&self.peers.stops).load(self.dir(), view)
+        lock(&self.peers.stops).load(self.dir(), view, self.ledger.now())
     }
 
-    pub(super) fn stored_book(&self) -> Arc<Book> {
+    pub(super) fn stored_book(&self) -> Arc<AddressBook> {
         lock(&self.peers.book).load(self.dir())
     }
 

@@ -1,4 +1,4 @@
-//! What cluster nodes tell each other besides consensus: heartbeats, and the parcels that other peers exchange over HTTP.
+//! What cluster nodes tell each other besides consensus: heartbeats, and the sync messages that other peers exchange over HTTP.
 //!
 //! It is broadcast over the nodes' own connections, so pending stops and confirmations need neither a quorum nor a
 //! server that the others can reach.
@@ -11,7 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use super::Node;
 use super::heartbeats::{FindVotingKey, Heartbeats};
-use crate::peers::{Parcel, PeerRequest, Summary};
+use crate::peers::{PeerRequest, SyncMessage};
+use crate::protocol::exchange::Summary;
+use crate::store::queue;
 use crate::time::{self, Stamp};
 use althing::ledger::LedgerView;
 use althing::side_files::{CONFIRMATIONS, PEERS, PENDING_STOPS};
@@ -24,7 +26,8 @@ const REPEAT: Duration = Duration::from_secs(10);
 #[serde(rename_all = "kebab-case")]
 enum Message {
     Heartbeat(String),
-    Parcel(PeerRequest),
+    #[serde(rename = "parcel")]
+    Sync(PeerRequest),
 }
 
 /// The tags of a node's stops, addresses and confirmations. Consensus takes care of the entries.
@@ -39,8 +42,8 @@ pub struct Mesh {
     node: Arc<Node>,
     member: NodeId,
     heartbeats: Heartbeats,
-    /// The head and the files at the last look.
-    seen: Option<(Head, [Option<Stamp>; 3])>,
+    /// The head, the files and the count of unsaved changes at the last look.
+    seen: Option<(Head, [Option<Stamp>; 3], u64)>,
     /// What was last broadcast unasked, and when.
     told: Option<(Shared, Instant)>,
     /// Both sides at the last reply to each member. They may stay different, if one has what the other refuses.
@@ -100,7 +103,7 @@ impl Mesh {
                 }
                 None
             }
-            Message::Parcel(request) => serde_json::to_string(&self.reply(&request, &view)?).ok(),
+            Message::Sync(request) => serde_json::to_string(&self.reply(&request, &view)?).ok(),
         }
     }
 
@@ -109,9 +112,10 @@ impl Mesh {
         let seen = (
             view.head,
             files.map(|file| time::stamp(&file.path(self.node.dir()))),
+            queue::unsaved_changes(),
         );
         let before = self.seen.replace(seen);
-        if before.is_none_or(|(head, _)| head != view.head) {
+        if before.is_none_or(|(head, ..)| head != view.head) {
             self.node.refresh_stops();
             // It reports a fault, which every answer shows.
             let _ = self.node.replica().copy.check_membership(view);
@@ -127,7 +131,7 @@ impl Mesh {
             return None;
         }
         self.told = Some((mine, Instant::now()));
-        self.parcel(view, None)
+        self.sync_message(view, None)
     }
 
     fn reply(&mut self, request: &PeerRequest, view: &LedgerView) -> Option<Message> {
@@ -144,14 +148,14 @@ impl Mesh {
             return None;
         }
         (theirs.summary.entries, theirs.summary.head) = (view.head.seq, view.head.hash);
-        self.parcel(view, Some(&theirs))
+        self.sync_message(view, Some(&theirs))
     }
 
     /// A broadcast is addressed to its own sender.
-    fn parcel(&self, view: &LedgerView, theirs: Option<&Parcel>) -> Option<Message> {
-        let mut parcel = self.node.pack(view, theirs, self.member);
-        parcel.ballots.clear();
-        let request = self.node.sign_request(&parcel, self.member);
-        request.ok().map(Message::Parcel)
+    fn sync_message(&self, view: &LedgerView, theirs: Option<&SyncMessage>) -> Option<Message> {
+        let mut message = self.node.pack(view, theirs, self.member);
+        message.ballots.clear();
+        let request = self.node.sign_request(&message, self.member);
+        request.ok().map(Message::Sync)
     }
 }

@@ -3,16 +3,17 @@
 use serde::Serialize;
 
 use super::gossip::TIMEOUT;
+use super::report::remaining_grants;
 use super::{Node, NodeError};
-use crate::confirmations::{ENROLMENTS, Holdings, Shelf, is_valid};
+use crate::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid};
 use crate::leases::Stop;
 use crate::lock;
-use crate::peers::Budget;
+use crate::protocol::exchange::Budget;
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::{Confirmation, GroupOutcome, MemberOutcome, Outcome};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
-use althing::{ProposalId, Signed, State, Timestamp};
+use althing::{GrantId, ProposalId, Signed, State, Timestamp};
 
 /// About how many confirmations peers compare in the background. Older ones are fetched when a report needs them.
 const COMPARED: usize = 2_000;
@@ -34,6 +35,8 @@ pub struct ConfirmedStop {
     pub sentence: String,
     /// The outcome at each of those who were members then.
     pub members: GroupOutcome,
+    /// The subject's grants that this installation allows now: later ones, or those that the stop did not cover.
+    pub remaining_grants: Vec<GrantId>,
 }
 
 impl ConfirmedStop {
@@ -49,7 +52,7 @@ impl Node {
     /// The pending stops and those of the last 30 days, the newest first.
     #[must_use]
     pub fn recent_stops(&self, authorizer: &Authorizer) -> Vec<ConfirmedStop> {
-        self.outcomes(Stop::recent(authorizer), &authorizer.view().state)
+        self.outcomes(Stop::recent(authorizer), authorizer)
     }
 
     /// The recorded stops that `is_wanted` accepts by id and time. A replica first fetches what it lacks of them.
@@ -66,15 +69,15 @@ impl Node {
         let _ = ids
             .chunks(100)
             .try_for_each(|some| self.fetch_confirmations(some));
-        self.outcomes(stops, &authorizer.view().state)
+        self.outcomes(stops, authorizer)
     }
 
     /// The valid statements that bear on a stop, for a receipt.
     #[must_use]
     pub fn confirmations_of(&self, stop: ProposalId, state: &State) -> Vec<Signed<Confirmation>> {
-        let shelf = Shelf::open(self.dir());
-        let names = shelf.names_of(ENROLMENTS).chain(shelf.names_of(stop));
-        let stored = names.filter_map(|name| shelf.read(name));
+        let store = ConfirmationStore::open(self.dir());
+        let names = store.names_of(ENROLMENTS).chain(store.names_of(stop));
+        let stored = names.filter_map(|name| store.read(name));
         stored.filter(|signed| is_valid(signed, state)).collect()
     }
 
@@ -93,22 +96,26 @@ impl Node {
             return 0;
         };
         let stops: Vec<_> = Stop::all(&authorizer).map(|stop| stop.proposal).collect();
-        let (mut shelf, state) = (Shelf::open(self.dir()), &authorizer.view().state);
+        let (mut store, state) = (
+            ConfirmationStore::open(self.dir()),
+            &authorizer.view().state,
+        );
         offered
             .iter()
             .filter(|signed| (signed.content().proposal()).is_none_or(|id| stops.contains(&id)))
-            .filter(|signed| shelf.admit(signed, state).unwrap_or(false))
+            .filter(|signed| store.admit(signed, state).unwrap_or(false))
             .count()
     }
 }
 
 impl Node {
-    fn outcomes(&self, mut stops: Vec<Stop>, state: &State) -> Vec<ConfirmedStop> {
+    fn outcomes(&self, mut stops: Vec<Stop>, authorizer: &Authorizer) -> Vec<ConfirmedStop> {
+        let state = &authorizer.view().state;
         stops.sort_by_key(|stop| std::cmp::Reverse(stop.at));
-        let shelf = Shelf::open(self.dir());
-        let enrolments = self.verified(&shelf, ENROLMENTS, state);
+        let store = ConfirmationStore::open(self.dir());
+        let enrolments = self.verified(&store, ENROLMENTS, state);
         let outcome = |stop: Stop| {
-            let statements = self.verified(&shelf, stop.proposal, state);
+            let statements = self.verified(&store, stop.proposal, state);
             let members = state.members.ever().filter(|(_, member)| match stop.entry {
                 Some(_) => {
                     member.joined_at <= stop.at && member.left_at.is_none_or(|at| at >= stop.at)
@@ -123,6 +130,10 @@ impl Node {
             });
             let members = GroupOutcome(members.collect());
             ConfirmedStop {
+                remaining_grants: match &stop.target {
+                    FreezeTarget::Subject(subject) => remaining_grants(subject, authorizer),
+                    FreezeTarget::Everything => Vec::new(),
+                },
                 proposal: stop.proposal,
                 subject: stop.target,
                 cause: stop.reason,
@@ -138,7 +149,7 @@ impl Node {
     /// The statements on a stop whose signatures verify under the current keys, the oldest of an installation first.
     pub(super) fn verified(
         &self,
-        shelf: &Shelf,
+        store: &ConfirmationStore,
         stop: ProposalId,
         state: &State,
     ) -> Vec<Confirmation> {
@@ -152,23 +163,23 @@ impl Node {
             if let Some((_, statement)) = cached.filter(|(key, it)| key_of(it) == Some(*key)) {
                 return Some(statement.clone());
             }
-            let signed = shelf.read(name).filter(|signed| is_valid(signed, state))?;
+            let signed = store.read(name).filter(|signed| is_valid(signed, state))?;
             let statement = signed.content().clone();
             known.insert(name.clone(), (key_of(&statement)?, statement.clone()));
             Some(statement)
         };
-        shelf.names_of(stop).filter_map(verify).collect()
+        store.names_of(stop).filter_map(verify).collect()
     }
 
     /// What this installation has on the latest stops.
     pub(super) fn holdings(&self) -> Holdings {
-        Shelf::open(self.dir()).holdings(self.compared_stops().into_iter())
+        ConfirmationStore::open(self.dir()).holdings(self.compared_stops().into_iter())
     }
 
     /// Changes whenever the [holdings](Self::holdings) do.
     pub(super) fn confirmations_tag(&self) -> Option<althing::Digest> {
-        let shelf = Some(Shelf::open(self.dir())).filter(|shelf| !shelf.is_empty())?;
-        crate::confirmations::tag_of(&shelf.holdings(self.compared_stops().into_iter()))
+        let store = Some(ConfirmationStore::open(self.dir())).filter(|store| !store.is_empty())?;
+        crate::confirmations::tag_of(&store.holdings(self.compared_stops().into_iter()))
     }
 
     pub(super) fn compared_stops(&self) -> Vec<ProposalId> {
@@ -185,8 +196,8 @@ impl Node {
         theirs: &Holdings,
         budget: &mut Budget,
     ) -> Vec<Signed<Confirmation>> {
-        let shelf = Shelf::open(self.dir());
-        let missing = shelf.missing_from(theirs);
+        let store = ConfirmationStore::open(self.dir());
+        let missing = store.missing_from(theirs);
         missing.take_while(|signed| budget.fits(signed)).collect()
     }
 
@@ -198,7 +209,7 @@ impl Node {
         let server = self.settings.within(TIMEOUT).connect(&url)?;
         // A reply holds about 200, and a server that always has more must not keep the caller for ever.
         for _ in 0..50 {
-            let has = Shelf::open(self.dir()).holdings(stops.iter().copied());
+            let has = ConfirmationStore::open(self.dir()).holdings(stops.iter().copied());
             if self.receive_confirmations(&server.confirmations(&has)?) == 0 {
                 break;
             }

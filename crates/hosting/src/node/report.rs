@@ -6,15 +6,18 @@ use serde::Serialize;
 
 use super::gate::is_overdue;
 use super::{Node, NodeError};
-use crate::dropped::{self, describe, dropped_statements};
 use crate::installation::roster::Roster;
-use crate::outbox::{self, SentStatement};
+use crate::protocol::facts::Facts;
+use crate::protocol::statements::{describe, is_recorded};
+use crate::protocol::stops::{StopProgress, StopState, progress_of, progress_of_all};
 use crate::published::compare_published;
-use crate::stops::{Pool, StopProgress};
+use crate::store::queue;
+use crate::store::statements::{SentStatement, dropped_statements, sent};
 use crate::{history, lock, place};
-use althing::authorization::{DroppedDecision, Fault, Role};
+use althing::authorization::{Authorizer, DroppedDecision, Fault, RevokedAgents, Role};
+use althing::rules::grants::CheckReason;
 use althing::side_files::{LAST_SHARED, REPLICAS};
-use althing::{Checkpoint, Command, Digest, Head, State};
+use althing::{Checkpoint, Command, Digest, GrantId, GrantKind, Head, State, Subject};
 
 /// The statements and peers of an installation.
 #[derive(Debug, Serialize)]
@@ -56,13 +59,10 @@ pub struct Reach {
 impl Node {
     /// Reports on this installation. The reach is that of the last exchanges.
     pub fn report(&self) -> Result<NodeReport, NodeError> {
-        let view = self
-            .ledger
-            .view()
-            .or_else(|error| self.ledger.last_view().ok_or(error))?;
+        let view = self.latest_view()?;
         let (state, now, dir) = (&view.state, self.ledger.now(), self.dir());
-        let sent = outbox::sent(dir).unwrap_or_default().into_iter();
-        let sent = sent.filter(|sent| !crate::fate::is_recorded(&sent.command, state));
+        let sent = sent(dir).unwrap_or_default().into_iter();
+        let sent = sent.filter(|sent| !is_recorded(&sent.command, state));
         let (evidence, outbox): (Vec<_>, _) =
             sent.partition(|sent| matches!(sent.command, Command::Accuse(_)));
         Ok(NodeReport {
@@ -76,7 +76,7 @@ impl Node {
                 Ok(all) => all.iter().map(|dropped| dropped.describe(state)).collect(),
                 Err(error) => vec![error.to_string()],
             },
-            pending_stops: Pool::load(dir).unwrap_or_default().progress(state, now),
+            pending_stops: self.pending_stops(Facts::new(state, now)),
             reach: self.reach(state),
             outdated_replicas: Roster::load(dir).outdated(state, now),
             awaits_replicas: self.is_host() && REPLICAS.exists(dir) && is_overdue(state, now),
@@ -86,32 +86,30 @@ impl Node {
     /// What is true of the stop whose proposal has this hash; `None` if it stops nothing and no longer can.
     #[must_use]
     pub fn stop_progress(&self, proposal: &Digest) -> Option<StopProgress> {
-        let view = self
-            .ledger
-            .view()
-            .ok()
-            .or_else(|| self.ledger.last_view())?;
-        Pool::load(self.dir()).unwrap_or_default().progress_of(
-            proposal,
-            &view.state,
-            self.ledger.now(),
-        )
+        let view = self.latest_view().ok()?;
+        let facts = Facts::new(&view.state, self.ledger.now());
+        let mut progress = progress_of(&queue::stops(self.dir()), proposal, facts)?;
+        if let Ok(authorizer) = self.authorizer() {
+            note_remaining_grants(&mut progress, &authorizer);
+        }
+        Some(progress)
     }
 
     /// Stops enforcing a dropped or pending decision on this installation.
     pub fn dismiss(&self, decision: &DroppedDecision) -> Result<(), NodeError> {
-        Pool::update(
-            self.dir(),
-            &self.ledger.view()?.state,
-            self.ledger.now(),
-            |pool| pool.dismiss(decision.proposal),
-        );
+        let view = self.ledger.view()?;
+        let facts = Facts::new(&view.state, self.ledger.now());
+        queue::change_stops(self.dir(), facts, |queue| {
+            queue.stops.dismiss(decision.proposal)
+        });
         Ok(self.local().dismiss(decision)?)
     }
 
     /// Stops reporting the statements that need a new signature, and returns their number.
     pub fn dismiss_lost(&self) -> Result<usize, NodeError> {
-        Ok(dropped::dismiss_lost(self.dir())?)
+        // A list that can't be read would otherwise count as empty.
+        dropped_statements(self.dir())?;
+        Ok(queue::change(self.dir(), |queue| queue.dismiss_lost())?)
     }
 
     /// Compares this replica with the checkpoints that members publish at their domains.
@@ -151,7 +149,60 @@ impl Node {
     }
 }
 
+/// The grants by which this installation allows `subject` now, or will once they become valid.
+pub(super) fn remaining_grants(subject: &Subject, authorizer: &Authorizer) -> Vec<GrantId> {
+    let state = authorizer.state();
+    let now = authorizer.now().max(state.now);
+    let allows = |id: &GrantId| {
+        let is_live = state.grants.lineage(*id).all(|grant| {
+            matches!(
+                grant.state(now),
+                CheckReason::Granted | CheckReason::NotYetValid
+            ) && !state.grants.is_frozen(&grant.terms.subject, now)
+        });
+        let is_delegation = state
+            .grants
+            .get(*id)
+            .is_some_and(|grant| grant.parent.is_some());
+        is_live
+            && authorizer.local_denial(*id).is_none()
+            && !(is_delegation && RevokedAgents::of(state).ending(*id, state).is_some())
+    };
+    let kinds = GrantKind::ALL.iter();
+    let standing = kinds.flat_map(|kind| state.grants.standing(*kind, subject));
+    standing.filter(allows).collect()
+}
+
+fn note_remaining_grants(progress: &mut StopProgress, authorizer: &Authorizer) {
+    if matches!(progress.state, StopState::Pending | StopState::Unrecordable)
+        && let Ok(subject) = progress.subject.parse()
+    {
+        progress.remaining_grants = remaining_grants(&subject, authorizer);
+    }
+}
+
 impl Node {
+    fn pending_stops(&self, facts: Facts<'_>) -> Vec<StopProgress> {
+        let mut stops = progress_of_all(&queue::stops(self.dir()), facts);
+        let Ok(authorizer) = self.authorizer() else {
+            return stops;
+        };
+        for denial in authorizer.pending() {
+            let is_its = |stop: &StopProgress| stop.proposal == denial.proposal;
+            if !stops
+                .iter()
+                .any(|stop| is_its(stop) && stop.state != StopState::Collecting)
+            {
+                stops.retain(|stop| !is_its(stop));
+                stops.push(StopProgress::without_ballots(&denial, facts.state));
+            }
+        }
+        for stop in &mut stops {
+            note_remaining_grants(stop, &authorizer);
+        }
+        stops
+    }
+
     fn reach(&self, state: &State) -> Option<Reach> {
         let host = state.host.node;
         let is_shared = match self.role() {

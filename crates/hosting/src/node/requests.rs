@@ -3,10 +3,10 @@
 use super::{Node, NodeError};
 use crate::error::CopyError;
 use crate::history::{REPLY_BYTES, RestoredEntries, contains, read_batches};
-use crate::installation::admit::Reason;
 use crate::installation::roster::ReplicaId;
 use crate::login::{self, HostLogin};
 use crate::place::known_checkpoint;
+use crate::protocol::role::Reason;
 use crate::time::{agree, from_seconds};
 use crate::{keyring, lock};
 use althing::authorization::{Fault, Installation, Role, host_signature};

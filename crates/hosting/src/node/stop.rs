@@ -1,22 +1,148 @@
 //! Signing a stop: joining the open vote on it, or proposing one.
 
+use super::signing::sign_first_ballot;
+use super::stop_outcome::StopOutcome;
 use super::{Node, NodeError};
-use crate::fate;
-use crate::stops::{Pool, StopProgress, open_stop_except};
+use crate::copy::SKEWED;
+use crate::protocol::facts::Facts;
+use crate::protocol::role::Reason;
+use crate::protocol::statements::proposal_of;
+use crate::protocol::stops::{StopProgress, stop_to_join, stops_to_sign, unsigned_twins};
+use crate::store::queue;
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
-use althing::rules::decide;
 use althing::rules::state::ProposalState;
-use althing::rules::statements::{Proposal, hash_of};
+use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
 use althing::{
-    Action, Command, Decision, Digest, LedgerError, MlDsaVerifier, NodeId, Refusal, Signed, State,
-    Timestamp,
+    Action, Command, Decision, Digest, NodeId, Proposal, ProposalId, State, SubjectName, Timestamp,
 };
+
+/// What a member asks [`Node::stop`] for.
+#[derive(Debug, Clone)]
+pub struct StopRequest {
+    pub(super) subject: SubjectName,
+    reason: Prose,
+    pub(super) revokes: bool,
+}
+
+impl StopRequest {
+    /// Freezes a model or agent for three days. Everyone who can read the ledger sees `reason`.
+    #[must_use]
+    pub const fn freeze(subject: SubjectName, reason: Prose) -> Self {
+        Self {
+            subject,
+            reason,
+            revokes: false,
+        }
+    }
+
+    /// Revokes all of its grants instead.
+    #[must_use]
+    pub const fn revoke(subject: SubjectName, reason: Prose) -> Self {
+        Self {
+            subject,
+            reason,
+            revokes: true,
+        }
+    }
+}
+
+impl Node {
+    /// Approves the open vote on a stop, or proposes the stop and approves it. Each member makes the same call, and the
+    /// stop denies as soon as enough have, with or without the host. [`sync`](Self::sync) first, to learn of the others'.
+    ///
+    /// # Errors
+    /// If the name is ambiguous, the key is not a member's, or the statements can be neither recorded nor passed on.
+    /// Needing more approvals is not an error: see [`StopOutcome::is_stopped`].
+    pub fn stop(
+        &self,
+        key: &mut JournaledKey,
+        request: &StopRequest,
+    ) -> Result<StopOutcome, NodeError> {
+        let now = self.stop_time()?;
+        let mut signed = Vec::new();
+        let mut warnings = Vec::new();
+        for action in self.stop_actions(request)? {
+            let verb = if request.revokes { "Revoke" } else { "Freeze" };
+            let subject = action.subject().unwrap_or_default();
+            let title = format!("{verb} {subject:.240}");
+            let mut draft = Proposal::builder(action).title(&title).build()?;
+            draft.description = request.reason.clone();
+            let state = self.signing_state(now)?;
+            let (hash, commands) =
+                self.sign_stop(key, draft, request.reason.clone(), &state, now)?;
+            let failure = match commands.is_empty() {
+                true => None,
+                false => self.submit(&commands).err(),
+            };
+            match self.sign_identical_stops(key) {
+                Ok(twins) => warnings.extend(twins.iter().map(|twin| {
+                    let id = twin.short();
+                    format!(
+                        "you also approved {id}, which is identical to a stop that you approved"
+                    )
+                })),
+                Err(error) => warnings.push(format!("an identical stop was not approved: {error}")),
+            }
+            let progress = self.stop_progress(&hash);
+            if let Some(error) = failure
+                && (progress.is_none() || !error.is_kept() && !self.is_pending(id_of(&hash)))
+            {
+                return Err(error);
+            }
+            // Without one, an identical stop has passed in its place, or the vote has ended.
+            signed.extend(progress);
+        }
+        self.stop_outcome(request, signed, warnings)
+    }
+
+    /// What [`stop`](Self::stop) would ask the group to decide, to show to the member first. It is empty if the ledger
+    /// has stopped the subject already.
+    ///
+    /// # Errors
+    /// If the name is ambiguous, or the ledger can't be read.
+    pub fn stop_actions(&self, request: &StopRequest) -> Result<Vec<Action>, NodeError> {
+        let view = self.ledger.view()?;
+        let (kind, subject) = request.subject.resolve(&view.state)?;
+        let now = self.ledger.now();
+        Ok(stops_to_sign(
+            kind,
+            &subject,
+            request.revokes,
+            &view.state,
+            now,
+        ))
+    }
+
+    /// Returns whether a stop travels to the peers, whatever became of its way to the host.
+    fn is_pending(&self, proposal: ProposalId) -> bool {
+        let Ok(report) = self.report() else {
+            return false;
+        };
+        let mut pending = report.pending_stops.iter();
+        pending.any(|stop| stop.proposal == proposal)
+    }
+}
 
 #[doc(hidden)]
 impl Node {
-    /// The open vote in a [`signing_state`](Self::signing_state) to join instead of proposing `action`. Joining one that
-    /// is complete and no longer denies would stop nothing.
+    /// As [`signing_time`](Self::signing_time), for a stop. Doubt about a clock must not prevent one, or a host could by
+    /// stating another time. This installation then goes by its own.
+    pub fn stop_time(&self) -> Result<Timestamp, NodeError> {
+        let now = match self.signing_time() {
+            Err(error) if error.code() == SKEWED || error.reason() == Some(Reason::Clock) => {
+                self.ledger.now()
+            }
+            time => time?,
+        };
+        // With an earlier date, it would count as lifted already, or would spare the latest grant.
+        match self.ledger.last_view() {
+            Some(view) if !self.is_host() => Ok(now.max(view.state.now.next())),
+            _ => Ok(now),
+        }
+    }
+
+    /// The open vote in a [`signing_state`](Self::signing_state) to join instead of proposing `action`.
     #[must_use]
     pub fn stop_to_join<'a>(
         &self,
@@ -24,12 +150,10 @@ impl Node {
         action: &Action,
         voter: Option<NodeId>,
     ) -> Option<&'a ProposalState> {
-        let pool = Pool::load(self.dir()).unwrap_or_default();
-        let spent = self
-            .ledger
-            .last_view()
-            .map(|view| pool.spent(&view.state, self.ledger.now()));
-        open_stop_except(state, action, voter, &spent.unwrap_or_default())
+        let view = self.ledger.last_view()?;
+        let now = self.ledger.now();
+        let useless = queue::stops(self.dir()).not_worth_joining(Facts::new(&view.state, now));
+        stop_to_join(state, action, voter, &useless, now)
     }
 
     /// Signs what `key`'s member still has to for the stop in `draft`. Returns the hash of the proposal, and the
@@ -42,56 +166,74 @@ impl Node {
         state: &State,
         now: Timestamp,
     ) -> Result<(Digest, Vec<Command>), NodeError> {
-        let (member, approval) = (key.member(state)?, (Decision::Approve, rationale));
-        if let Some(open) = self.stop_to_join(state, &draft.action, Some(member)) {
-            let last = open
-                .electorate
-                .get(&member)
-                .and_then(|elector| elector.vote.as_ref());
-            let has_approved = last.is_some_and(|cast| {
-                !cast.is_contradicted && cast.ballot.content().decision == Decision::Approve
-            });
-            let ballot = (!has_approved)
-                .then(|| key.vote(approval, open, state, now))
-                .transpose()?;
-            return Ok((open.hash, ballot.into_iter().map(Command::Vote).collect()));
+        let member = key.member(state)?;
+        let approval = (Decision::Approve, rationale);
+        let Some(open) = self.stop_to_join(state, &draft.action, Some(member)) else {
+            let signed = key.propose(draft, state, now)?;
+            let ballot = sign_first_ballot(key, approval, &signed, state, now)?;
+            return Ok((
+                hash_of(&signed.statement),
+                vec![Command::Propose(signed), ballot],
+            ));
+        };
+        let last = open
+            .electorate
+            .get(&member)
+            .and_then(|elector| elector.vote.as_ref());
+        let replacements = state.members.get(member).map(|member| member.replacements);
+        let has_approved = last.is_some_and(|cast| {
+            cast.ballot.content().decision == Decision::Approve
+                && !cast.is_contradicted
+                && Some(cast.replacements) == replacements
+        });
+        if has_approved {
+            return Ok((open.hash, Vec::new()));
         }
-        let signed = key.propose(draft, state, now)?;
-        let (hash, ballot) = (
-            hash_of(&signed.statement),
-            Self::sign_first_ballot(key, approval, &signed, state, now)?,
-        );
-        Ok((hash, vec![Command::Propose(signed), ballot]))
+        let ballot = key.vote(approval, open, state, now)?;
+        Ok((open.hash, vec![Command::Vote(ballot)]))
     }
 
-    /// Signs a ballot on a proposal that is not recorded yet, so that the two can be submitted together.
-    pub fn sign_first_ballot(
+    /// The open stops that `member`'s approval of an identical one covers, and that it has yet to sign.
+    pub fn unsigned_stops(&self, member: NodeId) -> Vec<ProposalId> {
+        let now = self.ledger.now();
+        let Ok(state) = self.signing_state(now) else {
+            return Vec::new();
+        };
+        let twins = unsigned_twins(&state, member, now);
+        twins.into_iter().map(|vote| vote.id).collect()
+    }
+
+    /// Signs and submits the [`unsigned_stops`](Self::unsigned_stops) of the key's member, and returns them.
+    pub fn sign_identical_stops(
+        &self,
         key: &mut JournaledKey,
-        choice: (Decision, Prose),
-        proposal: &Signed<Proposal>,
-        state: &State,
-        now: Timestamp,
-    ) -> Result<Command, NodeError> {
-        let at = now.max(state.now);
-        let mut opened = state.settled(at).into_owned();
-        let decided = decide(
-            &opened,
-            &Command::Propose(proposal.clone()),
-            at,
-            &MlDsaVerifier,
-        );
-        if let Some(event) = decided.map_err(LedgerError::from)? {
-            opened.apply(at, &event);
+    ) -> Result<Vec<ProposalId>, NodeError> {
+        let mut signed = Vec::new();
+        loop {
+            let state = self.signing_state(self.ledger.now())?;
+            // The key may just have been rotated.
+            let Ok(member) = key.member(&state) else {
+                return Ok(signed);
+            };
+            let twins = unsigned_twins(&state, member, self.ledger.now());
+            // One at a time, the closest to passing first: once it has passed, the others need no approval.
+            let unsigned = twins.into_iter().filter(|vote| !signed.contains(&vote.id));
+            let Some(vote) = unsigned.max_by_key(|vote| state.tally(vote).approve) else {
+                return Ok(signed);
+            };
+            let approval = (Decision::Approve, Prose::default());
+            let ballot = key.vote(approval, vote, &state, self.stop_time()?)?;
+            match self.submit(&[Command::Vote(ballot)]) {
+                Err(error) if !error.is_kept() => return Err(error),
+                _ => signed.push(vote.id),
+            }
         }
-        let vote = opened.proposals.named(&hash_of(&proposal.statement));
-        let vote = vote.ok_or(LedgerError::from(Refusal::UnknownProposal))?;
-        Ok(Command::Vote(key.vote(choice, vote, &opened, at)?))
     }
 
     /// What is true of the stop that one of `commands` proposes or votes on, if any does.
     #[must_use]
     pub fn stop_progress_of(&self, commands: &[Command]) -> Option<StopProgress> {
-        let mut proposals = commands.iter().filter_map(fate::proposal_of);
+        let mut proposals = commands.iter().filter_map(proposal_of);
         proposals.find_map(|hash| self.stop_progress(&hash))
     }
 }

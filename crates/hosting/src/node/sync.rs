@@ -7,18 +7,20 @@ use super::{Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::connection::Connection;
 use crate::error::CopyError;
-use crate::installation::admit::{Admission, Reason};
 use crate::installation::guards;
-use crate::installation::start::Phase;
 use crate::lock;
 use crate::place::{change_role, followed_host, is_same_url};
+use crate::protocol::facts::Facts;
+use crate::protocol::role::{Admission, Reason};
+use crate::protocol::start::Phase;
 use crate::replica::Replica;
-use crate::stops::Pool;
+use crate::store::queue;
+use crate::threads::Executor;
 use althing::authorization::{Fault, Role};
 use althing::keys::JournalError;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
-use althing::side_files::{ELECTION, PENDING_STOPS};
+use althing::side_files::ELECTION;
 use althing::storage::{EntryStore as _, FileStore, OpenOptions};
 
 /// The timeout of a side question, which must not hold up a step for long.
@@ -71,7 +73,11 @@ impl Node {
         };
         let followed = followed_host(self.dir()).ok();
         let stops = options.asks_everyone.then(|| self.compared_stops());
-        let mut synced = self.in_parallel(sync_host, || {
+        let executor = match self.is_alone() {
+            true => Executor::InOrder,
+            false => self.settings.executor,
+        };
+        let mut synced = executor.join(sync_host, || {
             if options.asks_everyone || !self.is_polled() {
                 self.gossip(options.asks_everyone);
             }
@@ -112,12 +118,14 @@ impl Node {
 
     /// Judges the pending stops against the ledger as it is now.
     pub(super) fn refresh_stops(&self) {
-        if let Some(view) = self
-            .ledger
-            .last_view()
-            .filter(|_| PENDING_STOPS.exists(self.dir()))
+        if let Some(view) = self.ledger.last_view()
+            && queue::has_stops(self.dir(), &view.state)
         {
-            Pool::update(self.dir(), &view.state, self.ledger.now(), |_| {});
+            queue::change_stops(
+                self.dir(),
+                Facts::new(&view.state, self.ledger.now()),
+                |_| {},
+            );
         }
     }
 
@@ -265,6 +273,11 @@ impl Node {
     /// The server that this node follows.
     pub(crate) fn connection(&self) -> Option<Connection> {
         Some(lock(&self.follower).followed().ok()?.1)
+    }
+
+    /// Makes the next sync connect again.
+    pub(crate) fn disconnect(&self) {
+        lock(&self.follower).disconnect();
     }
 
     /// Keeps the cache of a database up to date for as long as the ledger is open. A server's writer does that itself.

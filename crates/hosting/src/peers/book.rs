@@ -17,7 +17,7 @@ use althing::storage::LedgerFiles;
 use althing::{Entry, Event, Host, NodeId, Signed, State};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Book {
+pub(crate) struct AddressBook {
     /// Each member's latest announcement.
     addresses: BTreeMap<NodeId, Signed<Announcement>>,
     /// The verified elections, by term.
@@ -30,7 +30,7 @@ pub(crate) struct Book {
     pub(crate) upstream: Option<(String, Signed<Announcement>)>,
 }
 
-impl Book {
+impl AddressBook {
     /// A damaged book reads as empty, since everything in it is learned again.
     pub(crate) fn load(dir: &Path) -> Self {
         PEERS.load(dir).ok().flatten().unwrap_or_default()

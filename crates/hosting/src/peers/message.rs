@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use super::MAX_BYTES;
 use crate::confirmations::Holdings;
 use crate::history::RestoredEntries;
+use crate::protocol::exchange::Summary;
 use althing::receipts::confirmation::Confirmation;
 use althing::rules::statement::StatementContent;
 use althing::rules::statements::HostElection;
 use althing::values::label::Label;
-use althing::{Command, Digest, Head, LedgerId, MlDsaVerifier, NodeId, Signed, State, Timestamp};
+use althing::{Command, Digest, LedgerId, MlDsaVerifier, NodeId, Signed, State, Timestamp};
 
 /// A member's server, signed with the member's machine key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,14 +42,14 @@ impl Announcement {
     }
 }
 
-/// Binds a parcel to one ledger and one recipient, who therefore can't pass it off elsewhere.
+/// Binds a message to one ledger and one recipient, who therefore can't pass it off elsewhere.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RequestHeader {
     pub(crate) at: Timestamp,
     pub(crate) from: NodeId,
     pub(crate) ledger: LedgerId,
-    /// The hash of the parcel's bytes.
+    /// The hash of the message's bytes.
     pub(crate) parcel: Digest,
     pub(crate) to: NodeId,
     pub(crate) version: Label,
@@ -60,50 +60,16 @@ impl StatementContent for RequestHeader {
     const MAX_BYTES: usize = 1024;
 }
 
-/// A parcel with its sender's signature.
+/// A [`SyncMessage`] with its sender's signature.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct PeerRequest {
     pub(crate) header: Signed<RequestHeader>,
     pub(crate) parcel: Box<RawValue>,
 }
 
-/// What an installation has. Two with equal summaries have nothing to exchange.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Summary {
-    pub(crate) term: u64,
-    pub(crate) entries: u64,
-    pub(crate) head: Digest,
-    pub(crate) stops: Digest,
-    pub(crate) addresses: Digest,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) confirmations: Option<Digest>,
-}
-
-impl Summary {
-    pub(crate) const fn head(&self) -> Head {
-        Head {
-            seq: self.entries,
-            hash: self.head,
-        }
-    }
-
-    /// Changes whenever the summary does.
-    #[must_use]
-    pub fn tag(&self) -> Digest {
-        let tags = format!("{} {} {}", self.head, self.stops, self.addresses);
-        self.with_confirmations(Digest::of(tags.as_bytes()))
-    }
-
-    /// A tag that changes with `tag` and with the confirmations.
-    pub(crate) fn with_confirmations(&self, tag: Digest) -> Digest {
-        self.confirmations
-            .map_or(tag, |own| Digest::of(format!("{tag} {own}").as_bytes()))
-    }
-}
-
 /// One side of an exchange.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Parcel {
+pub struct SyncMessage {
     pub(crate) summary: Summary,
     /// The ids of the statements and addresses that the sender has.
     pub(crate) has: BTreeSet<String>,
@@ -114,6 +80,9 @@ pub struct Parcel {
     pub(crate) addresses: Vec<Signed<Announcement>>,
     /// Stops and their ballots.
     pub(crate) stops: Vec<Command>,
+    /// The proposals of the stops for which the sender has a verdict.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) complete: Vec<Digest>,
     /// For the host: the ballots in the sender's outbox.
     pub(crate) ballots: Vec<Command>,
     /// The confirmations that the sender has, if the summaries show that they differ from the recipient's.
@@ -133,7 +102,7 @@ pub struct Parcel {
     pub(crate) answered: Option<Summary>,
 }
 
-impl Parcel {
+impl SyncMessage {
     pub(crate) fn has_content(&self) -> bool {
         !(self.elections.is_empty()
             && self.entries.is_none()
@@ -171,54 +140,5 @@ impl StopFeed {
             upstream: None,
             confirmations: self.confirmations,
         }
-    }
-}
-
-/// A signed item that peers offer each other.
-pub(crate) trait Item {
-    /// A hash that identifies it. The signature is left out where possible: it is most of the bytes, and was verified.
-    fn digest(&self) -> Digest;
-}
-
-impl<T: StatementContent> Item for Signed<T> {
-    fn digest(&self) -> Digest {
-        Digest::of(self.statement.as_str().as_bytes())
-    }
-}
-
-impl Item for Command {
-    fn digest(&self) -> Digest {
-        match self {
-            Self::Propose(signed) => signed.digest(),
-            Self::Vote(signed) => signed.digest(),
-            other => Digest::of(&serde_json::to_vec(other).unwrap_or_default()),
-        }
-    }
-}
-
-/// A short name for a signed item.
-pub(crate) fn id_of(item: &impl Item) -> String {
-    let mut id = item.digest().to_string();
-    id.truncate(20);
-    id
-}
-
-pub(crate) fn tag_of<'a, T: Item + 'a>(items: impl IntoIterator<Item = &'a T>) -> Digest {
-    let ids: BTreeSet<_> = items.into_iter().map(id_of).collect();
-    Digest::of(String::from_iter(ids).as_bytes())
-}
-
-/// The room that is left in a message. What doesn't fit goes with the next one.
-pub(crate) struct Budget(usize);
-
-impl Budget {
-    /// Leaves room for the header and the fixed fields.
-    pub(crate) const fn new() -> Self {
-        Self(MAX_BYTES - (32 << 10))
-    }
-
-    pub(crate) fn fits(&mut self, item: &impl Serialize) -> bool {
-        let size = serde_json::to_vec(item).map_or(usize::MAX, |bytes| bytes.len() + 1);
-        self.0.checked_sub(size).map(|left| self.0 = left).is_some()
     }
 }

@@ -13,7 +13,7 @@ use crate::error::CopyError;
 use crate::history::{REPLY_BYTES, contains, read_batches};
 use crate::installation::guards;
 use crate::place::{self, change_role, followed_host};
-use crate::restore;
+use crate::protocol::role::BEHIND_HINT;
 use althing::authorization::Fault;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;
@@ -188,7 +188,7 @@ impl Replica {
         let keys = self.settings.keys.as_ref();
         if let Some((_, detail)) = keys.and_then(|keys| guards::signed_beyond(keys, &view)) {
             let detail = format!("the host lacks entries: {detail}");
-            return Err(CopyError::coded("host.behind", detail, restore::HINT));
+            return Err(CopyError::coded("host.behind", detail, BEHIND_HINT));
         }
         self.stop_following()?;
         guards::trust_clock(&self.settings.dir, now)?;

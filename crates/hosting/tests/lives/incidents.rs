@@ -554,13 +554,16 @@ fn a_long_tail_is_restored_in_several_verified_requests() {
 fn a_removed_member_allows_nothing_even_if_it_is_the_host() {
     for removed in [0, 2] {
         let world = World::new(3);
-        world.pass_at(
-            0,
-            &[0, 1],
-            Action::RemoveNode {
-                node: world.ids[removed],
-            },
-        );
+        let node = world.ids[removed];
+        // The guards refuse the host's own removal, but the library of an earlier release records it.
+        let host = world.node(0).unwrap();
+        for command in world
+            .approved(0, &[0, 1], Action::RemoveNode { node })
+            .unwrap()
+        {
+            host.ledger().submit(command).unwrap();
+        }
+        drop(host);
         world.settle();
         world.start(removed);
         assert_eq!(

@@ -25,6 +25,7 @@ mod network;
 mod peers;
 mod random;
 mod recovery;
+mod signing;
 mod starting;
 mod stops;
 mod traps;

@@ -11,7 +11,7 @@ use althing::storage::LedgerFiles;
 use althing::values::merkle::LeafHash;
 use althing::{Action, Checkpoint, Command};
 use althing_hosting::HostError;
-use althing_hosting::internal::{Parcel, PeerRequest};
+use althing_hosting::internal::{PeerRequest, SyncMessage};
 use althing_simulator::machines::{Faults, Network, Wire};
 pub use althing_simulator::machines::{Usage, machine_at, unreachable, url};
 
@@ -105,8 +105,8 @@ impl Faults for Tampering {
     fn exchange(
         &self,
         request: &PeerRequest,
-        send: impl FnOnce() -> Result<Parcel, HostError>,
-    ) -> Result<Parcel, HostError> {
+        send: impl FnOnce() -> Result<SyncMessage, HostError>,
+    ) -> Result<SyncMessage, HostError> {
         if let Some(requests) = &mut *self.wiretap.lock().unwrap() {
             requests.push(serde_json::to_string(request).unwrap());
         }

@@ -118,8 +118,8 @@ fn a_stop_whose_ballots_the_host_omits_denies_for_three_days_after_its_vote() {
 }
 
 #[test]
-fn a_members_latest_ballot_counts_whenever_it_arrives() {
-    for is_in_order in [true, false] {
+fn a_members_later_ballot_counts_only_until_the_stop_is_complete() {
+    for (is_in_order, answer) in [(true, "revoked"), (false, "granted")] {
         let world = World::new(3);
         let mut arrivals = [signed(&world, &[0, 1], revoke("x")), Vec::new()];
         let proposal = arrivals[0][0].clone();
@@ -128,7 +128,7 @@ fn a_members_latest_ballot_counts_whenever_it_arrives() {
         arrivals.rotate_left(usize::from(!is_in_order));
         world.stop(0);
         plant(&world, &arrivals[0]);
-        assert_eq!(plant(&world, &arrivals[1]), "granted");
+        assert_eq!(plant(&world, &arrivals[1]), answer);
     }
 }
 

@@ -9,7 +9,7 @@ use althing::rules::statements::HostElection;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::ConsistencyProof;
 use althing::{Checkpoint, Command, Digest, LedgerError, Timestamp};
-use althing_hosting::internal::{Parcel, PeerRequest, ReplicaId, StopFeed};
+use althing_hosting::internal::{PeerRequest, ReplicaId, StopFeed, SyncMessage};
 use althing_hosting::{CopyError, HostConnection, HostError, Node, NodeError, RestoredEntries};
 
 use super::{Machine, Network};
@@ -42,8 +42,8 @@ pub trait Faults: Sized + Send + Sync + 'static {
     fn exchange(
         &self,
         _request: &PeerRequest,
-        send: impl FnOnce() -> Result<Parcel, HostError>,
-    ) -> Result<Parcel, HostError> {
+        send: impl FnOnce() -> Result<SyncMessage, HostError>,
+    ) -> Result<SyncMessage, HostError> {
         send()
     }
 }
@@ -192,7 +192,7 @@ impl<F: Faults> HostConnection for Wire<F> {
             .ok()?
     }
 
-    fn exchange(&self, request: &PeerRequest) -> Result<Parcel, HostError> {
+    fn exchange(&self, request: &PeerRequest) -> Result<SyncMessage, HostError> {
         self.network.faults.exchange(request, || {
             self.check_relays()?;
             self.call(|node| node.exchange(request))

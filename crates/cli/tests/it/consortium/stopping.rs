@@ -202,7 +202,8 @@ fn a_pending_freeze_that_has_run_out_is_not_joined() {
         group.ok(name, "status");
     }
     group.stop("a");
-    assert!(group.json("c", "stop urn:m:x --reason Incident")["frozen_until"].is_string());
+    group.run("c", "vote urn:m:x approve");
+    group.run("c", CHECK).exits(3);
     group.stop("b");
     for name in ["b", "c", "d"] {
         group.set_clock(name, 7_200);

@@ -4,15 +4,15 @@
 //! by touching a file every second. If it exits, hangs or is paused, another takes over. Two at once do no harm.
 
 use std::fs::File;
+use std::io;
 use std::os::unix::fs::MetadataExt as _;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
-use std::{io, thread};
 
-use crate::follower::Follower;
+use super::follower::Follower;
 use crate::leases::RENEWAL;
 use crate::node::{Node, NodeError, SyncOptions};
+use crate::threads::{StopSignal, Threads};
 use crate::time::{age, stamp, touch};
 use althing::Seconds;
 use althing::side_files::{ATTENDANT, CONFIRMATIONS, LEASES, PENDING_STOPS};
@@ -32,55 +32,84 @@ const IDLE: Duration = Duration::from_secs(60);
 
 type Warn = Arc<dyn Fn(&NodeError) + Send + Sync>;
 
+struct Work {
+    follower: Option<Follower>,
+    confirming: Threads,
+}
+
+impl Work {
+    fn threads(&self) -> impl Iterator<Item = &Threads> {
+        let following = self.follower.iter().map(|follower| &follower.threads);
+        following.chain([&self.confirming])
+    }
+}
+
 /// This process's share of the work. Call [`tick`](Self::tick) every second.
-pub struct Attendant {
+pub struct BackgroundWorker {
     node: Arc<Node>,
     warn: Warn,
     claim: Option<File>,
-    work: Option<(Option<Follower>, Sender<()>)>,
-    /// When the ledger's age was last looked at, and whether it was too old.
-    lag: (Instant, bool),
+    work: Option<Work>,
+    /// Work that was handed over and has been told to end. Waiting for it could delay a denial.
+    ending: Vec<Work>,
+    age_checked_at: Instant,
+    /// True if the ledger was too old at that time.
+    is_lagging: bool,
 }
 
-impl Attendant {
+impl BackgroundWorker {
     /// `warn` hears of each failure to record or confirm once, when it appears.
     pub fn start(node: &Arc<Node>, warn: impl Fn(&NodeError) + Send + Sync + 'static) -> Self {
-        let mut attendant = Self {
+        let mut worker = Self {
             node: Arc::clone(node),
             warn: Arc::new(warn),
             claim: None,
             work: None,
-            lag: (Instant::now(), false),
+            ending: Vec::new(),
+            age_checked_at: Instant::now(),
+            is_lagging: false,
         };
-        attendant.tick();
-        attendant
+        worker.tick();
+        worker
     }
 
     /// Starts the work if nobody else does it, and ends it if somebody does.
     pub fn tick(&mut self) {
-        if self.lag.0.elapsed() > RENEWAL {
+        if self.age_checked_at.elapsed() > RENEWAL {
             let age = (self.node.authorizer().ok()).and_then(|now| now.health().host_age());
-            self.lag = (Instant::now(), age > Some(LAG));
+            self.age_checked_at = Instant::now();
+            self.is_lagging = age > Some(LAG);
         }
         // A server always follows, and the cache of a database is only as fresh as each process knows it to be.
         let is_server = self.node.instance().is_some();
-        let is_needed = self.claim() || is_server || self.node.is_cache() || self.lag.1;
+        let is_needed = self.claim() || is_server || self.node.is_cache() || self.is_lagging;
+        self.ending
+            .retain(|work| !work.threads().all(Threads::have_ended));
         if !is_needed {
-            self.work = None;
+            self.hand_over();
         } else if self.work.is_none() {
             // The next tick tries again.
             self.work = self.begin(is_server).ok();
         }
     }
 
-    fn begin(&self, is_server: bool) -> Result<(Option<Follower>, Sender<()>), NodeError> {
+    fn begin(&self, is_server: bool) -> Result<Work, NodeError> {
         let follower = (!is_server).then(|| self.node.follow()).transpose()?;
-        let ((stop, stopped), warn) = (channel(), Arc::clone(&self.warn));
-        let node = Arc::downgrade(&self.node);
-        thread::Builder::new()
-            .name("leases".into())
-            .spawn(move || run(&node, &stopped, &warn))?;
-        Ok((follower, stop))
+        let node = Arc::clone(&self.node);
+        let warn = Arc::clone(&self.warn);
+        let mut confirming = Threads::default();
+        confirming.spawn("leases", move |signal| run(&node, signal, &warn))?;
+        Ok(Work {
+            follower,
+            confirming,
+        })
+    }
+
+    fn hand_over(&mut self) {
+        if let Some(work) = self.work.take() {
+            work.threads().for_each(Threads::stop);
+            self.ending.push(work);
+        }
     }
 
     /// Returns false only if another process has a current claim.
@@ -114,7 +143,8 @@ impl Attendant {
     /// Hands the work over before this process exits, or else finishes what is left of it.
     pub fn finish(mut self) {
         // The claim goes first, so a process that still saw it can rely on the round below.
-        let was_working = self.work.take().is_some();
+        let was_working = self.work.is_some();
+        self.hand_over();
         self.release();
         if was_working || !self.is_claimed() {
             // A stop often arrives a moment before its entry, and only a recorded one has a time to stop.
@@ -141,15 +171,15 @@ impl Attendant {
     }
 }
 
-impl Drop for Attendant {
+impl Drop for BackgroundWorker {
     fn drop(&mut self) {
         self.release();
     }
 }
 
-fn run(node: &Weak<Node>, stopped: &Receiver<()>, warn: &Warn) {
+fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
     let (mut seen, mut due, mut reported) = (None, Instant::now(), None);
-    while let Some(node) = node.upgrade() {
+    loop {
         let started = Instant::now();
         let files =
             [LEASES, CONFIRMATIONS, PENDING_STOPS].map(|file| stamp(&file.path(node.dir())));
@@ -167,10 +197,9 @@ fn run(node: &Weak<Node>, stopped: &Receiver<()>, warn: &Warn) {
                 round.err().iter().for_each(&**warn);
             }
         }
-        drop(node);
         // However many leases there are, reading them takes a small share of a core.
         let pause = (started.elapsed() * 4).clamp(TICK, TICK * 10);
-        if stopped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+        if !signal.pause(pause) {
             return;
         }
     }

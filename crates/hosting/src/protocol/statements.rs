@@ -1,18 +1,21 @@
-//! What became of a signed statement, judged by the local ledger alone.
+//! What becomes of a signed statement, judged by the local ledger alone.
 
 use std::collections::BTreeSet;
 
+use super::facts::Facts;
 use althing::authorization::overtakes;
-use althing::keys::MlDsaVerifier;
+use althing::guards::Hazard;
 use althing::rules::decide;
-use althing::rules::statements::hash_of;
+use althing::rules::statements::{hash_of, id_of};
 use althing::values::time::Seconds;
 use althing::{Action, Command, Digest, Proposal, ProposalStatus, Refusal, State, Timestamp};
 
 /// How long a statement is resent, and how long its loss is reported.
 pub(crate) const RETENTION: Seconds = Seconds::days(90);
 
-pub(crate) enum Fate {
+/// Whether a statement is in the ledger, or can still get there.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Prospect {
     /// It is recorded, or a later statement has replaced it.
     Recorded,
     /// It could still be recorded.
@@ -25,45 +28,66 @@ pub(crate) enum Fate {
     Lost(String),
 }
 
-/// Judges a statement that has waited since `since` and would be sent after `queue`.
-pub(crate) fn of(
+/// Judges a statement that has waited since `since` and would be sent after `earlier`.
+pub(crate) fn prospect(
     command: &Command,
     since: Timestamp,
-    queue: &[Command],
-    state: &State,
-    now: Timestamp,
-) -> Fate {
+    earlier: &[Command],
+    facts: Facts<'_>,
+) -> Prospect {
+    let state = facts.state;
     if is_recorded(command, state) {
-        return Fate::Recorded;
+        return Prospect::Recorded;
     }
-    if now >= since.saturating_add(RETENTION) {
-        return Fate::Lost("it could not be delivered for 90 days".to_owned());
+    if facts.now >= since.saturating_add(RETENTION) {
+        return Prospect::Lost("it could not be delivered for 90 days".to_owned());
     }
     if let Command::Propose(signed) = command
         && is_overtaken(signed.content(), state)
     {
-        return Fate::Lost("it could undo a later decision".to_owned());
+        return Prospect::Lost("it could undo a later decision".to_owned());
     }
-    let now = now.max(state.now);
-    let is_queued = || {
-        let mut proposals = queue
-            .iter()
-            .filter(|queued| matches!(queued, Command::Propose(_)));
-        proposals.any(|queued| proposal_of(queued) == proposal_of(command))
+    let proposal = proposal_of(command);
+    let follows_proposal = || {
+        let is_proposal = |other: &Command| matches!(other, Command::Propose(_));
+        let mut proposals = earlier.iter().filter(|other| is_proposal(other));
+        proposals.any(|other| proposal_of(other) == proposal)
     };
     let was_in_time = || {
-        let proposal = proposal_of(command).and_then(|hash| state.proposals.named(&hash));
-        matches!(command, Command::Vote(_))
-            && proposal.is_some_and(|proposal| since < proposal.deadline)
+        let vote = proposal.and_then(|hash| state.proposals.named(&hash));
+        matches!(command, Command::Vote(_)) && vote.is_some_and(|vote| since < vote.deadline)
     };
-    match decide(&state.settled(now), command, now, &MlDsaVerifier) {
-        Ok(None) => Fate::Recorded,
-        Ok(Some(_)) | Err(Refusal::FromTheFuture { .. }) => Fate::Awaited,
-        Err(Refusal::UnknownProposal) if is_queued() => Fate::Awaited,
-        Err(Refusal::BudgetSpent { .. }) if matches!(command, Command::Accuse(_)) => Fate::Deferred,
-        Err(Refusal::VoteOver) if was_in_time() => Fate::Missing,
-        Err(refusal) => Fate::Lost(refusal.to_string()),
+    let now = facts.now.max(state.now);
+    let settled = state.settled(now);
+    match decide(&settled, command, now, facts.verifier) {
+        Ok(None) => Prospect::Recorded,
+        Ok(Some(_)) | Err(Refusal::FromTheFuture { .. }) => {
+            match Hazard::check(&settled, command) {
+                Ok(()) => Prospect::Awaited,
+                Err(hazard) => Prospect::Lost(hazard.to_string()),
+            }
+        }
+        Err(Refusal::UnknownProposal) if follows_proposal() => Prospect::Awaited,
+        Err(Refusal::BudgetSpent { .. }) if matches!(command, Command::Accuse(_)) => {
+            Prospect::Deferred
+        }
+        Err(Refusal::VoteOver) if was_in_time() => Prospect::Missing,
+        Err(refusal) => Prospect::Lost(refusal.to_string()),
     }
+}
+
+/// Returns whether the rules would have taken this ballot at its own date.
+pub(crate) fn is_timely_ballot(command: &Command, facts: Facts<'_>) -> bool {
+    let Command::Vote(signed) = command else {
+        return false;
+    };
+    let cast_at = signed.content().cast_at;
+    let at = cast_at.max(facts.state.now);
+    cast_at <= facts.now
+        && matches!(
+            decide(facts.state, command, at, facts.verifier),
+            Ok(Some(_))
+        )
 }
 
 /// The rules can't answer this: after a key change they refuse the signature of a recorded statement.
@@ -140,14 +164,14 @@ pub(crate) fn is_replaced(earlier: &Command, later: &Command) -> bool {
     }
 }
 
-pub(crate) const fn stops(action: &Action) -> bool {
+pub(crate) const fn is_stop(action: &Action) -> bool {
     action.revokes().is_some() || matches!(action, Action::EmergencyFreeze { .. })
 }
 
 /// Returns whether a statement is safe to send to a new host without asking its signer.
 pub(crate) const fn survives_failover(command: &Command) -> bool {
     match command {
-        Command::Propose(signed) => stops(&signed.content().action),
+        Command::Propose(signed) => is_stop(&signed.content().action),
         Command::Vote(_) | Command::Accuse(_) => true,
         _ => false,
     }
@@ -158,7 +182,7 @@ pub(crate) const fn survives_failover(command: &Command) -> bool {
 pub(crate) fn stops_first(queue: &mut [Command], state: &State) {
     let open = state.proposals.open();
     let others: BTreeSet<_> = open
-        .filter(|open| !stops(&open.content.action))
+        .filter(|open| !is_stop(&open.content.action))
         .map(|open| open.hash)
         .collect();
     queue.sort_by_key(|command| match command {
@@ -169,4 +193,44 @@ pub(crate) fn stops_first(queue: &mut [Command], state: &State) {
         Command::RotateKey(_) => 3,
         _ => 1,
     });
+}
+
+/// Says who signed what.
+pub(crate) fn describe(command: &Command, state: &State) -> String {
+    let name = |node| state.members.name_of(node);
+    match command {
+        Command::Propose(signed) => {
+            let proposal = signed.content();
+            let (kind, title) = (proposal.action.kind(), &proposal.title);
+            let subject = proposal
+                .action
+                .subject()
+                .map_or_else(String::new, |subject| format!(" {subject}"));
+            format!(
+                "{}'s proposal \"{title}\" ({kind}{subject})",
+                name(proposal.proposer)
+            )
+        }
+        Command::Vote(signed) => {
+            let ballot = signed.content();
+            let id = id_of(&ballot.proposal).short();
+            format!(
+                "{}'s vote on {id} ({})",
+                name(ballot.voter),
+                ballot.decision
+            )
+        }
+        Command::Withdraw(signed) => {
+            let id = id_of(&signed.content().proposal).short();
+            format!("{}'s withdrawal of {id}", name(signed.content().proposer))
+        }
+        Command::RotateKey(signed) => {
+            format!("{}'s key rotation", name(signed.content().keys.node))
+        }
+        Command::AnchorRecords(signed) => {
+            format!("{}'s records anchor", name(signed.content().node))
+        }
+        Command::Accuse(found) => format!("the evidence against {}", name(found.node())),
+        Command::ChangeHost(_) | Command::RecordState => "a request to the host".to_owned(),
+    }
 }

@@ -1,8 +1,15 @@
-//! Whether a write is recorded, forwarded, kept or refused. This is pure.
+//! Whether a write is recorded, forwarded, kept or refused.
 
 use super::start::Phase;
-use crate::restore;
 use althing::authorization::Role;
+
+pub(crate) const NO_MEMBER: &str = "session.no-member";
+pub(crate) const WRONG_CLOCK: &str = "session.clock";
+
+pub(crate) const BEHIND_HINT: &str = "wait for a replica to return the entries, or stop the host's server and run `althing join \
+                               MEMBER-URL` there; if they are lost for good, have another member take over with \
+                               `althing host stand` (`althing host resume` on the host works only if its signing \
+                               journal was lost too)";
 
 /// Why a node turns a request down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,6 +44,13 @@ pub enum Reason {
     Malformed,
     /// A poll's ticket is not from this process.
     Ticket,
+    /// The rules would accept the statement, but it would not do what its signer means.
+    Guarded {
+        /// The stable code.
+        code: &'static str,
+        /// What to do instead.
+        hint: &'static str,
+    },
 }
 
 impl Reason {
@@ -54,11 +68,12 @@ impl Reason {
             Self::NoCheckpoint => "host.trouble",
             Self::Ahead => "entries.after",
             Self::OtherCandidacy => "host.other-candidacy",
-            Self::NoMember => crate::login::NO_MEMBER,
-            Self::RequestClock => crate::login::WRONG_CLOCK,
+            Self::NoMember => NO_MEMBER,
+            Self::RequestClock => WRONG_CLOCK,
             Self::Recipient => "peer.recipient",
             Self::Malformed => "peer.malformed",
             Self::Ticket => "peer.ticket",
+            Self::Guarded { code, .. } => code,
         }
     }
 
@@ -70,7 +85,7 @@ impl Reason {
                  with --out FILE and let the host submit the file"
             }
             Self::ClusterNode => "to end the cluster, elect a host with `althing host stand`",
-            Self::Behind => restore::HINT,
+            Self::Behind => BEHIND_HINT,
             Self::Clock => {
                 "correct the host's clock; if it is right, run `althing status` on a replica, or `althing host \
                  confirm-time` on the host"
@@ -82,6 +97,7 @@ impl Reason {
             Self::NoMember => {
                 "use the member's current machine key, or a read token: `althing join URL --token-file FILE`"
             }
+            Self::Guarded { hint, .. } => hint,
             _ => return None,
         })
     }
@@ -98,7 +114,7 @@ impl Reason {
 
 /// What an installation knows when it is asked to write.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Facts {
+pub(crate) struct WriteFacts {
     pub(crate) role: Role,
     pub(crate) is_offline: bool,
     /// The host's key is here, or the caller named no keys and vouches for the directory.
@@ -123,41 +139,41 @@ pub(crate) enum Admission {
 }
 
 /// `is_anchor` is for statements that servers sign by themselves, which no person has looked at.
-pub(crate) const fn admit(facts: Facts, is_anchor: bool) -> Admission {
+pub(crate) const fn admit(facts: WriteFacts, is_anchor: bool) -> Admission {
     use Admission::{Forward, Keep, Order, Record, Refuse};
     match facts {
-        Facts {
+        WriteFacts {
             is_offline: true, ..
         } => Refuse(Reason::Offline),
-        Facts {
+        WriteFacts {
             role: Role::ClusterNode,
             ..
         } => Order,
-        Facts {
+        WriteFacts {
             role: Role::Replica,
             ..
         } => Forward,
-        Facts {
+        WriteFacts {
             is_entitled: false,
             host_has_address: true,
             role: Role::Copy,
             ..
         }
-        | Facts {
+        | WriteFacts {
             is_entitled: false,
             host_has_address: true,
             is_cache: true,
             ..
         } => Forward,
         // This may be the host's own directory with the wrong keys, which must not start following itself.
-        Facts {
+        WriteFacts {
             is_entitled: false, ..
         } => Refuse(Reason::Copy),
-        Facts {
+        WriteFacts {
             doubt: Some(reason),
             ..
         } => Refuse(reason),
-        Facts { phase, .. } => match (phase, is_anchor) {
+        WriteFacts { phase, .. } => match (phase, is_anchor) {
             (Phase::Running, _) | (Phase::Gathering, false) => Record,
             (Phase::Collecting, false) => Keep,
             (Phase::Grace, _) | (_, true) => Refuse(Reason::Starting),
@@ -172,7 +188,7 @@ mod tests {
 
     #[test]
     fn only_an_entitled_host_without_doubts_records() {
-        let host = Facts {
+        let host = WriteFacts {
             role: Role::Host,
             is_offline: false,
             is_entitled: true,
@@ -181,7 +197,7 @@ mod tests {
             doubt: None,
             phase: Phase::Running,
         };
-        let keyless = Facts {
+        let keyless = WriteFacts {
             is_entitled: false,
             ..host
         };
@@ -190,28 +206,28 @@ mod tests {
         for (facts, expected) in [
             (host, [Record; 2]),
             (
-                Facts {
+                WriteFacts {
                     role: Role::Copy,
                     ..host
                 },
                 [Record; 2],
             ),
             (
-                Facts {
+                WriteFacts {
                     is_offline: true,
                     ..host
                 },
                 [Refuse(Reason::Offline); 2],
             ),
             (
-                Facts {
+                WriteFacts {
                     role: Role::ClusterNode,
                     ..host
                 },
                 [Order; 2],
             ),
             (
-                Facts {
+                WriteFacts {
                     role: Role::Replica,
                     ..host
                 },
@@ -219,21 +235,21 @@ mod tests {
             ),
             (keyless, [Refuse(Reason::Copy); 2]),
             (
-                Facts {
+                WriteFacts {
                     role: Role::Copy,
                     ..keyless
                 },
                 [Forward; 2],
             ),
             (
-                Facts {
+                WriteFacts {
                     is_cache: true,
                     ..keyless
                 },
                 [Forward; 2],
             ),
             (
-                Facts {
+                WriteFacts {
                     role: Role::Copy,
                     host_has_address: false,
                     ..keyless
@@ -241,28 +257,28 @@ mod tests {
                 [Refuse(Reason::Copy); 2],
             ),
             (
-                Facts {
+                WriteFacts {
                     doubt: Some(Reason::Clock),
                     ..host
                 },
                 [Refuse(Reason::Clock); 2],
             ),
             (
-                Facts {
+                WriteFacts {
                     phase: Phase::Grace,
                     ..host
                 },
                 [starting; 2],
             ),
             (
-                Facts {
+                WriteFacts {
                     phase: Phase::Collecting,
                     ..host
                 },
                 [Keep, starting],
             ),
             (
-                Facts {
+                WriteFacts {
                     phase: Phase::Gathering,
                     ..host
                 },

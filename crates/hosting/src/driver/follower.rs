@@ -1,20 +1,19 @@
 //! Following a host in the background.
 
-mod relay;
-
 use std::path::Path;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
-use std::{fmt, slice, thread};
+use std::{fmt, slice};
 
 use zeroize::Zeroizing;
 
-use crate::connection::HostError;
-use crate::dropped::dropped_statements;
+use super::relay;
+use crate::connection::{Connection, HostError};
 use crate::error::CopyError;
 use crate::node::{Node, NodeBuilder, NodeError};
 use crate::place::followed_host;
+use crate::store::statements::dropped_statements;
+use crate::threads::{StopSignal, Threads};
 use althing::authorization::{Installation, Role};
 use althing::values::time::Seconds;
 use althing::{Command, Entry, KeyStore, Ledger, LedgerId};
@@ -29,7 +28,8 @@ const MIN_HEARTBEAT: Duration = Duration::from_millis(200);
 const RETRY: Duration = Duration::from_millis(500);
 
 /// Keeps a [`Node`] up to date and in touch with its peers, until this value is dropped. [`Node::follow`] starts one,
-/// and so does the builder here.
+/// and so does the builder here. Dropping it interrupts its requests and waits for its threads, which can take a few
+/// seconds if a connection is just being made.
 ///
 /// ```no_run
 /// use althing::{Context, GrantKind};
@@ -44,9 +44,9 @@ const RETRY: Duration = Duration::from_millis(500);
 /// ```
 #[must_use = "following stops when this is dropped"]
 pub struct Follower {
+    // Dropped first, so that the threads have ended before the node does.
+    pub(super) threads: Threads,
     node: Arc<Node>,
-    _stop: Sender<()>,
-    _is_wanted: Arc<()>,
 }
 
 /// The options of a [`Follower`].
@@ -197,35 +197,30 @@ impl Node {
         self: &Arc<Self>,
         warn: impl Fn(&str) + Send + 'static,
     ) -> Result<Follower, NodeError> {
-        let ((stop, stopped), is_wanted) = (channel(), Arc::new(()));
+        let mut threads = Threads::default();
         if !self.is_offline() {
             self.follow_database()?;
-            let (node, same, wanted) = (
-                Arc::downgrade(self),
-                Arc::downgrade(self),
-                Arc::downgrade(&is_wanted),
-            );
-            thread::Builder::new()
-                .name("follower".into())
-                .spawn(move || run(&node, &stopped, &warn))?;
-            thread::Builder::new()
-                .name("relay".into())
-                .spawn(move || relay::run(same, || wanted.strong_count() == 0))?;
+            let node = Arc::clone(self);
+            threads.spawn("follower", move |signal| run(&node, signal, &warn))?;
+            let node = Arc::clone(self);
+            threads.spawn("relay", move |signal| relay::run(node, signal))?;
         }
         Ok(Follower {
+            threads,
             node: Arc::clone(self),
-            _stop: stop,
-            _is_wanted: is_wanted,
         })
     }
 }
 
-fn run(node: &Weak<Node>, stopped: &Receiver<()>, warn: &dyn Fn(&str)) {
+fn run(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
     let mut reported = Vec::new();
-    while let Some(node) = node.upgrade() {
-        let start = Instant::now();
-        let outcome = node.step();
-        let problems = problems(&node, &outcome);
+    loop {
+        let started = Instant::now();
+        let outcome = interruptibly(node, signal, |_| node.step());
+        if signal.is_stopped() {
+            break;
+        }
+        let problems = problems(node, &outcome);
         for problem in problems
             .iter()
             .filter(|problem| !reported.contains(*problem))
@@ -233,29 +228,41 @@ fn run(node: &Weak<Node>, stopped: &Receiver<()>, warn: &dyn Fn(&str)) {
             warn(problem);
         }
         reported = problems;
-        let interval = heartbeat(&node);
+        let interval = heartbeat(node);
         let mut pause = match &outcome {
             Ok(_) | Err(NodeError::Copy(CopyError::Host(HostError::Unreachable { .. }))) => {
                 RETRY.min(interval)
             }
             // Finding out may have meant downloading a whole history.
-            Err(_) => (start.elapsed() * 4).clamp(RETRY, HEARTBEAT * 6),
+            Err(_) => (started.elapsed() * 4).clamp(RETRY, HEARTBEAT * 6),
         };
-        let host = outcome.ok().and_then(|_| node.connection());
-        let seen = node.ledger().last_view().map_or(0, |view| view.head.seq);
-        // The wait must not keep the ledger open.
-        drop(node);
-        if let Some(host) = host {
-            let start = Instant::now();
-            pause = match host.entries(seen, interval) {
-                Ok(lines) if !lines.is_empty() => Duration::ZERO,
-                _ => pause.saturating_sub(start.elapsed()),
+        if outcome.is_ok() {
+            let seen = node.ledger().last_view().map_or(0, |view| view.head.seq);
+            let started = Instant::now();
+            let lines = interruptibly(node, signal, |host| host?.entries(seen, interval).ok());
+            pause = match lines {
+                Some(lines) if !lines.is_empty() => Duration::ZERO,
+                _ => pause.saturating_sub(started.elapsed()),
             };
         }
-        if stopped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
-            return;
+        if !signal.pause(pause) {
+            break;
         }
     }
+    // The signal may have shut the connection down, and the node's owner may go on using the node.
+    node.disconnect();
+}
+
+/// Runs `work` with the connection to the followed server, if there is one. The signal shuts that connection down.
+fn interruptibly<T>(
+    node: &Node,
+    signal: &StopSignal,
+    work: impl FnOnce(Option<Connection>) -> T,
+) -> T {
+    let host = node.connection();
+    let same = host.clone();
+    let interrupt = move || same.iter().for_each(|host| host.shut_down());
+    signal.interrupting(interrupt, || work(host))
 }
 
 fn problems(node: &Node, outcome: &Result<Option<CopyError>, NodeError>) -> Vec<String> {

@@ -1,4 +1,4 @@
-//! How long a host that has just started waits for its replicas. This is pure.
+//! How long a host that has just started waits for its replicas.
 //!
 //! It may have been restored from a backup, and its replicas may hold ballots that were signed during its outage.
 

@@ -1,0 +1,321 @@
+//! Carries out what [`Links`] decides: the polls of the peers, and the exchanges with them.
+//!
+//! Of the processes that share a directory, the server polls, and one other if the server doesn't. The rest see the
+//! results in the directory.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::mpsc::{Sender, channel};
+use std::time::{Duration, Instant};
+
+use crate::connection::{Connection, HostError};
+use crate::error::CopyError;
+use crate::node::{Node, NodeError};
+use crate::peers::SyncMessage;
+use crate::place::Lock;
+use crate::protocol::exchange::Summary;
+use crate::protocol::links::{Effect, Input, Links, Peer, Reply};
+use crate::protocol::timers::Timer;
+use crate::store::queue;
+use crate::threads::{StopSignal, Threads};
+use crate::time::{self, Stamp};
+use althing::side_files::{CONFIRMATIONS, HOST, PEERS, PEERS_LOCK, PENDING_STOPS};
+use althing::{Digest, Head, NodeId};
+
+/// How often the directory is examined for what other processes have stored.
+const TICK: Duration = Duration::from_millis(100);
+
+/// How often this process shows that it polls, or looks whether another one does.
+const HEARTBEAT: Duration = Duration::from_secs(1);
+
+/// The limit for one request, on top of a poll's wait.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The limit for a request that exists to get around a dead connection.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The pause between two polls of a peer that keeps having news, so that changes in quick succession arrive together.
+const BETWEEN_POLLS: Duration = Duration::from_millis(10);
+
+#[allow(clippy::large_enum_variant, reason = "each is handled as it arrives")]
+enum Event {
+    Input(Input),
+    /// With the peer's last message, which says what it has.
+    Exchanged(Peer, Result<Box<SyncMessage>, Timer>),
+    Stopped,
+}
+
+/// Changes whenever the summary or the list of peers may have.
+#[derive(PartialEq)]
+struct DirectoryStamp {
+    head: Option<Head>,
+    files: [Option<Stamp>; 4],
+    unsaved_changes: u64,
+}
+
+impl DirectoryStamp {
+    fn of(node: &Node) -> Self {
+        let files = [PENDING_STOPS, PEERS, HOST, CONFIRMATIONS];
+        Self {
+            head: node.ledger().view().ok().map(|view| view.head),
+            files: files.map(|file| time::stamp(&file.path(node.dir()))),
+            unsaved_changes: queue::unsaved_changes(),
+        }
+    }
+}
+
+struct Relay {
+    node: Arc<Node>,
+    links: Links,
+    started: Instant,
+    events: Sender<Event>,
+    last_messages: BTreeMap<Peer, SyncMessage>,
+    /// The connection of each poll, to end it with.
+    polls: BTreeMap<Peer, Connection>,
+    threads: Threads,
+    /// Held by the process that polls for the directory.
+    lock: Option<Lock>,
+    next_heartbeat: Instant,
+    seen: Option<DirectoryStamp>,
+}
+
+/// Runs until the signal comes.
+pub(super) fn run(node: Arc<Node>, signal: &StopSignal) {
+    let (events, received) = channel();
+    let wake = events.clone();
+    let mut relay = Relay {
+        node,
+        links: Links::default(),
+        started: Instant::now(),
+        events,
+        last_messages: BTreeMap::new(),
+        polls: BTreeMap::new(),
+        threads: Threads::default(),
+        lock: None,
+        next_heartbeat: Instant::now(),
+        seen: None,
+    };
+    let interrupt = move || drop(wake.send(Event::Stopped));
+    signal.interrupting(interrupt, || {
+        while !signal.is_stopped() {
+            let timeout = relay.step();
+            let first = received.recv_timeout(timeout);
+            for event in first.into_iter().chain(received.try_iter()) {
+                relay.handle(event);
+            }
+        }
+    });
+}
+
+impl Relay {
+    /// Starts what is due, and returns how long to wait for the next event.
+    fn step(&mut self) -> Duration {
+        let is_heartbeat = Instant::now() >= self.next_heartbeat;
+        if is_heartbeat {
+            self.next_heartbeat = Instant::now() + HEARTBEAT;
+            self.claim_directory();
+        }
+        let node = &self.node;
+        let is_needed = !node.is_alone() && !node.is_polled();
+        if node.instance().is_none() && self.lock.is_none() && !is_needed {
+            return HEARTBEAT;
+        }
+        let stamp = Some(DirectoryStamp::of(node));
+        // A failed exchange can show that the followed server is not the host's.
+        if stamp != self.seen || is_heartbeat && self.links.has_gaps() {
+            node.announce();
+            if let Some(summary) = node.refresh_news() {
+                let local = Input::Local {
+                    summary,
+                    peers: node.peer_list(true),
+                    is_announced: node.is_announced(),
+                };
+                self.links.handle(local, self.started.elapsed());
+                self.seen = stamp;
+            }
+        }
+        let now = self.started.elapsed();
+        for effect in self.links.due(now) {
+            self.carry_out(effect);
+        }
+        let timeout = self.links.next_timeout(now);
+        timeout.map_or(TICK, |at| TICK.min(at - now))
+    }
+
+    /// Commands skip the peers while the lock is fresh. So it is touched only once all peers have been asked, and only
+    /// while the directory shows what they said.
+    fn claim_directory(&mut self) {
+        let dir = self.node.dir();
+        if self.node.is_alone() {
+            return;
+        }
+        if self.lock.is_none() {
+            self.lock = Lock::attempt(dir, PEERS_LOCK).ok().flatten();
+        }
+        if let Some(lock) = &self.lock
+            && self.links.is_in_touch()
+            && !queue::has_unsaved(dir)
+        {
+            lock.touch();
+        }
+    }
+
+    fn handle(&mut self, event: Event) {
+        let input = match event {
+            Event::Stopped => return,
+            Event::Input(input) => input,
+            Event::Exchanged(peer, Err(pause)) => Input::Exchanged(peer, Err(pause)),
+            Event::Exchanged(peer, Ok(message)) => {
+                let reply = Reply {
+                    theirs: message.summary,
+                    mine: message.answered,
+                    ticket: message.ticket,
+                };
+                self.last_messages.insert(peer.clone(), *message);
+                Input::Exchanged(peer, Ok(reply))
+            }
+        };
+        if let Input::Polled(peer, summary)
+        | Input::Probed {
+            peer,
+            found: summary,
+            ..
+        } = &input
+            && let Some(message) = self.last_messages.get_mut(peer)
+        {
+            message.summary = *summary;
+        }
+        self.links.handle(input, self.started.elapsed());
+    }
+
+    fn carry_out(&mut self, effect: Effect) {
+        let (has_started, failure) = match effect {
+            Effect::Exchange { peer, is_first } => (
+                self.exchange(peer.clone(), is_first),
+                Input::Exchanged(peer, Err(Timer::Failed)),
+            ),
+            Effect::StartPolling { peer, ticket, seen } => (
+                self.poll(peer.clone(), ticket, seen),
+                Input::PollEnded(peer),
+            ),
+            Effect::FetchFeed { seen } => (
+                self.fetch_feed(seen),
+                Input::FeedFetched(Err(Timer::Unreachable)),
+            ),
+            Effect::Probe {
+                peer,
+                ticket,
+                before,
+            } => {
+                // The next probe is another chance.
+                self.probe(peer, ticket, before);
+                return;
+            }
+            Effect::StopPolling(peer) => {
+                self.last_messages.remove(&peer);
+                if let Some(connection) = self.polls.remove(&peer) {
+                    connection.shut_down();
+                }
+                return;
+            }
+        };
+        if has_started.is_none() {
+            self.links.handle(failure, self.started.elapsed());
+        }
+    }
+
+    /// Runs requests on a thread of their own, and reports how they ended.
+    fn request(
+        &mut self,
+        connection: Connection,
+        work: impl FnOnce(&Node, &Connection, &StopSignal) -> Option<Event> + Send + 'static,
+    ) -> Option<()> {
+        let node = Arc::clone(&self.node);
+        let events = self.events.clone();
+        let run = move |signal: &StopSignal| {
+            let same = Arc::clone(&connection);
+            let interrupt = move || same.shut_down();
+            if let Some(event) = signal.interrupting(interrupt, || work(&node, &connection, signal))
+            {
+                // The relay has ended if nobody receives it.
+                let _ = events.send(event);
+            }
+        };
+        self.threads.spawn("peer", run).ok()
+    }
+
+    fn exchange(&mut self, peer: Peer, is_first: bool) -> Option<()> {
+        let last = self.last_messages.remove(&peer).filter(|_| !is_first);
+        let connection = match self.node.connect_to_peer(&peer, TIMEOUT) {
+            Ok(connection) => connection,
+            Err(error) => {
+                self.node.note_unreachable(&peer, &error);
+                return None;
+            }
+        };
+        self.request(connection, move |node, connection, _| {
+            let reply = node.exchange_with(&peer, connection, last);
+            Some(Event::Exchanged(
+                peer,
+                reply.map(Box::new).map_err(pause_after),
+            ))
+        })
+    }
+
+    fn poll(&mut self, peer: Peer, ticket: Digest, mut seen: Summary) -> Option<()> {
+        let member = self.member()?;
+        let connection = self.node.connect_to_peer(&peer, TIMEOUT).ok()?;
+        self.polls.insert(peer.clone(), Arc::clone(&connection));
+        let events = self.events.clone();
+        self.request(connection, move |_, connection, signal| {
+            while let Ok(summary) = connection.news(member, ticket, seen.tag()) {
+                let polled = Event::Input(Input::Polled(peer.clone(), summary));
+                events.send(polled).ok()?;
+                // A server that is shutting down answers at once.
+                let pause = if summary == seen { TICK } else { BETWEEN_POLLS };
+                signal.pause(pause).then_some(())?;
+                seen = summary;
+            }
+            Some(Event::Input(Input::PollEnded(peer)))
+        })
+    }
+
+    fn probe(&mut self, peer: Peer, ticket: Digest, before: Summary) -> Option<()> {
+        let member = self.member()?;
+        let connection = self.node.connect_to_peer(&peer, SHORT_TIMEOUT).ok()?;
+        self.request(connection, move |_, connection, _| {
+            // No summary has this tag, so the peer answers at once.
+            let found = connection.news(member, ticket, Digest::of(b"")).ok()?;
+            Some(Event::Input(Input::Probed {
+                peer,
+                before,
+                found,
+            }))
+        })
+    }
+
+    fn fetch_feed(&mut self, seen: Option<Digest>) -> Option<()> {
+        let (url, connection) = self.node.upstream(SHORT_TIMEOUT)?;
+        self.request(connection, move |node, connection, _| {
+            let feed = connection.stops(seen, node.now()).map_err(NodeError::from);
+            let tag = feed.and_then(|feed| node.receive_feed(&url, feed));
+            Some(Event::Input(Input::FeedFetched(tag.map_err(pause_after))))
+        })
+    }
+
+    fn member(&self) -> Option<NodeId> {
+        self.node.own_member(&self.node.ledger().last_view()?.state)
+    }
+}
+
+fn pause_after(error: NodeError) -> Timer {
+    match error {
+        NodeError::Copy(CopyError::Host(HostError::Unreachable { .. })) => Timer::Unreachable,
+        NodeError::Copy(CopyError::Host(error))
+            if error.is_refusal() && !error.is_login_refused() =>
+        {
+            Timer::Refused
+        }
+        _ => Timer::Failed,
+    }
+}

@@ -1,0 +1,284 @@
+//! The host's one way into its ledger. The queue orders what goes in and applies the guards, whatever route brought it.
+
+use std::slice;
+
+use super::gate::is_overdue;
+use super::submit::Outcome;
+use super::{Node, NodeError};
+use crate::connection::HostError;
+use crate::error::CopyError;
+use crate::installation::guards;
+use crate::protocol::facts::Facts;
+use crate::protocol::queue::Queue;
+use crate::protocol::role::{Admission, Reason};
+use crate::protocol::start::Phase;
+use crate::protocol::statements::{Prospect, is_timely_ballot, proposal_of, prospect};
+use crate::replica::Replica;
+use crate::store::queue;
+use crate::{lock, place};
+use althing::rules::evidence::{ContradictingBallots, Evidence};
+use althing::{Command, LedgerError, Refusal, Seconds, State, Timestamp};
+
+/// The most evidence that is kept against a member whose statements for the day are used up.
+const MAX_EVIDENCE: usize = 10;
+
+impl Node {
+    /// Records the deadlines that have passed and then the commands that the guards let through, in one write. With
+    /// `at`, the entries get that date. A refusal is an outcome, and anything else that goes wrong is an error.
+    pub(super) fn write(
+        &self,
+        commands: &[Command],
+        queue: &Queue,
+        at: Option<Timestamp>,
+    ) -> Result<Vec<Outcome>, NodeError> {
+        let view = self.ledger.view()?;
+        let facts = Facts::new(&view.state, self.ledger.now());
+        let objections: Vec<_> = commands
+            .iter()
+            .map(|it| queue.objection(it, facts))
+            .collect();
+        let accepted = commands.iter().zip(&objections);
+        let accepted = accepted.filter(|(_, objection)| objection.is_none());
+        let accepted: Vec<_> = accepted.map(|(command, _)| command.clone()).collect();
+        let mut results = match accepted.is_empty() && !commands.is_empty() {
+            true => Vec::new().into_iter(),
+            false => self.ledger.submit_all(accepted, at)?.into_iter(),
+        };
+        let mut outcomes = Vec::new();
+        for objection in objections {
+            if let Some(objection) = objection {
+                outcomes.push(Err(objection.into()));
+                continue;
+            }
+            match results.next().ok_or(LedgerError::Abandoned)? {
+                Err(error) if !matches!(*error, LedgerError::Refused(_)) => {
+                    return Err(error.into());
+                }
+                result => outcomes.push(result.map_err(NodeError::from)),
+            }
+        }
+        Ok(outcomes)
+    }
+
+    /// Records the deadlines up to `at`; without it, only checks that the ledger can be written.
+    pub(super) fn write_deadlines(&self, at: Option<Timestamp>) -> Result<(), NodeError> {
+        self.write(&[], &Queue::default(), at).map(drop)
+    }
+
+    /// Records `commands` after everything in the queue that has to precede them.
+    pub(super) fn record(&self, commands: &[Command]) -> Result<Vec<Outcome>, NodeError> {
+        self.record_overdue()?;
+        let view = self.ledger.view()?;
+        let queue = queue::load(self.dir());
+        let before = queue.prerequisites(commands, Facts::new(&view.state, self.ledger.now()));
+        let at = self.given_date(before.iter().chain(commands), &view.state);
+        if !before.is_empty() {
+            // Their signers' own installations report what the rules refuse.
+            self.write(&before, &queue, at)?;
+        }
+        let outcomes = self.write(commands, &queue, at)?;
+        if !before.is_empty() {
+            let now = self.ledger.now();
+            // This only tidies the queue; a failure shows in the next status.
+            let _ = self.with(&mut self.replica(), |replica| {
+                replica.copy.reconcile(now, now)
+            });
+        }
+        let outcomes = commands.iter().zip(outcomes);
+        let outcomes = outcomes
+            .map(|(command, outcome)| outcome.map_err(|it| self.keep_evidence(command, it)));
+        Ok(outcomes.collect())
+    }
+
+    /// The date of the entries, if the caller has given the time.
+    fn given_date<'a>(
+        &self,
+        commands: impl Iterator<Item = &'a Command>,
+        state: &State,
+    ) -> Option<Timestamp> {
+        let given = self.options.given_time?;
+        // Of two ballots with one given time the second is dated a microsecond later, and so is what follows. Any other
+        // time before the head is for the rules to refuse.
+        let earliest = commands
+            .filter_map(Command::dated)
+            .fold(state.now, Timestamp::max);
+        if earliest < given.saturating_add(Seconds::MINUTE) {
+            return Some(earliest.max(given));
+        }
+        Some(given)
+    }
+
+    /// Evidence counts against the accused member's daily limit (CON-16), and must not be lost for that. Returns the
+    /// error to give in place of `refusal`.
+    fn keep_evidence(&self, command: &Command, refusal: NodeError) -> NodeError {
+        let is_over_budget = matches!(&refusal, NodeError::Ledger(error)
+            if matches!(**error, LedgerError::Refused(Refusal::BudgetSpent { .. })));
+        let Some(view) = self.ledger.last_view().filter(|_| is_over_budget) else {
+            return refusal;
+        };
+        let Some(evidence) = evidence_in(command, &view.state) else {
+            return refusal;
+        };
+        let accused = evidence.node();
+        let accusation = [Command::Accuse(Box::new(evidence))];
+        let kept = queue::change(self.dir(), |queue| {
+            let against = queue.waiting().filter(
+                |queued| matches!(&queued.command, Command::Accuse(other) if other.node() == accused),
+            );
+            let has_room = against.count() < MAX_EVIDENCE;
+            if has_room {
+                queue.accept(&accusation, view.state.term, self.ledger.now());
+            }
+            has_room
+        });
+        if !matches!(kept, Ok(true)) {
+            return refusal;
+        }
+        CopyError::Kept(HostError::Refused {
+            url: String::new(),
+            code: refusal.code().to_owned(),
+            detail: format!(
+                "it is evidence against {}, who has used up today's statements",
+                view.state.members.name_of(accused)
+            ),
+            hint: Some(
+                "the evidence is recorded before any other statement tomorrow (UTC)".to_owned(),
+            ),
+        })
+        .into()
+    }
+
+    /// Records what waits in this host's own queue. Anchors and other members' complete stops wait for `is_running`,
+    /// because a restored host must not write by itself.
+    pub(super) fn record_kept(
+        &self,
+        replica: &mut Replica,
+        is_running: bool,
+    ) -> Result<(), NodeError> {
+        self.record_overdue()?;
+        let now = self.ledger.now();
+        let outgoing = self.with(replica, |replica| replica.copy.reconcile(now, now))?;
+        if outgoing.is_empty() {
+            return Ok(());
+        }
+        let view = self.ledger.view()?;
+        let queue = queue::load(self.dir());
+        let pending = queue.recordable_stops(Facts::new(&view.state, now));
+        for command in outgoing {
+            let is_own = queue.waiting().any(|queued| queued.command == command);
+            let is_due = match proposal_of(&command) {
+                // The members who signed an incomplete stop send it themselves.
+                Some(hash) if !is_own && pending.contains(&command) => {
+                    is_running && queue.stops.complete().any(|complete| *complete == hash)
+                }
+                _ => is_running || !matches!(command, Command::AnchorRecords(_)),
+            };
+            if is_due && command.dated() <= Some(now) {
+                // The next step reports what the rules refuse.
+                let _ = self.record(&[command]);
+            }
+        }
+        self.refresh_stops();
+        Ok(())
+    }
+
+    /// Stores what the rules would take, until the ballots from the outage are in.
+    pub(super) fn keep(&self, commands: &[Command]) -> Result<Vec<Outcome>, NodeError> {
+        let view = self.ledger.view()?;
+        let facts = Facts::new(&view.state, self.now());
+        let waiting = self.declined(Reason::Starting, &view.state);
+        let mut earlier = queue::load(self.dir()).recordable_stops(facts);
+        for command in commands {
+            let can_wait = is_timely_ballot(command, facts)
+                || prospect(command, facts.now, &earlier, facts) == Prospect::Awaited;
+            if !can_wait {
+                return Err(waiting);
+            }
+            earlier.push(command.clone());
+        }
+        queue::change(self.dir(), |queue| {
+            queue.accept(commands, view.state.term, facts.now)
+        })?;
+        Err(waiting.kept())
+    }
+
+    /// Keeps those of a member's ballots that were signed in time for a vote that has not been closed, unless the member
+    /// can simply send them. A host that takes no writes yet, as with an unconfirmed clock, may reach the deadline first.
+    pub(super) fn collect(&self, ballots: &[Command]) -> Result<(), NodeError> {
+        let view = self.ledger.view()?;
+        let facts = Facts::new(&view.state, self.now());
+        if ballots.is_empty() {
+            return Ok(());
+        }
+        if !is_overdue(&view.state, facts.now) && self.admission(&[])? == Admission::Record {
+            return Ok(());
+        }
+        queue::change(self.dir(), |queue| {
+            for ballot in ballots
+                .iter()
+                .filter(|ballot| is_timely_ballot(ballot, facts))
+            {
+                let since = ballot.dated().unwrap_or(facts.now);
+                queue.accept(slice::from_ref(ballot), view.state.term, since);
+            }
+        })?;
+        Ok(())
+    }
+
+    /// Refuses while ballots are being collected, and records them once that is over.
+    pub(super) fn collect_ballots(&self) -> Result<(), NodeError> {
+        let view = self.ledger.view()?;
+        self.start_hosting(&view, true);
+        if self.phase(&view.state) == Phase::Collecting {
+            return Err(self.declined(Reason::Starting, &view.state));
+        }
+        self.record_overdue()
+    }
+
+    /// Returns whether a deadline has to wait for ballots that are stored here.
+    pub(super) fn holds_ballots(&self, state: &State) -> bool {
+        is_overdue(state, self.ledger.now())
+            && !self.overdue(&queue::load(self.dir()), state).is_empty()
+    }
+
+    fn overdue(&self, queue: &Queue, state: &State) -> Vec<(Timestamp, Command)> {
+        // Replicas refuse an entry that is dated before a checkpoint which lacks it.
+        let signed_at = place::last_signed(self.dir(), state);
+        let floor = signed_at.map_or(state.now, |signed_at| signed_at.max(state.now));
+        queue.overdue(floor, Facts::new(state, self.ledger.now()))
+    }
+
+    /// Records each kept ballot at its signed time, so that an outage doesn't reverse a vote.
+    pub(super) fn record_overdue(&self) -> Result<(), NodeError> {
+        let view = self.ledger.view()?;
+        if !is_overdue(&view.state, self.ledger.now()) || guards::is_behind(self.dir(), &view.state)
+        {
+            return Ok(());
+        }
+        let _collecting = lock(&self.collecting);
+        let view = self.ledger.view()?;
+        if !is_overdue(&view.state, self.ledger.now()) {
+            return Ok(());
+        }
+        let queue = queue::load(self.dir());
+        for (at, ballot) in self.overdue(&queue, &view.state) {
+            self.stop_gathering();
+            // The signer's own replica reports a ballot that the rules refuse.
+            self.write(&[ballot], &queue, Some(at))?;
+        }
+        Ok(())
+    }
+}
+
+/// The evidence that a command is, or that a ballot makes together with the voter's recorded one.
+fn evidence_in(command: &Command, state: &State) -> Option<Evidence> {
+    match command {
+        Command::Accuse(evidence) => Some(Evidence::clone(evidence)),
+        Command::Vote(signed) => {
+            let vote = state.proposals.named(&signed.content().proposal)?;
+            let last = vote.electorate.get(&signed.content().voter)?.last_vote()?;
+            ContradictingBallots::of(last.ballot.clone(), signed.clone()).map(Evidence::Ballots)
+        }
+        _ => None,
+    }
+}

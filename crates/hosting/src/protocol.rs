@@ -1,0 +1,24 @@
+//! The decisions of replication, as pure functions of facts and time.
+//!
+//! Nothing here reads a file or a clock, starts a thread or opens a connection. The rest of the crate gathers the
+//! facts, calls in, and carries out what comes back. So a search can drive the same code through any schedule.
+//!
+//! | module | decides |
+//! | --- | --- |
+//! | [`role`], [`start`] | whether a write is recorded, forwarded, kept or refused |
+//! | [`queue`] | what becomes of each unrecorded statement, and in which order the ledger gets them |
+//! | [`stops`] | which freezes and revocations deny before they are recorded, and what ends that |
+//! | [`exchange`] | which statements go into a message of limited size |
+//! | [`links`], [`timers`] | when to talk to which peer |
+
+pub(crate) mod exchange;
+pub(crate) mod facts;
+pub(crate) mod links;
+pub(crate) mod queue;
+pub(crate) mod role;
+pub(crate) mod start;
+pub(crate) mod statements;
+pub(crate) mod stops;
+#[cfg(test)]
+mod tests;
+pub(crate) mod timers;

@@ -1,0 +1,33 @@
+//! What every decision starts from.
+
+use althing::{MlDsaVerifier, SignatureVerifier, State, Timestamp};
+
+/// An installation's ledger and clock at one instant.
+#[derive(Clone, Copy)]
+pub(crate) struct Facts<'a> {
+    /// The ledger as it is recorded here.
+    pub(crate) state: &'a State,
+    pub(crate) now: Timestamp,
+    pub(crate) verifier: &'a dyn SignatureVerifier,
+}
+
+impl<'a> Facts<'a> {
+    pub(crate) fn new(state: &'a State, now: Timestamp) -> Self {
+        Self {
+            state,
+            now,
+            verifier: &MlDsaVerifier,
+        }
+    }
+
+    /// The same ledger at another time.
+    pub(crate) const fn at(self, now: Timestamp) -> Self {
+        Self { now, ..self }
+    }
+
+    /// The time that both the clock and the ledger have reached. Forgetting goes by this, so that a clock which jumps
+    /// ahead loses nothing.
+    pub(crate) fn certain_time(self) -> Timestamp {
+        self.now.min(self.state.now)
+    }
+}

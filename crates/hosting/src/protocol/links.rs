@@ -1,0 +1,362 @@
+//! When to talk to which peer: one long poll for each, and an exchange when the two sides differ.
+//!
+//! The driver reports what happened with [`Links::handle`], carries out [`Links::due`], and sleeps until the next input
+//! or [`Links::next_timeout`]. Times are durations since any fixed instant.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::exchange::Summary;
+use super::timers::Timer;
+use althing::{Digest, NodeId};
+
+/// A member's server.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Peer {
+    pub(crate) member: NodeId,
+    pub(crate) url: String,
+    /// The operator chose this address, so it may be private.
+    pub(crate) is_followed: bool,
+}
+
+/// How an exchange ended.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Reply {
+    pub(crate) theirs: Summary,
+    /// This side's summary, if neither side had more to give.
+    pub(crate) mine: Option<Summary>,
+    /// Lets this side poll the peer. Cluster nodes and commands have none to give.
+    pub(crate) ticket: Option<Digest>,
+}
+
+#[derive(Debug)]
+pub(crate) enum Input {
+    /// The directory has changed.
+    Local {
+        summary: Summary,
+        peers: Vec<Peer>,
+        /// True if the peers have an address at which to call this process.
+        is_announced: bool,
+    },
+    /// With the pause that a failure calls for.
+    Exchanged(Peer, Result<Reply, Timer>),
+    Polled(Peer, Summary),
+    PollEnded(Peer),
+    Probed {
+        peer: Peer,
+        /// The peer's summary when the probe began.
+        before: Summary,
+        found: Summary,
+    },
+    /// A replica with a token has asked the server that it follows, and got the feed with this tag.
+    FeedFetched(Result<Digest, Timer>),
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Effect {
+    /// `is_first` means that nothing is known of the peer.
+    Exchange {
+        peer: Peer,
+        is_first: bool,
+    },
+    /// Report each change of the peer's summary, until that fails.
+    StartPolling {
+        peer: Peer,
+        ticket: Digest,
+        seen: Summary,
+    },
+    StopPolling(Peer),
+    /// Ask for the peer's summary on a new connection.
+    Probe {
+        peer: Peer,
+        ticket: Digest,
+        before: Summary,
+    },
+    /// Wait for the feed of complete stops to differ from `seen`.
+    FetchFeed {
+        seen: Option<Digest>,
+    },
+}
+
+#[derive(Debug, Default)]
+struct Link {
+    /// The peer's latest summary and its ticket, while it is being polled.
+    theirs: Option<(Summary, Digest)>,
+    /// Both sides after the last exchange. They differ if one has something that the other refuses.
+    exhausted: Option<(Summary, Summary)>,
+    /// The stops that both sides last had in common.
+    agreed: Option<Digest>,
+    differs_since: Option<Duration>,
+    is_exchanging: bool,
+    is_polling: bool,
+    has_failed: bool,
+    not_before: Duration,
+}
+
+/// How much an exchange matters, the most first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Urgency {
+    First,
+    /// The peer may have a stop or an election that is missing here.
+    Now,
+    /// The two differ in entries, or in stops that the peer should fetch by itself.
+    Soon,
+    Background,
+}
+
+#[derive(Debug, Default)]
+struct Feed {
+    tag: Option<Digest>,
+    is_fetching: bool,
+    not_before: Duration,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Links {
+    mine: Option<Summary>,
+    is_announced: bool,
+    links: BTreeMap<Peer, Link>,
+    feed: Feed,
+    /// When and with whom the last exchange began with a peer that had each set of stops.
+    asked: BTreeMap<Digest, (Duration, Peer)>,
+    next_background: Duration,
+    next_probe: Duration,
+    probes: usize,
+    effects: Vec<Effect>,
+}
+
+impl Links {
+    pub(crate) fn handle(&mut self, input: Input, now: Duration) {
+        match input {
+            Input::Local {
+                summary,
+                peers,
+                is_announced,
+            } => {
+                self.mine = Some(summary);
+                self.is_announced = is_announced;
+                self.set_peers(peers);
+            }
+            Input::Exchanged(peer, outcome) => self.exchanged(peer, outcome, now),
+            Input::Polled(peer, summary) => {
+                if let Some((theirs, _)) = self.theirs(&peer) {
+                    *theirs = summary;
+                }
+            }
+            Input::Probed {
+                peer,
+                before,
+                found,
+            } => {
+                // If the poll has reported meanwhile, it works, and its news may be the later.
+                if let Some((theirs, _)) = self.theirs(&peer)
+                    && *theirs == before
+                {
+                    *theirs = found;
+                }
+            }
+            Input::PollEnded(peer) => {
+                if let Some(link) = self.links.get_mut(&peer) {
+                    link.theirs = None;
+                    link.is_polling = false;
+                    link.has_failed = true;
+                    link.not_before = now + Timer::Reconnect.duration();
+                }
+            }
+            Input::FeedFetched(outcome) => {
+                // Even a server that answers at once is not asked in a tight loop.
+                let pause = outcome.err().unwrap_or(Timer::Stagger);
+                self.feed = Feed {
+                    tag: outcome.ok(),
+                    is_fetching: false,
+                    not_before: now + pause.duration(),
+                };
+            }
+        }
+    }
+
+    fn theirs(&mut self, peer: &Peer) -> Option<&mut (Summary, Digest)> {
+        self.links.get_mut(peer)?.theirs.as_mut()
+    }
+
+    fn set_peers(&mut self, peers: Vec<Peer>) {
+        let gone = self.links.keys().filter(|peer| !peers.contains(peer));
+        self.effects.extend(gone.cloned().map(Effect::StopPolling));
+        self.links.retain(|peer, _| peers.contains(peer));
+        for peer in peers {
+            self.links.entry(peer).or_default();
+        }
+    }
+
+    fn exchanged(&mut self, peer: Peer, outcome: Result<Reply, Timer>, now: Duration) {
+        let Some(link) = self.links.get_mut(&peer) else {
+            return;
+        };
+        let was_polling = link.is_polling;
+        *link = Link {
+            is_polling: was_polling,
+            ..Link::default()
+        };
+        let polled = outcome.and_then(|reply| Ok((reply, reply.ticket.ok_or(Timer::Refused)?)));
+        let (reply, ticket) = match polled {
+            Ok(polled) => polled,
+            Err(pause) => {
+                link.has_failed = true;
+                link.not_before = now + pause.duration();
+                return;
+            }
+        };
+        link.theirs = Some((reply.theirs, ticket));
+        link.exhausted = reply.mine.map(|mine| (mine, reply.theirs));
+        link.not_before = now + Timer::Stagger.duration();
+        link.is_polling = true;
+        if !was_polling {
+            let seen = reply.theirs;
+            self.effects
+                .push(Effect::StartPolling { peer, ticket, seen });
+        }
+    }
+
+    /// What to start now.
+    pub(crate) fn due(&mut self, now: Duration) -> Vec<Effect> {
+        if let Some(mine) = self.mine {
+            self.start_exchanges(mine, now);
+            self.start_probe(now);
+            self.start_feed(now);
+        }
+        std::mem::take(&mut self.effects)
+    }
+
+    fn start_exchanges(&mut self, mine: Summary, now: Duration) {
+        self.asked.retain(|_, (at, peer)| {
+            let is_under_way = self.links.get(peer).is_some_and(|link| link.is_exchanging);
+            let timer = if is_under_way {
+                Timer::SlowExchange
+            } else {
+                Timer::Stagger
+            };
+            now < *at + timer.duration()
+        });
+        let mut wanted = Vec::new();
+        for (peer, link) in &mut self.links {
+            if let Some(urgency) = link.urgency(mine, self.is_announced, now) {
+                wanted.push((urgency, link.differs_since, peer.clone()));
+            }
+        }
+        wanted.sort();
+        for (urgency, _, peer) in wanted {
+            let Some(link) = self.links.get_mut(&peer) else {
+                continue;
+            };
+            match (urgency, link.theirs) {
+                (Urgency::Background, _) if now < self.next_background => continue,
+                (Urgency::Background, _) => {
+                    self.next_background = now + Timer::Background.duration();
+                }
+                (_, Some((theirs, _))) if self.asked.contains_key(&theirs.stops) => continue,
+                (_, Some((theirs, _))) => {
+                    self.asked.insert(theirs.stops, (now, peer.clone()));
+                }
+                (_, None) => {}
+            }
+            link.is_exchanging = true;
+            let is_first = urgency == Urgency::First;
+            self.effects.push(Effect::Exchange { peer, is_first });
+        }
+    }
+
+    /// Asks the peers in turn. Any of them will do, since a stop reaches every server that has an address.
+    fn start_probe(&mut self, now: Duration) {
+        if self.is_announced || now < self.next_probe {
+            return;
+        }
+        self.next_probe = now + Timer::Probe.duration();
+        let links = self.links.iter();
+        let polled: Vec<_> = links
+            .filter_map(|(peer, it)| Some((peer, it.theirs?)))
+            .collect();
+        if let Some((peer, (before, ticket))) = polled.get(self.probes % polled.len().max(1)) {
+            self.probes += 1;
+            self.effects.push(Effect::Probe {
+                peer: Peer::clone(peer),
+                ticket: *ticket,
+                before: *before,
+            });
+        }
+    }
+
+    fn start_feed(&mut self, now: Duration) {
+        if self.links.is_empty() && !self.feed.is_fetching && now >= self.feed.not_before {
+            self.feed.is_fetching = true;
+            let seen = self.feed.tag;
+            self.effects.push(Effect::FetchFeed { seen });
+        }
+    }
+
+    /// The next time after `now` at which something may become due without an input.
+    pub(crate) fn next_timeout(&self, now: Duration) -> Option<Duration> {
+        let mut times = vec![self.feed.not_before, self.next_background, self.next_probe];
+        for link in self.links.values() {
+            times.push(link.not_before);
+            times.extend(
+                link.differs_since
+                    .map(|since| since + Timer::Lag.duration()),
+            );
+        }
+        for (at, _) in self.asked.values() {
+            times.extend([Timer::Stagger, Timer::SlowExchange].map(|timer| *at + timer.duration()));
+        }
+        times.into_iter().filter(|at| *at > now).min()
+    }
+
+    /// Returns whether every peer has been asked at least once.
+    pub(crate) fn is_in_touch(&self) -> bool {
+        if self.links.is_empty() {
+            return self.feed.tag.is_some();
+        }
+        let mut links = self.links.values();
+        links.all(|link| link.theirs.is_some() || link.has_failed)
+    }
+
+    /// Returns whether some peer is not being polled.
+    pub(crate) fn has_gaps(&self) -> bool {
+        self.links.values().any(|link| link.theirs.is_none())
+    }
+}
+
+impl Link {
+    /// `None` if there is nothing to exchange, or not yet.
+    fn urgency(&mut self, mine: Summary, is_announced: bool, now: Duration) -> Option<Urgency> {
+        if self.is_exchanging || now < self.not_before {
+            return None;
+        }
+        let Some((theirs, _)) = self.theirs else {
+            return Some(Urgency::First);
+        };
+        if theirs.stops == mine.stops {
+            self.agreed = Some(mine.stops);
+        }
+        if theirs == mine || self.exhausted == Some((mine, theirs)) {
+            self.differs_since = None;
+            return None;
+        }
+        let since = *self.differs_since.get_or_insert(now);
+        // Peers fetch what a server has gained as soon as their poll returns. If every server also pushed it, each
+        // stop would take an exchange between every pair.
+        let will_fetch = is_announced && self.agreed == Some(theirs.stops);
+        let has_other_stops = theirs.stops != mine.stops;
+        if theirs.term != mine.term || has_other_stops && !will_fetch {
+            return Some(Urgency::Now);
+        }
+        if now < since + Timer::Lag.duration() {
+            return None;
+        }
+        if has_other_stops || theirs.head != mine.head {
+            return Some(Urgency::Soon);
+        }
+        Some(Urgency::Background)
+    }
+}
+
+#[cfg(test)]
+mod tests;

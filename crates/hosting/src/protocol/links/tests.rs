@@ -1,0 +1,155 @@
+use super::*;
+
+const TICKET: Digest = Digest::from_bytes([7; 32]);
+
+fn peer(number: u8) -> Peer {
+    let id = format!("did:pqaid:{}", format!("{number:02x}").repeat(32));
+    Peer {
+        member: id.parse().unwrap(),
+        url: format!("https://{number}.example"),
+        is_followed: false,
+    }
+}
+
+fn summary(stops: u8, confirmations: u8) -> Summary {
+    Summary {
+        term: 0,
+        entries: 1,
+        head: Digest::of(b"head"),
+        stops: Digest::of(&[stops]),
+        addresses: Digest::of(b"addresses"),
+        confirmations: Some(Digest::of(&[confirmations])),
+    }
+}
+
+const fn at(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+/// Links that have agreed with three peers since time 0, as of one second later.
+fn agreed(is_announced: bool) -> Links {
+    let mut links = Links::default();
+    let local = Input::Local {
+        summary: summary(0, 0),
+        peers: (1..=3).map(peer).collect(),
+        is_announced,
+    };
+    links.handle(local, at(0));
+    assert_eq!(exchanges(&mut links, 0).len(), 3);
+    assert!(!links.is_in_touch());
+    for number in 1..=3 {
+        let reply = Reply {
+            theirs: summary(0, 0),
+            mine: Some(summary(0, 0)),
+            ticket: Some(TICKET),
+        };
+        links.handle(Input::Exchanged(peer(number), Ok(reply)), at(0));
+    }
+    assert_eq!(exchanges(&mut links, 1_000), []);
+    assert!(links.is_in_touch());
+    links
+}
+
+fn exchanges(links: &mut Links, millis: u64) -> Vec<Peer> {
+    let effects = links.due(at(millis)).into_iter();
+    let peers = effects.filter_map(|effect| match effect {
+        Effect::Exchange { peer, .. } => Some(peer),
+        _ => None,
+    });
+    peers.collect()
+}
+
+#[test]
+fn a_new_stop_is_fetched_at_once_from_one_peer_and_from_the_next_if_that_one_is_slow() {
+    let mut links = agreed(true);
+    for number in 1..=3 {
+        links.handle(Input::Polled(peer(number), summary(1, 0)), at(1_000));
+    }
+    assert_eq!(exchanges(&mut links, 1_000), [peer(1)]);
+    assert_eq!(exchanges(&mut links, 1_249), []);
+    assert_eq!(links.next_timeout(at(1_249)), Some(at(1_250)));
+    assert_eq!(exchanges(&mut links, 1_250), [peer(2)]);
+}
+
+#[test]
+fn confirmations_travel_one_exchange_at_a_time_and_hold_up_no_stop() {
+    let mut links = agreed(true);
+    for number in 1..=3 {
+        links.handle(Input::Polled(peer(number), summary(0, number)), at(1_000));
+    }
+    assert_eq!(exchanges(&mut links, 1_000), []);
+    assert_eq!(exchanges(&mut links, 1_400), [peer(1)]);
+    links.handle(Input::Polled(peer(3), summary(1, 3)), at(1_401));
+    assert_eq!(exchanges(&mut links, 1_401), [peer(3)]);
+    assert_eq!(exchanges(&mut links, 1_899), []);
+    assert_eq!(exchanges(&mut links, 1_900), [peer(2)]);
+}
+
+#[test]
+fn a_server_pushes_its_stop_only_to_peers_that_have_not_fetched_it() {
+    let mut links = agreed(true);
+    let local = Input::Local {
+        summary: summary(1, 0),
+        peers: (1..=3).map(peer).collect(),
+        is_announced: true,
+    };
+    links.handle(local, at(1_000));
+    assert_eq!(exchanges(&mut links, 1_000), []);
+    for number in [1, 3] {
+        links.handle(Input::Polled(peer(number), summary(1, 0)), at(1_100));
+    }
+    assert_eq!(exchanges(&mut links, 1_400), [peer(2)]);
+}
+
+#[test]
+fn an_installation_without_an_address_learns_of_a_stop_although_its_polls_are_dead() {
+    assert_eq!(agreed(true).due(at(5_000)), []);
+    let mut links = agreed(false);
+    assert_eq!(links.next_timeout(at(1_000)), Some(at(5_000)));
+    let Some(Effect::Probe { peer, before, .. }) = links.due(at(5_000)).pop() else {
+        panic!("expected a probe");
+    };
+    let probed = Input::Probed {
+        peer: peer.clone(),
+        before,
+        found: summary(1, 0),
+    };
+    links.handle(probed, at(5_010));
+    assert_eq!(exchanges(&mut links, 5_010), [peer]);
+}
+
+#[test]
+fn a_slow_probe_does_not_hide_what_the_poll_has_reported_since() {
+    let mut links = agreed(false);
+    links.handle(Input::Polled(peer(1), summary(1, 0)), at(1_000));
+    let probed = Input::Probed {
+        peer: peer(1),
+        before: summary(0, 0),
+        found: summary(0, 0),
+    };
+    links.handle(probed, at(1_000));
+    assert_eq!(exchanges(&mut links, 1_000), [peer(1)]);
+}
+
+#[test]
+fn a_peer_that_fails_is_asked_again_after_its_pause_and_one_that_leaves_is_not() {
+    let mut links = agreed(true);
+    links.handle(Input::PollEnded(peer(1)), at(1_000));
+    assert_eq!(exchanges(&mut links, 1_500), [peer(1)]);
+    links.handle(
+        Input::Exchanged(peer(1), Err(Timer::Unreachable)),
+        at(1_500),
+    );
+    assert_eq!(exchanges(&mut links, 3_499), []);
+    let local = Input::Local {
+        summary: summary(0, 0),
+        peers: vec![peer(1), peer(3)],
+        is_announced: true,
+    };
+    links.handle(local, at(3_500));
+    let retry = Effect::Exchange {
+        peer: peer(1),
+        is_first: true,
+    };
+    assert_eq!(links.due(at(3_500)), [Effect::StopPolling(peer(2)), retry]);
+}

@@ -1,0 +1,189 @@
+//! What `stop` signs: which stops are left to decide, and which open votes it joins so that approvals are not split.
+
+use std::cmp::Reverse;
+
+use crate::protocol::statements::is_stop;
+use althing::authorization::overtakes;
+use althing::guards::is_leftover;
+use althing::rules::action::{FreezeTarget, RevocationTerms};
+use althing::rules::state::ProposalState;
+use althing::{
+    Action, Decision, Digest, GrantKind, NodeId, ProposalStatus, Seconds, State, Subject, Timestamp,
+};
+
+/// How far ahead of this clock a vote may be dated and still be joined. The host records nothing before its date.
+const CLOCK_TOLERANCE: Seconds = Seconds::MINUTE;
+
+/// What is left to decide for `subject` to be frozen or revoked. `kind` is the kind that its name suggests.
+pub(crate) fn stops_to_sign(
+    kind: GrantKind,
+    subject: &Subject,
+    revokes: bool,
+    state: &State,
+    now: Timestamp,
+) -> Vec<Action> {
+    if revokes {
+        return revocations(kind, subject, state);
+    }
+    if is_frozen_for_a_day(subject, state, now) {
+        return Vec::new();
+    }
+    vec![Action::EmergencyFreeze {
+        target: FreezeTarget::Subject(subject.clone()),
+        duration_seconds: Seconds::days(3),
+    }]
+}
+
+/// A freeze that is about to end leaves the members no time to decide, so it does not count as a stop.
+fn is_frozen_for_a_day(subject: &Subject, state: &State, now: Timestamp) -> bool {
+    let now = now.max(state.now);
+    let mut freezes = state.grants.freezes(now);
+    freezes.any(|(target, freeze)| {
+        target.covers(subject) && freeze.until > now.saturating_add(Seconds::DAY)
+    })
+}
+
+fn revocations(named_kind: GrantKind, subject: &Subject, state: &State) -> Vec<Action> {
+    // An open vote would undo the stop by passing later, unless a revocation of its own kind supersedes it.
+    let is_proposed = |kind: GrantKind| {
+        let open = state.proposals.open();
+        let mut proposed = open.filter_map(|vote| vote.content.action.grants());
+        proposed.any(|(proposed, terms)| proposed == kind && terms.subject == *subject)
+    };
+    // This replica may have missed the grant, and a revoked spelling stops a model that is granted under another.
+    let mut kinds = GrantKind::ALL.iter().copied();
+    let is_unknown =
+        kinds.all(|kind| state.grants.of(kind, subject).is_empty() && !is_proposed(kind));
+    let has_passed = |action: &Action| {
+        let mut votes = state.proposals.iter();
+        votes.any(|vote| vote.status == ProposalStatus::Passed && vote.content.action == *action)
+    };
+    let terms = || RevocationTerms {
+        grant_id: None,
+        subject: subject.clone(),
+    };
+    let mut actions = Vec::new();
+    for (kind, action) in [
+        (GrantKind::Model, Action::RevokeModel(terms())),
+        (GrantKind::Agent, Action::RevokeAgent(terms())),
+        (GrantKind::Delegation, Action::RevokeDelegation(terms())),
+    ] {
+        let has_grant = state.grants.standing(kind, subject).next().is_some();
+        let is_first_try = is_unknown && kind == named_kind && !has_passed(&action);
+        if has_grant || is_proposed(kind) || is_first_try {
+            actions.push(action);
+        }
+    }
+    actions
+}
+
+/// The open vote that does at least what `action` does, and has the most approvals.
+#[must_use]
+pub fn open_stop<'a>(
+    state: &'a State,
+    action: &Action,
+    voter: Option<NodeId>,
+) -> Option<&'a ProposalState> {
+    stop_to_join(state, action, voter, &[], Timestamp::MAX)
+}
+
+/// The open vote to approve instead of proposing `action`, other than those in `except`. A member must get from it
+/// what its own proposal would have given, or anyone could capture the approvals with a weaker stop.
+pub(crate) fn stop_to_join<'a>(
+    state: &'a State,
+    action: &Action,
+    voter: Option<NodeId>,
+    except: &[Digest],
+    now: Timestamp,
+) -> Option<&'a ProposalState> {
+    let joinable = state.proposals.open().filter(|vote| {
+        does_as_much(&vote.content.action, action)
+            && !except.contains(&vote.hash)
+            && voter.is_none_or(|voter| vote.electorate.contains_key(&voter))
+            && !is_dated_ahead(vote, state, now)
+            && !has_grant_since(vote, state)
+    });
+    joinable.max_by_key(|vote| {
+        let age = Reverse((vote.content.created_at, vote.hash));
+        (state.tally(vote).approve, age)
+    })
+}
+
+fn does_as_much(open: &Action, wanted: &Action) -> bool {
+    match (open, wanted) {
+        (
+            Action::EmergencyFreeze {
+                target,
+                duration_seconds,
+            },
+            Action::EmergencyFreeze {
+                target: wanted_target,
+                duration_seconds: wanted_seconds,
+            },
+        ) => target == wanted_target && duration_seconds >= wanted_seconds,
+        _ => open == wanted,
+    }
+}
+
+fn is_dated_ahead(vote: &ProposalState, state: &State, now: Timestamp) -> bool {
+    vote.content.created_at > now.max(state.now).saturating_add(CLOCK_TOLERANCE)
+}
+
+/// The earlier approvals of a revocation were not about a grant that was proposed after it. One that is only proposed
+/// does not count, or any member could split the approvals by proposing grants.
+fn has_grant_since(revocation: &ProposalState, state: &State) -> bool {
+    let revocation = &revocation.content;
+    if revocation.action.revokes().is_none() {
+        return false;
+    }
+    is_leftover(state, revocation)
+        || state.proposals.iter().any(|grant| {
+            grant.content.created_at > revocation.created_at
+                && overtakes(&revocation.action, &grant.content.action)
+                && state.grants.stands(grant.id)
+        })
+}
+
+/// The open stops that `member` has not voted on, although it approved an identical one that was proposed within a day.
+/// There are none once one of them has enough approvals.
+pub(crate) fn unsigned_twins(state: &State, member: NodeId, now: Timestamp) -> Vec<&ProposalState> {
+    let is_awaited = |vote: &ProposalState| {
+        let elector = vote.electorate.get(&member);
+        is_stop(&vote.content.action)
+            && now < vote.deadline
+            && !is_dated_ahead(vote, state, now)
+            && elector.is_some_and(|elector| elector.vote.is_none())
+    };
+    let open = state.proposals.open();
+    open.filter(|vote| is_awaited(vote) && is_covered(vote, member, state))
+        .collect()
+}
+
+/// Returns whether the member's latest ballot on a twin of `vote` is an approval that still says what it wants.
+fn is_covered(vote: &ProposalState, member: NodeId, state: &State) -> bool {
+    let action = &vote.content.action;
+    let is_twin = |other: &&ProposalState| {
+        let earlier = vote.content.created_at.min(other.content.created_at);
+        let later = vote.content.created_at.max(other.content.created_at);
+        other.content.action == *action && later <= earlier.saturating_add(Seconds::DAY)
+    };
+    let twins: Vec<_> = state.proposals.iter().filter(is_twin).collect();
+    let has_passed = |twin: &&ProposalState| {
+        twin.status == ProposalStatus::Passed || state.is_decided_early(twin)
+    };
+    if twins.iter().any(has_passed) {
+        return false;
+    }
+    let ballots = twins
+        .iter()
+        .filter(|twin| twin.status != ProposalStatus::Withdrawn)
+        .filter_map(|twin| Some(twin.electorate.get(&member)?.last_vote()?.ballot.content()));
+    let Some(latest) = ballots.max_by_key(|ballot| ballot.cast_at) else {
+        return false;
+    };
+    // The member has not agreed to revoke what was proposed after it signed.
+    let reaches_further = state.proposals.iter().any(|other| {
+        other.content.created_at > latest.cast_at && overtakes(action, &other.content.action)
+    });
+    latest.decision == Decision::Approve && !reaches_further
+}

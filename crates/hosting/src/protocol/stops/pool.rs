@@ -1,0 +1,481 @@
+//! The signed stops and ballots that the ledger does not show, and their verdicts.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::count::{Count, Decided, Membership, MinorityFreezes};
+use super::judged::{Stop, judge};
+use super::stored::{
+    GRACE, Keys, StoredStop, Verdict, deadline, fingerprint, is_closed, minority_freezes,
+    replacements,
+};
+use crate::protocol::facts::Facts;
+use crate::protocol::statements::{is_recorded, is_stop};
+use althing::authorization::PendingDenial;
+use althing::guards::overtaken_revocations;
+use althing::rules::decide;
+use althing::rules::statements::{hash_of, id_of};
+use althing::{
+    Ballot, Command, Decision, Digest, Event, NodeId, Proposal, ProposalId, ProposalStatus,
+    Refusal, Seconds, Signed, State, Timestamp,
+};
+
+/// How many incomplete stops are kept of each proposer, so that nobody can crowd out another member's.
+const PER_PROPOSER: usize = 32;
+
+/// Covers the voting day, and the 30 days for which a minority freeze counts against its supporters.
+const RETENTION: Seconds = Seconds::days(32);
+
+/// How far ahead a statement may be dated. A slow clock here must not delay a stop.
+const MAX_LEAD: Seconds = Seconds::DAY;
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Pool {
+    stops: BTreeMap<Digest, StoredStop>,
+}
+
+/// What an installation has to enforce.
+#[derive(Debug, Default)]
+pub(crate) struct Denials {
+    pub(crate) in_force: Vec<PendingDenial>,
+    /// The stops about which `in_force` is the whole truth. Any other denial stays: on a full disk, it may be all that
+    /// is left of a verdict.
+    pub(crate) judged: BTreeSet<ProposalId>,
+}
+
+impl Pool {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.stops.is_empty()
+    }
+
+    /// The stops that have a verdict.
+    pub(crate) fn complete(&self) -> impl Iterator<Item = &Digest> {
+        let complete = self.stops.iter().filter(|(_, stop)| stop.verdict.is_some());
+        complete.map(|(hash, _)| hash)
+    }
+
+    /// All stops: the complete ones in the order of their deciding ballots, and then the others.
+    pub(crate) fn judge<'a>(&'a self, facts: Facts<'a>) -> Vec<Stop<'a>> {
+        judge(&self.stops, facts)
+    }
+
+    /// Adds the valid stops and ballots among `statements`, ignores everything else, and counts what has changed.
+    ///
+    /// `complete` names the stops for which the sender has a verdict. Their ballots are counted as they were sent,
+    /// even if a signer's later ballot is known here, so that the signer can't stop the verdict from spreading.
+    pub(crate) fn receive(
+        &mut self,
+        statements: &[Command],
+        complete: &[Digest],
+        facts: Facts<'_>,
+    ) {
+        let mut changed = BTreeSet::new();
+        let mut ballots = Vec::new();
+        for statement in statements {
+            if statement.dated() > Some(latest_date(facts)) {
+                continue;
+            }
+            match statement {
+                Command::Propose(signed) => self.add_proposal(signed, facts),
+                Command::Vote(signed) if !is_recorded(statement, facts.state) => {
+                    ballots.push(signed)
+                }
+                _ => {}
+            }
+        }
+        let mut claimed = BTreeMap::new();
+        for signed in ballots {
+            let hash = signed.content().proposal;
+            if complete.contains(&hash) {
+                self.add_claimed_ballot(signed, &mut claimed, facts);
+            }
+            if self.add_ballot(signed, facts) {
+                changed.insert(hash);
+            }
+        }
+        if changed.is_empty() && claimed.is_empty() {
+            return;
+        }
+        let membership = Membership::of(facts.state);
+        let mut candidates = Vec::from_iter(claimed);
+        for hash in changed {
+            candidates.extend(self.stops.get(&hash).map(|stop| (hash, stop.clone())));
+        }
+        self.decide(candidates, &membership, facts);
+    }
+
+    fn add_proposal(&mut self, signed: &Signed<Proposal>, facts: Facts<'_>) {
+        let state = facts.state;
+        let proposal = signed.content();
+        let hash = hash_of(&signed.statement);
+        let is_known = self
+            .stops
+            .get(&hash)
+            .is_some_and(|stop| stop.proposal.is_some());
+        if is_known || !is_stop(&proposal.action) || state.proposals.named(&hash).is_some() {
+            return;
+        }
+        // It may have been here and been forgotten, and must not count a second time.
+        if is_old(proposal, facts) {
+            return;
+        }
+        let at = proposal.created_at.max(state.now);
+        let decided = decide(state, &Command::Propose(signed.clone()), at, facts.verifier);
+        // The daily limit only delays recording.
+        if matches!(decided, Ok(Some(_)) | Err(Refusal::BudgetSpent { .. })) {
+            let stop = self.stops.entry(hash).or_default();
+            stop.proposal = Some(signed.clone());
+            stop.proposer_key = fingerprint(proposal.proposer, state);
+            stop.arrived_late = facts.now >= deadline(proposal, None, state);
+        }
+    }
+
+    /// Returns whether the ballot was stored.
+    fn add_ballot(&mut self, signed: &Signed<Ballot>, facts: Facts<'_>) -> bool {
+        let ballot = signed.content();
+        let recorded = facts.state.proposals.named(&ballot.proposal);
+        // Signers choose their ballot's date, so a single one is not taken once the ledger has closed the vote.
+        if recorded.is_some_and(|vote| vote.status != ProposalStatus::Open) {
+            return false;
+        }
+        let stop = self.stops.get(&ballot.proposal);
+        if stop.is_some_and(|stop| !takes_place(signed, stop, facts.state)) {
+            return false;
+        }
+        let Some(key) = self.verify(signed, facts) else {
+            return false;
+        };
+        let stop = self.stops.entry(ballot.proposal).or_default();
+        store_ballot(stop, signed, key, facts.state);
+        true
+    }
+
+    /// Puts an approval into a copy of its stop, which replaces the stop only if the copy turns out to be complete.
+    fn add_claimed_ballot(
+        &self,
+        signed: &Signed<Ballot>,
+        claimed: &mut BTreeMap<Digest, StoredStop>,
+        facts: Facts<'_>,
+    ) {
+        let ballot = signed.content();
+        let stop = self.stops.get(&ballot.proposal);
+        if ballot.decision != Decision::Approve || stop.is_some_and(|stop| stop.verdict.is_some()) {
+            return;
+        }
+        if let Some(key) = self.verify(signed, facts) {
+            let copy = claimed.entry(ballot.proposal);
+            let copy = copy.or_insert_with(|| stop.cloned().unwrap_or_default());
+            store_ballot(copy, signed, key, facts.state);
+        }
+    }
+
+    /// The fingerprint of the key, if a current member signed this ballot on a known stop within its voting day.
+    fn verify(&self, signed: &Signed<Ballot>, facts: Facts<'_>) -> Option<Digest> {
+        let state = facts.state;
+        let ballot = signed.content();
+        let recorded = state.proposals.named(&ballot.proposal);
+        let proposal = match recorded {
+            Some(vote) => &vote.content,
+            None => self.stops.get(&ballot.proposal)?.content(None)?,
+        };
+        let key = state.members.present(ballot.voter)?.voting_key()?;
+        let is_valid = is_stop(&proposal.action)
+            && ballot.ledger == state.ledger
+            && ballot.cast_at < deadline(proposal, recorded, state)
+            && signed.is_signed_by(key, facts.verifier);
+        is_valid.then(|| key.fingerprint())
+    }
+
+    /// Stores the candidates that have enough approvals, each with its verdict. The earliest goes first, because of
+    /// two minority freezes with a common signer only one counts.
+    fn decide(
+        &mut self,
+        mut candidates: Vec<(Digest, StoredStop)>,
+        membership: &Membership<'_>,
+        facts: Facts<'_>,
+    ) {
+        loop {
+            candidates
+                .retain(|(hash, _)| self.stops.get(hash).is_none_or(|it| it.verdict.is_none()));
+            let rivals = minority_freezes(self.stops.values());
+            let counted = candidates.iter().filter_map(|(hash, stop)| {
+                Some((
+                    first_count(hash, stop, membership, &rivals, facts)?,
+                    hash,
+                    stop,
+                ))
+            });
+            let Some((verdict, hash, stop)) = counted.min_by_key(|(it, hash, _)| (it.at, **hash))
+            else {
+                return;
+            };
+            let mut stop = stop.clone();
+            match facts.state.proposals.named(hash) {
+                Some(vote) => stop.closed_at = vote.ended.as_ref().map(|end| end.at),
+                None => {
+                    let has_lapsed = facts.now >= deadline(&verdict.proposal, None, facts.state);
+                    if has_lapsed && !stop.arrived_late {
+                        stop.revived_at = stop.revived_at.or(Some(facts.now));
+                    }
+                }
+            }
+            stop.verdict = Some(verdict);
+            self.stops.insert(*hash, stop);
+        }
+    }
+
+    /// Stops denying for a proposal on this installation. Its statements still travel.
+    pub(crate) fn dismiss(&mut self, proposal: ProposalId) {
+        for (hash, stop) in &mut self.stops {
+            if id_of(hash) == proposal {
+                stop.is_dismissed = true;
+            }
+        }
+    }
+
+    /// Adds what this process could not store to what the directory holds.
+    pub(crate) fn merge(&mut self, unsaved: &Self) {
+        for (hash, unsaved) in &unsaved.stops {
+            let stop = self.stops.entry(*hash).or_insert_with(|| unsaved.clone());
+            if stop.verdict.is_none() && unsaved.verdict.is_some() {
+                *stop = unsaved.clone();
+            }
+            stop.is_dismissed |= unsaved.is_dismissed;
+            stop.closed_at = stop.closed_at.or(unsaved.closed_at);
+            for (voter, ballot) in &unsaved.ballots {
+                if !stop.ballots.contains_key(voter) {
+                    stop.ballots.insert(*voter, ballot.clone());
+                    let replaced = unsaved.replacements.get(voter);
+                    stop.replacements
+                        .extend(replaced.map(|count| (*voter, *count)));
+                }
+            }
+        }
+    }
+
+    /// Takes in what the ledger and the time have changed, forgets what no longer matters, and returns what to deny.
+    pub(crate) fn settle(&mut self, facts: Facts<'_>) -> Denials {
+        let mut denials = Denials::default();
+        self.adopt_overtaken(facts);
+        if self.stops.is_empty() {
+            return denials;
+        }
+        let membership = Membership::of(facts.state);
+        let mut open = Vec::new();
+        for (hash, stop) in &mut self.stops {
+            let recorded = facts.state.proposals.named(hash);
+            let has_passed = recorded.is_some_and(|vote| vote.status == ProposalStatus::Passed);
+            if has_passed || stop.verdict.is_some() || stop.honoured.is_some() {
+                denials.judged.insert(id_of(hash));
+            }
+            let is_void = stop
+                .verdict
+                .as_ref()
+                .is_some_and(|it| it.has_replaced_key(facts.state));
+            if !has_passed && (is_void || stop.honoured.is_some()) {
+                stop.verdict = recount(hash, stop, &membership, facts.state);
+            }
+            stop.honoured = None;
+            // A failover can reopen a vote. A slow clock must not shorten the three days.
+            let closed = recorded.filter(|vote| is_closed(vote));
+            stop.closed_at =
+                closed.map(|_| stop.closed_at.unwrap_or(facts.now.max(facts.state.now)));
+            if stop.verdict.is_none() && is_open(hash, stop, facts) {
+                open.push((*hash, stop.clone()));
+            }
+        }
+        // Recorded ballots and changes of members count while the vote is open, and never after it.
+        self.decide(open, &membership, facts);
+        self.forget(facts);
+        for stop in self.judge(facts) {
+            if stop.is_complete() {
+                denials.judged.insert(id_of(&stop.hash));
+            }
+            if !stop.stored.is_dismissed {
+                denials.in_force.extend(stop.denial);
+            }
+        }
+        denials
+    }
+
+    /// Makes a verdict of each recorded revocation that a renewal overtook, so that installations which never saw it
+    /// pending deny the renewal too.
+    fn adopt_overtaken(&mut self, facts: Facts<'_>) {
+        for (vote, at) in overtaken_revocations(facts.state) {
+            let denial = PendingDenial::new(vote.id, &vote.content.action, at);
+            if !denial.is_some_and(|denial| denial.applies(facts.state, facts.now)) {
+                continue;
+            }
+            let stop = self.stops.entry(vote.hash).or_default();
+            stop.revived_at = None;
+            stop.verdict.get_or_insert_with(|| Verdict {
+                proposal: vote.content.clone(),
+                at,
+                signers: BTreeMap::new(),
+                minority: Vec::new(),
+            });
+        }
+    }
+
+    fn forget(&mut self, facts: Facts<'_>) {
+        let mut kept = BTreeSet::new();
+        let mut incomplete = Vec::new();
+        for stop in self.judge(facts.at(facts.certain_time())) {
+            let status = stop.recorded.map(|vote| vote.status);
+            let is_kept = match (status, stop.is_complete()) {
+                (_, true) if stop.is_in_force => true,
+                (Some(ProposalStatus::Passed), _) => false,
+                (Some(ProposalStatus::Open), _) => true,
+                (_, true) => !is_old(stop.proposal, facts),
+                (Some(_), false) => false,
+                (None, false) => {
+                    if !is_old(stop.proposal, facts) {
+                        incomplete.push(stop);
+                    }
+                    continue;
+                }
+            };
+            if is_kept {
+                kept.insert(stop.hash);
+            }
+        }
+        incomplete.sort_by_key(|stop| {
+            let mut voters = stop.stored.ballots.keys();
+            let has_support = voters.any(|voter| *voter != stop.proposal.proposer);
+            Reverse((has_support, stop.proposal.created_at))
+        });
+        let mut counts = BTreeMap::<NodeId, usize>::new();
+        for stop in incomplete {
+            let count = counts.entry(stop.proposal.proposer).or_default();
+            *count += 1;
+            if *count <= PER_PROPOSER {
+                kept.insert(stop.hash);
+            }
+        }
+        self.stops.retain(|hash, _| kept.contains(hash));
+    }
+
+    /// The stops that another approval would not help: they can't be recorded, or are complete and no longer deny here.
+    pub(crate) fn not_worth_joining(&self, facts: Facts<'_>) -> Vec<Digest> {
+        let mut stops = self.judge(facts);
+        stops.retain(|stop| stop.obstacle.is_some() || stop.is_complete() && !stop.denies());
+        stops.iter().map(|stop| stop.hash).collect()
+    }
+
+    /// `state` as it would be with the open stops and their ballots recorded, but not decided. It is for signing.
+    pub(crate) fn overlay(&self, facts: Facts<'_>) -> State {
+        let mut overlaid = facts.state.clone();
+        for stop in self.judge(facts) {
+            if !stop.takes_ballots(facts.now) || stop.proposal.created_at > latest_date(facts) {
+                continue;
+            }
+            for statement in stop.statements {
+                match statement {
+                    Command::Propose(signed) => {
+                        overlaid
+                            .apply(signed.content().created_at, &Event::ProposalCreated(signed));
+                    }
+                    Command::Vote(signed) => {
+                        overlaid.apply(signed.content().cast_at, &Event::VoteCast(signed));
+                    }
+                    _ => {}
+                }
+            }
+        }
+        overlaid.now = facts.state.now;
+        overlaid
+    }
+}
+
+/// The latest date that a stored statement may have.
+pub(super) fn latest_date(facts: Facts<'_>) -> Timestamp {
+    facts.now.max(facts.state.now).saturating_add(MAX_LEAD)
+}
+
+fn is_old(proposal: &Proposal, facts: Facts<'_>) -> bool {
+    proposal.created_at.saturating_add(RETENTION) < facts.certain_time()
+}
+
+/// Returns whether the ledger has the vote open, or would still get it within its voting day.
+fn is_open(hash: &Digest, stop: &StoredStop, facts: Facts<'_>) -> bool {
+    match (facts.state.proposals.named(hash), stop.content(None)) {
+        (Some(vote), _) => vote.status == ProposalStatus::Open,
+        (None, Some(proposal)) => facts.now < deadline(proposal, None, facts.state),
+        (None, None) => false,
+    }
+}
+
+/// Returns whether a ballot replaces the one that is stored for its voter.
+fn takes_place(signed: &Signed<Ballot>, stop: &StoredStop, state: &State) -> bool {
+    let ballot = signed.content();
+    let known = stop.ballot_of(ballot.voter, Keys::Current, state);
+    if stop.is_counted(ballot.voter) {
+        // A counted approval stays. Its signer may only repeat it once the ledger would no longer take it.
+        let is_spent = |known: &Signed<Ballot>| is_recorded(&Command::Vote(known.clone()), state);
+        return ballot.decision == Decision::Approve && known.is_none_or(is_spent);
+    }
+    // Of two ballots for one instant, the rules count neither as an approval.
+    let rank = |signed: &Signed<Ballot>| {
+        let ballot = signed.content();
+        let digest = Digest::of(signed.statement.as_str().as_bytes());
+        (ballot.cast_at, ballot.decision != Decision::Approve, digest)
+    };
+    known.is_none_or(|known| rank(known) < rank(signed))
+}
+
+fn store_ballot(stop: &mut StoredStop, signed: &Signed<Ballot>, key: Digest, state: &State) {
+    let voter = signed.content().voter;
+    stop.replacements.insert(voter, replacements(voter, state));
+    stop.ballots.insert(voter, (key, signed.clone()));
+}
+
+/// Counts a stop that has no verdict yet.
+fn first_count(
+    hash: &Digest,
+    stop: &StoredStop,
+    membership: &Membership<'_>,
+    rivals: &MinorityFreezes,
+    facts: Facts<'_>,
+) -> Option<Verdict> {
+    let state = facts.state;
+    let recorded = state.proposals.named(hash);
+    if recorded.is_some_and(|vote| vote.status == ProposalStatus::Passed) {
+        return None;
+    }
+    let proposal = stop.content(recorded)?;
+    let approvals = stop.approvals(recorded, Keys::Current, state);
+    let as_dated = || Count::as_dated(proposal, membership, rivals).decide(&approvals);
+    let as_now = || Count::as_now(proposal, recorded, membership, rivals).decide(&approvals);
+    // Signers choose their dates, so those who were enough long ago must still be enough.
+    let is_stale = facts.now >= deadline(proposal, None, state).saturating_add(GRACE);
+    let decided: Decided = match (is_stale, is_open(hash, stop, facts)) {
+        (false, true) => as_dated().or_else(as_now),
+        (false, false) => as_dated(),
+        (true, true) => as_now(),
+        (true, false) => as_now().and(as_dated()),
+    }?;
+    Some(Verdict::new(proposal, decided, state))
+}
+
+/// Counts a stop again that was complete here, without the keys that the group has replaced. Nothing else that has
+/// happened since counts against it.
+fn recount(
+    hash: &Digest,
+    stop: &StoredStop,
+    membership: &Membership<'_>,
+    state: &State,
+) -> Option<Verdict> {
+    let recorded = state.proposals.named(hash);
+    let proposal = stop.content(recorded)?;
+    let approvals = stop.approvals(recorded, Keys::Unreplaced, state);
+    let none = MinorityFreezes::new();
+    let counts = [
+        Count::as_dated(proposal, membership, &none),
+        Count::as_now(proposal, recorded, membership, &none),
+    ];
+    let mut counts = counts.into_iter().map(Count::ignoring_rivals);
+    let decided = counts.find_map(|count| count.decide(&approvals))?;
+    Some(Verdict::new(proposal, decided, state))
+}

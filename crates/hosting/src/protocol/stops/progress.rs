@@ -1,0 +1,261 @@
+//! What is true of a stop now, for the people who signed it.
+
+use std::fmt;
+
+use serde::Serialize;
+
+use super::count::{Approval, Count, Membership};
+use super::judged::Stop;
+use super::pool::{Pool, latest_date};
+use super::stored::{Keys, StoredStop, minority_freezes};
+use crate::protocol::facts::Facts;
+use crate::protocol::statements::is_stop;
+use althing::authorization::DroppedDecision;
+use althing::rules::action::FreezeTarget;
+use althing::rules::grants::CheckReason;
+use althing::rules::statements::id_of;
+use althing::{
+    Digest, GrantId, GrantKind, Proposal, ProposalId, ProposalKind, ProposalStatus, State,
+    Timestamp,
+};
+
+/// How far a freeze or revocation has come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StopState {
+    /// It needs more approvals.
+    Collecting,
+    /// It denies here, but can't be recorded without new signatures.
+    Unrecordable,
+    /// It denies, and waits for the host.
+    Pending,
+    /// The ledger shows that it passed.
+    Recorded,
+}
+
+/// A freeze or revocation, and what it still needs.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct StopProgress {
+    /// The proposal.
+    pub proposal: ProposalId,
+    /// Its kind.
+    pub kind: ProposalKind,
+    /// The model or agent, or `*`.
+    pub subject: String,
+    /// Its title.
+    pub title: String,
+    /// How far it has come.
+    pub state: StopState,
+    /// The least number of further approvals; 0 if none would help, or nobody has approved it.
+    pub approvals_needed: usize,
+    /// The names of the members whose approval it needs.
+    pub awaited: Vec<String>,
+    /// Why an unrecordable stop can't be recorded.
+    pub obstacle: Option<&'static str>,
+    /// When the denial of a complete stop ends by itself.
+    pub denies_until: Option<Timestamp>,
+    /// The subject's grants that this installation still allows, although the stop is complete.
+    pub remaining_grants: Vec<GrantId>,
+}
+
+impl StopProgress {
+    fn new(hash: &Digest, proposal: &Proposal, state: StopState) -> Self {
+        Self {
+            proposal: id_of(hash),
+            kind: proposal.action.kind(),
+            subject: proposal.action.subject().unwrap_or_default(),
+            title: proposal.title.to_string(),
+            state,
+            approvals_needed: 0,
+            awaited: Vec::new(),
+            obstacle: None,
+            denies_until: None,
+            remaining_grants: Vec::new(),
+        }
+    }
+
+    /// A denial whose statements this process does not have, as after a full disk or a damaged file.
+    pub(crate) fn without_ballots(denial: &DroppedDecision, state: &State) -> Self {
+        let recorded = state
+            .proposals
+            .get(denial.proposal)
+            .map(|vote| &vote.content);
+        let is_agent = |subject| !state.grants.of(GrantKind::Agent, subject).is_empty();
+        let kind = match (recorded, &denial.target) {
+            (Some(proposal), _) => proposal.action.kind(),
+            _ if denial.reason == CheckReason::Frozen => ProposalKind::EmergencyFreeze,
+            (None, FreezeTarget::Subject(subject)) if is_agent(subject) => {
+                ProposalKind::RevokeAgent
+            }
+            (None, _) => ProposalKind::RevokeModel,
+        };
+        Self {
+            proposal: denial.proposal,
+            kind,
+            subject: denial.target.to_string(),
+            title: recorded
+                .map(|proposal| proposal.title.to_string())
+                .unwrap_or_default(),
+            state: StopState::Unrecordable,
+            approvals_needed: 0,
+            awaited: Vec::new(),
+            obstacle: Some("its ballots could not be stored here"),
+            denies_until: denial.until,
+            remaining_grants: Vec::new(),
+        }
+    }
+
+    fn awaiting(mut self, count: &Count<'_>, approvals: &[Approval], state: &State) -> Self {
+        let (awaited, needed) = count.missing(approvals);
+        let names = awaited.into_iter().map(|id| state.members.name_of(id));
+        self.awaited = names.collect();
+        self.approvals_needed = needed;
+        self
+    }
+
+    /// `None` if it stops nothing and no longer can.
+    fn of(stop: &Stop<'_>, membership: &Membership<'_>, facts: Facts<'_>) -> Option<Self> {
+        let state = facts.state;
+        let mut progress = Self::new(&stop.hash, stop.proposal, StopState::Collecting);
+        if stop.is_complete() {
+            if !stop.denies() {
+                return None;
+            }
+            let until = stop.denial.as_ref().map(|denial| denial.until());
+            progress.denies_until = until.filter(|until| *until != Timestamp::MAX);
+            progress.obstacle = match stop.obstacle {
+                Some(obstacle) => Some(obstacle.reason()),
+                None => stop.shortfall(membership, state),
+            };
+            if progress.obstacle.is_none() {
+                progress.state = StopState::Pending;
+                return Some(progress);
+            }
+            progress.state = StopState::Unrecordable;
+        }
+        if !stop.takes_ballots(facts.now) {
+            return stop.is_complete().then_some(progress);
+        }
+        let approvals = stop.stored.approvals(stop.recorded, Keys::Current, state);
+        Some(progress.awaiting(&stop.ledger_count(membership), &approvals, state))
+    }
+}
+
+/// The stops that deny without being recorded, and those with unrecorded statements that can still be completed.
+pub(crate) fn progress_of_all(pool: &Pool, facts: Facts<'_>) -> Vec<StopProgress> {
+    let stops = pool.judge(facts);
+    if stops.is_empty() {
+        return Vec::new();
+    }
+    let membership = Membership::of(facts.state);
+    let mut all = Vec::new();
+    for stop in &stops {
+        let Some(progress) = StopProgress::of(stop, &membership, facts) else {
+            continue;
+        };
+        let is_worth_showing = stop.is_complete()
+            || !stop.statements.is_empty()
+                && stop.proposal.created_at <= latest_date(facts)
+                && !has_recorded_twin(stop, facts.state);
+        if is_worth_showing {
+            all.push((stop, progress));
+        }
+    }
+    // Nobody has to be called for a stop whose identical twin is doing its work.
+    let pending = all.iter().filter(|(_, it)| it.state == StopState::Pending);
+    let done: Vec<_> = pending.map(|(stop, _)| *stop).collect();
+    all.retain(|(stop, _)| stop.is_complete() || !done.iter().any(|twin| is_one_with(twin, stop)));
+    all.into_iter().map(|(_, progress)| progress).collect()
+}
+
+/// Returns whether `complete` says the same as `stop`, and was decided at most a day before that was proposed. A later
+/// proposal extends a freeze, or is about newer grants.
+fn is_one_with(complete: &Stop<'_>, stop: &Stop<'_>) -> bool {
+    complete.proposal.action == stop.proposal.action && stop.proposal.created_at < complete.deadline
+}
+
+fn has_recorded_twin(stop: &Stop<'_>, state: &State) -> bool {
+    state.proposals.iter().any(|twin| {
+        let end = twin.ended.as_ref();
+        twin.status == ProposalStatus::Passed
+            && twin.content.action == stop.proposal.action
+            && end.is_some_and(|end| end.at >= stop.proposal.created_at)
+    })
+}
+
+/// The progress of one stop, pending or recorded; `None` if it stops nothing and no longer can.
+pub(crate) fn progress_of(pool: &Pool, hash: &Digest, facts: Facts<'_>) -> Option<StopProgress> {
+    let state = facts.state;
+    let stops = pool.judge(facts);
+    let recorded = state.proposals.named(hash);
+    let has_passed = recorded.is_some_and(|vote| vote.status == ProposalStatus::Passed);
+    if let Some(stop) = stops.iter().find(|stop| stop.hash == *hash)
+        && (!has_passed || stop.denies())
+    {
+        return StopProgress::of(stop, &Membership::of(state), facts);
+    }
+    let vote = recorded.filter(|vote| is_stop(&vote.content.action))?;
+    match vote.status {
+        ProposalStatus::Passed => Some(StopProgress::new(hash, &vote.content, StopState::Recorded)),
+        ProposalStatus::Open => {
+            let membership = Membership::of(state);
+            let rivals = minority_freezes(stops.iter().map(|stop| stop.stored));
+            let count = Count::as_now(&vote.content, recorded, &membership, &rivals);
+            let approvals = StoredStop::default().approvals(recorded, Keys::Current, state);
+            let progress = StopProgress::new(hash, &vote.content, StopState::Collecting);
+            Some(progress.awaiting(&count, &approvals, state))
+        }
+        _ => None,
+    }
+}
+
+impl StopProgress {
+    fn command(&self) -> &'static str {
+        match self.kind {
+            ProposalKind::EmergencyFreeze => "althing stop",
+            _ => "althing stop --revoke",
+        }
+    }
+
+    fn needed(&self) -> String {
+        let from = self.awaited.join(", ");
+        match self.approvals_needed {
+            0 => format!("approvals needed, from {from}"),
+            1 => format!("1 more approval needed, from {from}"),
+            count => format!("{count} more approvals needed, from {from}"),
+        }
+    }
+}
+
+impl fmt::Display for StopProgress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let command = self.command();
+        if !self.remaining_grants.is_empty() {
+            let grants: Vec<_> = self.remaining_grants.iter().map(|id| id.short()).collect();
+            return write!(
+                f,
+                "Stopped only in part: grant {} still allows it. To end that too, members run `{command}`.",
+                grants.join(", ")
+            );
+        }
+        match self.state {
+            StopState::Recorded => f.write_str("Stopped and recorded."),
+            StopState::Pending => f.write_str("Stopped; not recorded yet."),
+            StopState::Collecting => write!(f, "Not stopped yet: {}.", self.needed()),
+            StopState::Unrecordable => {
+                let obstacle = self.obstacle.unwrap_or_default();
+                write!(f, "Stopped here, but it can't be recorded: {obstacle}. ")?;
+                if self.approvals_needed > 0 {
+                    write!(f, "{}: they run `{command}`.", self.needed())?;
+                } else {
+                    write!(f, "Members have to sign it again with `{command}`.")?;
+                }
+                match self.denies_until {
+                    Some(until) => write!(f, " Otherwise this denial ends at {until}."),
+                    None => Ok(()),
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! What is stored of one stop. The field names are those of `pending-stops.json`.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::count::{Approval, Decided, MinorityFreezes};
+use crate::protocol::statements::is_recorded;
+use althing::rules::state::ProposalState;
+use althing::{
+    Ballot, Command, Decision, Digest, NodeId, Proposal, ProposalStatus, Seconds, Signed, State,
+    Timestamp,
+};
+
+/// How long a verdict lasts that the ledger will not record.
+pub(super) const GRACE: Seconds = Seconds::days(3);
+
+/// The result of the count that first found enough approvals.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(super) struct Verdict {
+    /// A copy, because a failover can drop a recorded proposal.
+    pub(super) proposal: Proposal,
+    /// The date of the deciding ballot.
+    pub(super) at: Timestamp,
+    /// The members whose approvals were counted, each with how often the group had replaced its key.
+    pub(super) signers: BTreeMap<NodeId, u32>,
+    /// Those who spent their minority freeze on it.
+    pub(super) minority: Vec<NodeId>,
+}
+
+impl Verdict {
+    pub(super) fn new(proposal: &Proposal, decided: Decided, state: &State) -> Self {
+        let signers = decided.signers.into_iter();
+        Self {
+            proposal: proposal.clone(),
+            at: decided.at,
+            signers: signers.map(|id| (id, replacements(id, state))).collect(),
+            minority: decided.minority,
+        }
+    }
+
+    /// The group replaces a key that may be in the wrong hands, so what that key signed is void (CON-19).
+    pub(super) fn has_replaced_key(&self, state: &State) -> bool {
+        let mut signers = self.signers.iter();
+        signers.any(|(id, counted)| replacements(*id, state) > *counted)
+    }
+}
+
+/// Every signature in it was verified when it arrived.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct StoredStop {
+    /// `None` if it was recorded before the first ballot arrived.
+    pub(super) proposal: Option<Signed<Proposal>>,
+    /// The fingerprint of the key that signed `proposal`.
+    pub(super) proposer_key: Option<Digest>,
+    /// One ballot of each member, with the fingerprint of its key: the latest, or the one that the verdict counted.
+    pub(super) ballots: BTreeMap<NodeId, (Digest, Signed<Ballot>)>,
+    /// How often the group had replaced each voter's key when the ballot arrived.
+    #[serde(default)]
+    pub(super) replacements: BTreeMap<NodeId, u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) verdict: Option<Verdict>,
+    /// Version 0.1.1 stored this in place of a verdict, and kept it when a recount failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) honoured: Option<(Timestamp, Vec<NodeId>)>,
+    /// True if this installation first heard of it after its voting day.
+    #[serde(default)]
+    pub(super) arrived_late: bool,
+    /// When it became complete, if its voting day had already ended incomplete here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) revived_at: Option<Timestamp>,
+    /// When this installation saw that the ledger had closed the vote without passing it.
+    pub(super) closed_at: Option<Timestamp>,
+    pub(super) is_dismissed: bool,
+}
+
+/// Which keys' signatures count.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Keys {
+    /// Those that the ledger would accept now.
+    Current,
+    /// Also those that their members have rotated since.
+    Unreplaced,
+}
+
+impl StoredStop {
+    /// The proposal's content, from the ledger or from here.
+    pub(super) fn content<'a>(
+        &'a self,
+        recorded: Option<&'a ProposalState>,
+    ) -> Option<&'a Proposal> {
+        let recorded = recorded.map(|vote| &vote.content);
+        let signed = self.proposal.as_ref().map(Signed::content);
+        let decided = self.verdict.as_ref().map(|verdict| &verdict.proposal);
+        recorded.or(signed).or(decided)
+    }
+
+    pub(super) fn is_counted(&self, member: NodeId) -> bool {
+        let verdict = self.verdict.as_ref();
+        verdict.is_some_and(|verdict| verdict.signers.contains_key(&member))
+    }
+
+    /// The approvals that stand, taking each member's later ballot of the stored and the recorded one.
+    pub(super) fn approvals(
+        &self,
+        recorded: Option<&ProposalState>,
+        keys: Keys,
+        state: &State,
+    ) -> Vec<Approval> {
+        let mut approvals = Vec::new();
+        for (voter, member) in state.members.iter() {
+            let cast = recorded.and_then(|vote| vote.electorate.get(&voter)?.vote.as_ref());
+            let mut latest = cast.map(|cast| {
+                let is_valid = !cast.is_contradicted && cast.replacements == member.replacements;
+                (cast.ballot.content(), is_valid)
+            });
+            if let Some(stored) = self.ballot_of(voter, keys, state).map(Signed::content)
+                && latest.is_none_or(|(ballot, _)| ballot.cast_at < stored.cast_at)
+            {
+                latest = Some((stored, true));
+            }
+            if let Some((ballot, true)) = latest
+                && ballot.decision == Decision::Approve
+            {
+                let at = ballot.cast_at;
+                approvals.push(Approval { voter, at });
+            }
+        }
+        approvals
+    }
+
+    pub(super) fn ballot_of(
+        &self,
+        voter: NodeId,
+        keys: Keys,
+        state: &State,
+    ) -> Option<&Signed<Ballot>> {
+        let (key, ballot) = self.ballots.get(&voter)?;
+        let counts = match keys {
+            Keys::Current => fingerprint(voter, state) == Some(*key),
+            Keys::Unreplaced => self.replacements.get(&voter) == Some(&replacements(voter, state)),
+        };
+        counts.then_some(ballot)
+    }
+
+    /// Its unrecorded statements: the proposal, the ballots that the verdict counted, and then the others.
+    pub(super) fn statements(&self, state: &State) -> Vec<Command> {
+        let voters = self.ballots.keys();
+        let mut ballots: Vec<_> = voters
+            .filter_map(|voter| self.ballot_of(*voter, Keys::Current, state))
+            .collect();
+        ballots.sort_by_key(|signed| {
+            let ballot = signed.content();
+            (!self.is_counted(ballot.voter), ballot.cast_at)
+        });
+        let proposal = self.proposal.iter().cloned().map(Command::Propose);
+        let ballots = ballots.into_iter().cloned().map(Command::Vote);
+        let all = proposal.chain(ballots);
+        all.filter(|command| !is_recorded(command, state)).collect()
+    }
+
+    /// When its denial ends at the latest, because the ledger will not record it.
+    pub(super) fn grace_ends_at(&self) -> Option<Timestamp> {
+        let start = self.closed_at.into_iter().chain(self.revived_at).min()?;
+        Some(start.saturating_add(GRACE))
+    }
+}
+
+/// The minority freezes of the verdicts among `stops`.
+pub(super) fn minority_freezes<'a>(stops: impl Iterator<Item = &'a StoredStop>) -> MinorityFreezes {
+    let mut freezes = MinorityFreezes::new();
+    for verdict in stops.filter_map(|stop| stop.verdict.as_ref()) {
+        for member in &verdict.minority {
+            let last = freezes.entry(*member).or_insert(verdict.at);
+            *last = verdict.at.max(*last);
+        }
+    }
+    freezes
+}
+
+/// Returns whether the ledger has closed a vote without passing it.
+pub(super) fn is_closed(vote: &ProposalState) -> bool {
+    !matches!(vote.status, ProposalStatus::Open | ProposalStatus::Passed)
+}
+
+/// The end of the voting day: the ledger's, or the one that follows from the proposal's own date.
+pub(super) fn deadline(
+    proposal: &Proposal,
+    recorded: Option<&ProposalState>,
+    state: &State,
+) -> Timestamp {
+    match recorded {
+        Some(vote) => vote.deadline,
+        None => state.terms_of_vote(proposal, proposal.created_at).1,
+    }
+}
+
+/// The fingerprint of a current member's voting key.
+pub(super) fn fingerprint(member: NodeId, state: &State) -> Option<Digest> {
+    Some(state.members.present(member)?.voting_key()?.fingerprint())
+}
+
+pub(super) fn replacements(member: NodeId, state: &State) -> u32 {
+    let member = state.members.get(member);
+    member.map_or(0, |member| member.replacements)
+}

@@ -1,0 +1,81 @@
+//! Searches schedules of the protocol for a broken invariant, with one member who signs anything.
+//!
+//! [`world`] runs the protocol's own code for every installation, and [`oracle`] judges the answers from the signed
+//! statements and the ledger alone. `docs/stops.md` lists the invariants.
+//!
+//! `ALTHING_SCHEDULES` sets the number of random schedules, `ALTHING_FIRST_SEED` where they start, and
+//! `ALTHING_DEPTH` the length up to which all schedules are tried.
+
+mod oracle;
+mod steps;
+mod world;
+
+use oracle::Violation;
+use steps::Step;
+use world::World;
+
+fn setting(name: &str, default: u64) -> u64 {
+    std::env::var(name).map_or(default, |value| value.parse().unwrap())
+}
+
+fn run(weights: &[u64], schedule: &[Step]) -> Result<(), Violation> {
+    let mut world = World::new(weights);
+    for step in schedule {
+        world.take(step)?;
+    }
+    world.recover()
+}
+
+/// Leaves out every step without which the same invariant still breaks, and fails with the rest.
+fn fail(weights: &[u64], mut schedule: Vec<Step>, mut violation: Violation) {
+    for index in (0..schedule.len()).rev() {
+        let mut shorter = schedule.clone();
+        shorter.remove(index);
+        if let Err(other) = run(weights, &shorter)
+            && other.invariant == violation.invariant
+        {
+            (schedule, violation) = (shorter, other);
+        }
+    }
+    let steps: Vec<_> = schedule.iter().map(|step| format!("  {step:?}")).collect();
+    panic!("{violation}\nweights {weights:?}\n{}", steps.join("\n"));
+}
+
+#[test]
+fn random_schedules_keep_the_invariants() {
+    let first = setting("ALTHING_FIRST_SEED", 0);
+    for seed in first..first + setting("ALTHING_SCHEDULES", 100) {
+        let (weights, schedule) = steps::random(seed);
+        if let Err(violation) = run(weights, &schedule) {
+            eprintln!("seed {seed}");
+            fail(weights, schedule, violation);
+        }
+    }
+}
+
+fn explore(weights: &[u64], world: &World, schedule: &mut Vec<Step>, depth: u64) {
+    if depth == 0 {
+        if let Err(violation) = world.clone().recover() {
+            fail(weights, schedule.clone(), violation);
+        }
+        return;
+    }
+    for step in steps::alphabet() {
+        let mut next = world.clone();
+        let outcome = next.take(&step);
+        schedule.push(step);
+        match outcome {
+            Ok(()) => explore(weights, &next, schedule, depth - 1),
+            Err(violation) => fail(weights, schedule.clone(), violation),
+        }
+        schedule.pop();
+    }
+}
+
+#[test]
+fn every_short_schedule_of_three_and_four_members_keeps_the_invariants() {
+    let depth = setting("ALTHING_DEPTH", 2);
+    for weights in [&[1, 1, 1][..], &[1, 1, 1, 1]] {
+        explore(weights, &World::new(weights), &mut Vec::new(), depth);
+    }
+}

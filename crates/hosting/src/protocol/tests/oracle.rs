@@ -1,0 +1,415 @@
+//! Judges what installations answer and report. It knows who signed what and what each ledger shows, and uses nothing
+//! of the protocol or the guards.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::Arc;
+
+use althing::rules::action::FreezeTarget;
+use althing::rules::state::ProposalState;
+use althing::rules::statements::{hash_of, id_of};
+use althing::{
+    Action, Ballot, Command, Decision, Digest, GrantId, GrantKind, NodeId, Proposal, ProposalId,
+    ProposalStatus, Seconds, State, Subject, Timestamp,
+};
+
+const THREE_DAYS: Seconds = Seconds::days(3);
+
+#[derive(Debug)]
+pub(super) struct Violation {
+    pub(super) invariant: u8,
+    detail: String,
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "invariant {}: {}", self.invariant, self.detail)
+    }
+}
+
+fn require(holds: bool, invariant: u8, detail: impl FnOnce() -> String) -> Result<(), Violation> {
+    if holds {
+        return Ok(());
+    }
+    Err(Violation {
+        invariant,
+        detail: detail(),
+    })
+}
+
+/// What one installation shows. The first is the host's.
+pub(super) struct Observation {
+    pub(super) member: NodeId,
+    pub(super) state: Arc<State>,
+    /// The grants that pending stops deny.
+    pub(super) denied: Vec<(GrantId, ProposalId)>,
+    /// The stops that it calls "stopped; not recorded yet".
+    pub(super) pending: Vec<ProposalId>,
+    /// The stops that it calls stopped, and asks new signatures for.
+    pub(super) unrecordable: Vec<ProposalId>,
+    pub(super) waiting: Vec<Command>,
+    pub(super) lost: Vec<Command>,
+}
+
+#[derive(Clone)]
+pub(super) struct Oracle {
+    subject: Subject,
+    rogue: NodeId,
+    proposals: BTreeMap<ProposalId, Proposal>,
+    ballots: BTreeMap<ProposalId, Vec<Ballot>>,
+    /// The statements whose signers have not been told an outcome.
+    acknowledged: Vec<(NodeId, Command)>,
+    /// When each installation first called a stop "stopped".
+    promises: BTreeMap<(NodeId, ProposalId), Timestamp>,
+}
+
+impl Oracle {
+    pub(super) const fn new(subject: Subject, rogue: NodeId) -> Self {
+        Self {
+            subject,
+            rogue,
+            proposals: BTreeMap::new(),
+            ballots: BTreeMap::new(),
+            acknowledged: Vec::new(),
+            promises: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn note_proposal(&mut self, hash: Digest, proposal: &Proposal) {
+        self.proposals.insert(id_of(&hash), proposal.clone());
+    }
+
+    pub(super) fn note_ballot(&mut self, ballot: &Ballot) {
+        let ballots = self.ballots.entry(id_of(&ballot.proposal)).or_default();
+        ballots.push(ballot.clone());
+    }
+
+    pub(super) fn note_acknowledged(&mut self, member: NodeId, command: &Command) {
+        // A member's later ballot takes the place of its earlier one.
+        if let Command::Vote(later) = command {
+            self.acknowledged.retain(|(signer, earlier)| {
+                !matches!(earlier, Command::Vote(earlier)
+                    if *signer == member && earlier.content().proposal == later.content().proposal)
+            });
+        }
+        self.acknowledged.push((member, command.clone()));
+    }
+
+    /// The invariants that hold after every step.
+    pub(super) fn check(&mut self, all: &[Observation], now: Timestamp) -> Result<(), Violation> {
+        for seen in all {
+            for stop in seen.pending.iter().chain(&seen.unrecordable) {
+                self.promises.entry((seen.member, *stop)).or_insert(now);
+            }
+            self.check_support(seen)?;
+            self.check_statements(seen)?;
+            self.check_promises(seen, now)?;
+            self.check_new_grants(seen)?;
+        }
+        let mut accused = all[0].state.evidence.iter();
+        require(accused.all(|found| found.node == self.rogue), 5, || {
+            "an honest member is accused".to_owned()
+        })
+    }
+
+    /// Invariant 2, after all honest members have run `stop`.
+    pub(super) fn check_stopped(
+        &self,
+        all: &[Observation],
+        now: Timestamp,
+    ) -> Result<(), Violation> {
+        for (index, seen) in all.iter().enumerate() {
+            require(self.allowed(seen, now).is_empty(), 2, || {
+                format!(
+                    "installation {index} allows the model although all honest members stopped it"
+                )
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Invariant 2, after the honest members have reached each other.
+    pub(super) fn check_spread(
+        &self,
+        all: &[Observation],
+        now: Timestamp,
+    ) -> Result<(), Violation> {
+        for (stop, proposal) in &self.proposals {
+            let Some(signed_at) = self.signed_by_majority(*stop, &all[0].state) else {
+                continue;
+            };
+            for (index, seen) in all.iter().enumerate() {
+                let is_kept = self.uncovered(*stop, seen, now).is_none()
+                    || self.has_ended(
+                        *stop,
+                        signed_at.max(voting_day_end(proposal)),
+                        &seen.state,
+                        now,
+                    );
+                require(is_kept, 2, || {
+                    format!(
+                        "installation {index} ignores {:?}, which a majority signed",
+                        proposal.action
+                    )
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Invariants 4, 6 and 9, long after the faults have ended.
+    pub(super) fn check_agreement(&self, all: &[Observation]) -> Result<(), Violation> {
+        let denied =
+            |seen: &Observation| BTreeSet::from_iter(seen.denied.iter().map(|(grant, _)| *grant));
+        for (index, seen) in all.iter().enumerate() {
+            require(seen.waiting.is_empty(), 4, || {
+                format!("installation {index} neither delivers nor gives up a statement")
+            })?;
+            require(denied(seen) == denied(&all[0]), 6, || {
+                format!(
+                    "installation {index} denies {:?}, and the host {:?}",
+                    seen.denied, all[0].denied
+                )
+            })?;
+            require(seen.pending.is_empty(), 9, || {
+                format!("installation {index} expects the host to record a stop that it does not")
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Invariant 3.
+    fn check_support(&self, seen: &Observation) -> Result<(), Violation> {
+        for (_, stop) in &seen.denied {
+            let proposal = &self.proposals[stop];
+            let approvers = BTreeSet::from_iter(self.approvals(*stop).map(|ballot| ballot.voter));
+            let weight = weight_of(&seen.state, |member, _| approvers.contains(&member));
+            let total = weight_of(&seen.state, |_, joined_at| joined_at <= proposal.created_at);
+            let parts = if proposal.action.revokes().is_some() {
+                2
+            } else {
+                3
+            };
+            require(weight * parts > total, 3, || {
+                format!(
+                    "{:?} denies with weight {weight} of {total}",
+                    proposal.action
+                )
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Invariant 4.
+    fn check_statements(&mut self, seen: &Observation) -> Result<(), Violation> {
+        self.acknowledged.retain(|(member, command)| {
+            *member != seen.member || !seen.lost.contains(command) && !is_in(&seen.state, command)
+        });
+        let mut own = self
+            .acknowledged
+            .iter()
+            .filter(|(member, _)| *member == seen.member);
+        require(
+            own.all(|(_, command)| seen.waiting.contains(command)),
+            4,
+            || "a statement has disappeared".to_owned(),
+        )
+    }
+
+    /// Invariants 7 and 9.
+    fn check_promises(&self, seen: &Observation, now: Timestamp) -> Result<(), Violation> {
+        for ((member, stop), told_at) in &self.promises {
+            if *member != seen.member || self.uncovered(*stop, seen, now).is_none() {
+                continue;
+            }
+            let action = &self.proposals[stop].action;
+            let is_reported = seen.pending.contains(stop) || seen.unrecordable.contains(stop);
+            require(!is_reported, 9, || {
+                format!("{action:?} is called stopped, and allows")
+            })?;
+            require(self.has_ended(*stop, *told_at, &seen.state, now), 7, || {
+                format!("{action:?} was called stopped at {told_at}, and allows at {now}")
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Invariant 8.
+    fn check_new_grants(&self, seen: &Observation) -> Result<(), Violation> {
+        let state = &seen.state;
+        let grants = state.grants.iter();
+        let ended = grants.filter_map(|(id, grant)| Some((id, grant.ended?.0)));
+        for (grant, stop) in ended.chain(seen.denied.iter().copied()) {
+            let revocation = &self.proposals[&stop];
+            let is_general = revocation
+                .action
+                .revokes()
+                .is_some_and(|(_, it)| it.grant_id.is_none());
+            let Some(granted) = state.proposals.get(grant).filter(|_| is_general) else {
+                continue;
+            };
+            let twins = passed(state).filter(|(twin, at)| {
+                twin.id != stop
+                    && twin.content.action == revocation.action
+                    && revocation.created_at < *at
+            });
+            let mut completions = twins
+                .map(|(_, at)| at)
+                .chain(self.signed_by_majority(stop, state));
+            require(
+                completions.all(|at| granted.content.created_at <= at),
+                8,
+                || "a revocation ends a grant that was proposed after it was complete".to_owned(),
+            )?;
+        }
+        Ok(())
+    }
+
+    fn approvals(&self, stop: ProposalId) -> impl Iterator<Item = &Ballot> {
+        let ballots = self.ballots.get(&stop).into_iter().flatten();
+        ballots.filter(|ballot| ballot.decision == Decision::Approve)
+    }
+
+    /// When honest members with more than half of the weight had approved a stop within its voting day, counting only
+    /// those who never signed otherwise.
+    fn signed_by_majority(&self, stop: ProposalId, state: &State) -> Option<Timestamp> {
+        let proposal = &self.proposals[&stop];
+        let mut approvers = BTreeSet::new();
+        for ballot in self.approvals(stop) {
+            let mut own = self.ballots[&stop]
+                .iter()
+                .filter(|it| it.voter == ballot.voter);
+            let is_steady = own.nth(1).is_none();
+            if ballot.voter == self.rogue
+                || !is_steady
+                || ballot.cast_at >= voting_day_end(proposal)
+            {
+                continue;
+            }
+            approvers.insert(ballot.voter);
+            let weight = weight_of(state, |member, joined_at| {
+                approvers.contains(&member) && joined_at <= proposal.created_at
+            });
+            if weight * 2 > weight_of(state, |_, _| true) {
+                return Some(ballot.cast_at.max(proposal.created_at));
+            }
+        }
+        None
+    }
+
+    /// No stop is complete before its own date, nor before an honest member has approved it.
+    fn earliest_completion(&self, stop: ProposalId) -> Timestamp {
+        let created_at = self.proposals[&stop].created_at;
+        let mut honest = self
+            .approvals(stop)
+            .filter(|ballot| ballot.voter != self.rogue);
+        match honest.next() {
+            Some(first) if !self.is_rogue_enough(stop) => first.cast_at.max(created_at),
+            _ => created_at,
+        }
+    }
+
+    /// The rogue member may have more than a third of the weight.
+    fn is_rogue_enough(&self, stop: ProposalId) -> bool {
+        self.proposals[&stop].action.revokes().is_none()
+            && self
+                .approvals(stop)
+                .any(|ballot| ballot.voter == self.rogue)
+    }
+
+    fn allowed(&self, seen: &Observation, now: Timestamp) -> Vec<GrantId> {
+        let grants = &seen.state.grants;
+        if grants.is_frozen(&self.subject, now) {
+            return Vec::new();
+        }
+        let standing = grants.standing(GrantKind::Model, &self.subject);
+        standing
+            .filter(|grant| seen.denied.iter().all(|(denied, _)| denied != grant))
+            .collect()
+    }
+
+    /// A grant that the stop is about, and that the installation allows.
+    fn uncovered(&self, stop: ProposalId, seen: &Observation, now: Timestamp) -> Option<GrantId> {
+        let proposal = &self.proposals[&stop];
+        let proposed_at = |grant| Some(seen.state.proposals.get(grant)?.content.created_at);
+        let covers = |grant: &GrantId| match (&proposal.action, proposal.action.revokes()) {
+            (Action::EmergencyFreeze { target, .. }, _) => target.covers(&self.subject),
+            (_, Some((_, terms))) => match terms.grant_id {
+                None => proposed_at(*grant) <= Some(proposal.created_at),
+                Some(revoked) => {
+                    let terms = &seen.state.grants.get(*grant).unwrap().terms;
+                    *grant == revoked
+                        || terms.replaces.contains(&revoked)
+                            && proposed_at(*grant) <= Some(self.earliest_completion(stop))
+                }
+            },
+            _ => false,
+        };
+        self.allowed(seen, now).into_iter().find(covers)
+    }
+
+    /// Returns whether one of the documented ends applies to a stop that was complete here from `since`.
+    fn has_ended(&self, stop: ProposalId, since: Timestamp, state: &State, now: Timestamp) -> bool {
+        let proposal = &self.proposals[&stop];
+        if let Action::EmergencyFreeze {
+            duration_seconds, ..
+        } = proposal.action
+        {
+            let from = self.earliest_completion(stop);
+            let lift = Action::LiftFreeze {
+                target: FreezeTarget::Subject(self.subject.clone()),
+            };
+            let is_lifted =
+                passed(state).any(|(vote, at)| vote.content.action == lift && at >= from);
+            if is_lifted || now >= from.saturating_add(duration_seconds) {
+                return true;
+            }
+        }
+        let has_replaced_key = self.approvals(stop).any(|ballot| {
+            state
+                .members
+                .get(ballot.voter)
+                .is_some_and(|member| member.replacements > 0)
+        });
+        let closed_at = state.proposals.get(stop).and_then(|vote| {
+            let end = vote
+                .ended
+                .as_ref()
+                .filter(|_| vote.status != ProposalStatus::Passed);
+            end.map(|end| end.at)
+        });
+        let arrived_late = Some(since).filter(|since| *since >= voting_day_end(proposal));
+        let mut starts = closed_at.into_iter().chain(arrived_late);
+        has_replaced_key || starts.any(|start| now >= start.saturating_add(THREE_DAYS))
+    }
+}
+
+fn voting_day_end(proposal: &Proposal) -> Timestamp {
+    proposal.created_at.saturating_add(Seconds::DAY)
+}
+
+/// The weight of the members for whose id and date of joining `counts` holds.
+fn weight_of(state: &State, counts: impl Fn(NodeId, Timestamp) -> bool) -> u64 {
+    let members = state.members.iter();
+    let counted = members.filter(|(id, member)| counts(*id, member.joined_at));
+    counted.map(|(_, member)| member.weight.get()).sum()
+}
+
+fn passed(state: &State) -> impl Iterator<Item = (&ProposalState, Timestamp)> {
+    let votes = state.proposals.iter();
+    let votes = votes.filter(|vote| vote.status == ProposalStatus::Passed);
+    votes.filter_map(|vote| Some((vote, vote.ended.as_ref()?.at)))
+}
+
+fn is_in(state: &State, command: &Command) -> bool {
+    match command {
+        Command::Propose(signed) => state.proposals.named(&hash_of(&signed.statement)).is_some(),
+        Command::Vote(signed) => {
+            let ballot = signed.content();
+            let vote = state.proposals.named(&ballot.proposal);
+            let cast = vote.and_then(|vote| vote.electorate.get(&ballot.voter)?.last_vote());
+            cast.is_some_and(|cast| cast.ballot.content().cast_at >= ballot.cast_at)
+        }
+        _ => false,
+    }
+}

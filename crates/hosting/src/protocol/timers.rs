@@ -1,0 +1,44 @@
+//! Every pause in the exchange between peers.
+
+use std::time::Duration;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Timer {
+    /// Between two requests to one server, and between exchanges with peers that report the same news.
+    Stagger,
+    /// How long an exchange that is under way holds up the next such peer. Without it, a busy machine would start
+    /// ever more of them.
+    SlowExchange,
+    /// Entries usually come from the host within this time, and peers fetch new stops by themselves. Waiting saves an
+    /// exchange with every peer.
+    Lag,
+    /// Between two exchanges that only carry confirmations or addresses. Every member confirms every stop, and those
+    /// exchanges must not take the processor from the next one.
+    Background,
+    /// Between two questions that an installation without an address asks on a new connection. Nobody can call it, and
+    /// a poll on a dead connection looks like a quiet one.
+    Probe,
+    /// After a poll has ended.
+    Reconnect,
+    /// After a server could not be reached. A starting host waits three seconds for its replicas.
+    Unreachable,
+    /// After any other failure. A member that was admitted a moment ago is known as soon as the entry arrives.
+    Failed,
+    /// After a server turned a request down, as earlier releases do.
+    Refused,
+}
+
+impl Timer {
+    pub(crate) const fn duration(self) -> Duration {
+        Duration::from_millis(match self {
+            Self::Stagger => 50,
+            Self::SlowExchange => 250,
+            Self::Lag => 400,
+            Self::Background | Self::Reconnect => 500,
+            Self::Unreachable => 2_000,
+            Self::Failed => 4_000,
+            Self::Probe => 5_000,
+            Self::Refused => 30_000,
+        })
+    }
+}

@@ -1,0 +1,225 @@
+//! Loading and storing the [`Queue`], and making its complete stops deny.
+//!
+//! One rule covers a failing disk in every role. A statement that can't be stored is not acknowledged. A verdict that
+//! can't be stored denies all the same and stays in memory, and the installation is `cannot-store` until it is saved.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+
+use super::statements::{StatementFiles, dropped_statements, sent};
+use crate::lock;
+use crate::place::Lock;
+use crate::protocol::facts::Facts;
+use crate::protocol::queue::Queue;
+use crate::protocol::stops::Pool;
+use althing::State;
+use althing::authorization::Installation;
+use althing::guards::overtaken_revocations;
+use althing::side_files::{DROPPED, OUTBOX, OUTBOX_TERM, PENDING_STOPS, REPLICA_LOCK};
+use althing::storage::files;
+
+/// The pending stops that this process could not store, by directory.
+static UNSAVED: Mutex<BTreeMap<PathBuf, Pool>> = Mutex::new(BTreeMap::new());
+static UNSAVED_CHANGES: AtomicU64 = AtomicU64::new(0);
+
+/// A queue as it was read, for one read-modify-write. The caller holds [`Lock::side_files`].
+pub(crate) struct StoredQueue<'a> {
+    pub(crate) queue: Queue,
+    dir: &'a Path,
+    stored_statements: StatementFiles,
+    stored_term: Option<u64>,
+    stored_stops: Pool,
+    has_damaged_stops: bool,
+    /// A file that can't be read is never overwritten, and doesn't keep a stop from denying.
+    outbox_error: Option<io::Error>,
+    dropped_error: Option<io::Error>,
+}
+
+impl<'a> StoredQueue<'a> {
+    pub(crate) fn open(dir: &'a Path) -> Self {
+        let (outbox, outbox_error) = or_default(sent(dir));
+        let (dropped, dropped_error) = or_default(dropped_statements(dir));
+        let (stored_term, term_error) = or_default(OUTBOX_TERM.load(dir));
+        let (stored_stops, stops_error) = or_default(PENDING_STOPS.load::<Pool>(dir));
+        let stored_stops = stored_stops.unwrap_or_default();
+        let stored_statements = StatementFiles { outbox, dropped };
+        Self {
+            queue: Queue {
+                statements: stored_statements.statements(),
+                term: stored_term,
+                stops: with_unsaved(stored_stops.clone(), dir),
+            },
+            dir,
+            stored_statements,
+            stored_term,
+            stored_stops,
+            has_damaged_stops: stops_error.is_some(),
+            outbox_error: outbox_error.or(term_error),
+            dropped_error,
+        }
+    }
+
+    /// Fails if some of the statements could not be read.
+    pub(crate) fn check_readable(&mut self) -> io::Result<()> {
+        let error = self.outbox_error.take().or(self.dropped_error.take());
+        error.map_or(Ok(()), Err)
+    }
+
+    /// Makes the complete stops deny, and only then stores them.
+    pub(crate) fn settle_stops(&mut self, facts: Facts<'_>) {
+        let local = Installation::at(self.dir);
+        let denials = self.queue.stops.settle(facts);
+        if !denials.judged.is_empty() {
+            local.set_pending(&denials.in_force, |id| denials.judged.contains(&id));
+        }
+        let pool = &self.queue.stops;
+        let was_unstored = local.has_unstored_stop();
+        if self.has_damaged_stops {
+            // What the file denied stays denied, and peers supply the statements again. If it can't be kept, it is
+            // replaced below.
+            let path = PENDING_STOPS.path(self.dir);
+            let _ = files::rename(&path, &path.with_extension("damaged"));
+        }
+        // Only a write shows that a full disk has room again.
+        let saved = if *pool == self.stored_stops && !was_unstored {
+            Ok(())
+        } else if pool.is_empty() && !was_unstored {
+            PENDING_STOPS.remove(self.dir)
+        } else {
+            PENDING_STOPS.store(self.dir, pool)
+        };
+        if saved.is_ok() {
+            set_unsaved(self.dir, None);
+            if was_unstored {
+                local.set_unstored_stop(false);
+            }
+            return;
+        }
+        set_unsaved(self.dir, Some(pool));
+        // Any member can sign an incomplete stop, so one of those must not make an installation unavailable.
+        let is_stored = |hash| self.stored_stops.complete().any(|stored| stored == hash);
+        if !was_unstored && !pool.complete().all(is_stored) {
+            local.set_unstored_stop(true);
+        }
+    }
+
+    /// Stores the statements. The dropped ones go first, so that a crash can repeat a statement but never lose one.
+    pub(crate) fn save_statements(self) -> io::Result<()> {
+        let files = StatementFiles::of(&self.queue.statements);
+        if files.dropped != self.stored_statements.dropped {
+            self.dropped_error.map_or(Ok(()), Err)?;
+            match files.dropped.is_empty() {
+                true => DROPPED.remove(self.dir)?,
+                false => DROPPED.store(self.dir, &files.dropped)?,
+            }
+        }
+        if files.outbox != self.stored_statements.outbox {
+            self.outbox_error.map_or(Ok(()), Err)?;
+            OUTBOX.store(self.dir, &files.outbox)?;
+        }
+        match self.queue.term {
+            Some(term) if self.stored_term != Some(term) => OUTBOX_TERM.store(self.dir, &term),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn or_default<T: Default>(loaded: io::Result<T>) -> (T, Option<io::Error>) {
+    match loaded {
+        Ok(content) => (content, None),
+        Err(error) => (T::default(), Some(error)),
+    }
+}
+
+/// The queue as it is now. A file that can't be read counts as empty; changing the queue reports it.
+pub(crate) fn load(dir: &Path) -> Queue {
+    StoredQueue::open(dir).queue
+}
+
+/// The pending stops alone.
+pub(crate) fn stops(dir: &Path) -> Pool {
+    let stored = PENDING_STOPS.load(dir).ok().flatten();
+    with_unsaved(stored.unwrap_or_default(), dir)
+}
+
+/// Changes the statements durably.
+pub(crate) fn change<T>(dir: &Path, change: impl FnOnce(&mut Queue) -> T) -> io::Result<T> {
+    let _lock = Lock::side_files(dir)?;
+    let mut stored = StoredQueue::open(dir);
+    let outcome = change(&mut stored.queue);
+    stored.save_statements()?;
+    Ok(outcome)
+}
+
+/// Changes the pending stops, and makes the complete ones deny. Returns whether they have changed.
+pub(crate) fn change_stops(dir: &Path, facts: Facts<'_>, change: impl Fn(&mut Queue)) -> bool {
+    let mut lock = Lock::attempt(dir, REPLICA_LOCK).ok().flatten();
+    if lock.is_none() {
+        // A denial must not wait while another process writes a checkpoint or an address.
+        let mut queue = load(dir);
+        let known = Vec::from_iter(queue.stops.complete().copied());
+        change(&mut queue);
+        if !queue.stops.complete().all(|hash| known.contains(hash)) {
+            let denials = queue.stops.settle(facts);
+            Installation::at(dir).set_pending(&denials.in_force, |_| false);
+        }
+        // Without the lock, a concurrent change may be lost. Peers offer it again.
+        lock = Lock::side_files(dir).ok();
+    }
+    let mut stored = StoredQueue::open(dir);
+    let before = stored.queue.stops.clone();
+    change(&mut stored.queue);
+    stored.settle_stops(facts);
+    drop(lock);
+    stored.queue.stops != before
+}
+
+/// Returns whether there are pending stops to judge against `state`.
+pub(crate) fn has_stops(dir: &Path, state: &State) -> bool {
+    PENDING_STOPS.exists(dir)
+        || has_unsaved(dir)
+        || overtaken_revocations(state).next().is_some()
+        || Installation::at(dir).has_unstored_stop()
+}
+
+/// Returns whether this process knows of stops that the directory's other processes can't see.
+pub(crate) fn has_unsaved(dir: &Path) -> bool {
+    lock(&UNSAVED).contains_key(dir)
+}
+
+/// A counter that grows with every change of the stops that no file shows.
+pub(crate) fn unsaved_changes() -> u64 {
+    UNSAVED_CHANGES.load(SeqCst)
+}
+
+fn with_unsaved(mut stored: Pool, dir: &Path) -> Pool {
+    if let Some(unsaved) = lock(&UNSAVED).get(dir) {
+        stored.merge(unsaved);
+    }
+    stored
+}
+
+fn set_unsaved(dir: &Path, pool: Option<&Pool>) {
+    let mut unsaved = lock(&UNSAVED);
+    if unsaved.get(dir) == pool {
+        return;
+    }
+    match pool {
+        Some(pool) => unsaved.insert(dir.to_owned(), pool.clone()),
+        None => unsaved.remove(dir),
+    };
+    UNSAVED_CHANGES.fetch_add(1, SeqCst);
+}
+
+/// Notes the term of an outbox that an earlier version filled.
+pub(crate) fn migrate(dir: &Path, term: u64) -> io::Result<()> {
+    if OUTBOX_TERM.exists(dir) || !OUTBOX.exists(dir) {
+        return Ok(());
+    }
+    change(dir, |queue| {
+        queue.term.get_or_insert(term);
+    })
+}

@@ -1,0 +1,191 @@
+//! The only threads and sleeps of this crate.
+//!
+//! No thread outlives its owner. One that is still signing while the process exits finds the cryptographic library
+//! shut down, which aborts the process.
+
+use std::io;
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use crate::lock;
+
+pub(crate) fn sleep(duration: Duration) {
+    thread::sleep(duration);
+}
+
+/// Calls `attempt` until it returns a value, with `pause` in between. Returns `None` once `limit` has passed.
+pub(crate) fn retry<T>(
+    limit: Duration,
+    pause: Duration,
+    mut attempt: impl FnMut() -> Option<T>,
+) -> Option<T> {
+    let started = Instant::now();
+    loop {
+        let outcome = attempt();
+        if outcome.is_some() || started.elapsed() >= limit {
+            return outcome;
+        }
+        thread::sleep(pause);
+    }
+}
+
+/// How to run tasks that don't depend on each other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Executor {
+    /// At the same time, so that a hung server delays nobody else.
+    Threads,
+    /// One after the other, so that a simulation repeats.
+    InOrder,
+}
+
+impl Executor {
+    /// Runs `task` for each item, and returns the results in order.
+    pub(crate) fn map<I: Sync, T: Send>(
+        self,
+        items: &[I],
+        task: impl Fn(&I) -> T + Sync,
+    ) -> Vec<T> {
+        if self == Self::InOrder || items.len() < 2 {
+            return items.iter().map(task).collect();
+        }
+        let task = &task;
+        thread::scope(|scope| {
+            let spawn = |item| {
+                (
+                    item,
+                    thread::Builder::new().spawn_scoped(scope, move || task(item)),
+                )
+            };
+            let spawned: Vec<_> = items.iter().map(spawn).collect();
+            let finish =
+                |(item, thread): (&I, io::Result<thread::ScopedJoinHandle<'_, T>>)| match thread {
+                    Ok(thread) => thread
+                        .join()
+                        .unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+                    Err(_) => task(item),
+                };
+            spawned.into_iter().map(finish).collect()
+        })
+    }
+
+    /// Runs both, and returns the result of `main` once both have finished.
+    pub(crate) fn join<T>(self, main: impl FnOnce() -> T, side: impl Fn() + Sync) -> T {
+        if self == Self::InOrder {
+            let outcome = main();
+            side();
+            return outcome;
+        }
+        thread::scope(|scope| {
+            if thread::Builder::new().spawn_scoped(scope, &side).is_err() {
+                side();
+            }
+            main()
+        })
+    }
+}
+
+/// Something that blocks a thread until it is interrupted, such as a long poll.
+type Interrupt = Box<dyn Fn() + Send>;
+
+#[derive(Default)]
+struct Waits {
+    is_stopped: bool,
+    next_id: u64,
+    interrupts: Vec<(u64, Interrupt)>,
+}
+
+/// Tells the threads of one [`Threads`] when to end.
+#[derive(Default)]
+pub(crate) struct StopSignal {
+    waits: Mutex<Waits>,
+    stopped: Condvar,
+}
+
+impl StopSignal {
+    pub(crate) fn is_stopped(&self) -> bool {
+        lock(&self.waits).is_stopped
+    }
+
+    /// Waits for `duration`, and returns whether to go on.
+    pub(crate) fn pause(&self, duration: Duration) -> bool {
+        let waits = lock(&self.waits);
+        let waited = self
+            .stopped
+            .wait_timeout_while(waits, duration, |waits| !waits.is_stopped);
+        !waited.unwrap_or_else(PoisonError::into_inner).0.is_stopped
+    }
+
+    /// Runs `work`, and calls `interrupt` if the signal comes before that has finished.
+    pub(crate) fn interrupting<T>(
+        &self,
+        interrupt: impl Fn() + Send + 'static,
+        work: impl FnOnce() -> T,
+    ) -> T {
+        let mut waits = lock(&self.waits);
+        if waits.is_stopped {
+            interrupt();
+        }
+        let id = waits.next_id;
+        waits.next_id += 1;
+        waits.interrupts.push((id, Box::new(interrupt)));
+        drop(waits);
+        let outcome = work();
+        lock(&self.waits)
+            .interrupts
+            .retain(|(other, _)| *other != id);
+        outcome
+    }
+
+    fn stop(&self) {
+        let mut waits = lock(&self.waits);
+        waits.is_stopped = true;
+        for (_, interrupt) in &waits.interrupts {
+            interrupt();
+        }
+        self.stopped.notify_all();
+    }
+}
+
+/// Background threads. Dropping this stops them and waits for them.
+#[derive(Default)]
+pub(crate) struct Threads {
+    signal: Arc<StopSignal>,
+    handles: Vec<JoinHandle<()>>,
+}
+
+impl Threads {
+    pub(crate) fn spawn(
+        &mut self,
+        name: &str,
+        run: impl FnOnce(&StopSignal) + Send + 'static,
+    ) -> io::Result<()> {
+        let signal = Arc::clone(&self.signal);
+        let thread = thread::Builder::new().name(name.to_owned());
+        self.handles.retain(|handle| !handle.is_finished());
+        self.handles.push(thread.spawn(move || run(&signal))?);
+        Ok(())
+    }
+
+    /// Tells the threads to end, without waiting for them.
+    pub(crate) fn stop(&self) {
+        self.signal.stop();
+    }
+
+    pub(crate) fn have_ended(&self) -> bool {
+        self.handles.iter().all(JoinHandle::is_finished)
+    }
+}
+
+impl Drop for Threads {
+    fn drop(&mut self) {
+        self.stop();
+        for handle in self.handles.drain(..) {
+            // A callback may drop the owner on one of these threads.
+            if handle.thread().id() != thread::current().id() {
+                // The panic has been printed, and there is nothing to add to it here.
+                let _ = handle.join();
+            }
+        }
+    }
+}

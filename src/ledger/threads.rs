@@ -1,0 +1,34 @@
+//! The background threads of one ledger, kept so that its owner can wait for them.
+
+use std::io;
+use std::sync::{Mutex, PoisonError};
+use std::thread::{self, JoinHandle};
+
+#[derive(Default)]
+pub(super) struct Threads(Mutex<Vec<JoinHandle<()>>>);
+
+impl Threads {
+    pub(super) fn spawn(&self, name: &str, run: impl FnOnce() + Send + 'static) -> io::Result<()> {
+        let handle = thread::Builder::new().name(name.to_owned()).spawn(run)?;
+        let mut handles = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        handles.retain(|handle| !handle.is_finished());
+        handles.push(handle);
+        Ok(())
+    }
+
+    /// Takes out the threads that have been started so far.
+    pub(super) fn take(&self) -> Self {
+        let mut handles = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        Self(Mutex::new(std::mem::take(&mut *handles)))
+    }
+
+    pub(super) fn join(self) {
+        for handle in self.0.into_inner().unwrap_or_else(PoisonError::into_inner) {
+            // A callback on the writer's thread may drop the last owner.
+            if handle.thread().id() != thread::current().id() {
+                // Its callers have already seen a panic as an abandoned submission.
+                let _ = handle.join();
+            }
+        }
+    }
+}
