@@ -4,8 +4,7 @@ use std::ffi::OsString;
 use std::io::{self, ErrorKind};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
-use std::sync::Mutex;
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
@@ -18,7 +17,7 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::session::CliSession;
 use althing::authorization::{Installation, Role};
-use althing_hosting::internal::is_node_running;
+use althing_hosting::internal::{check_room, is_node_running};
 
 const POLL: Duration = Duration::from_millis(20);
 
@@ -58,8 +57,7 @@ fn not_started(error: &io::Error) -> CliError {
 /// The cluster node that a server has started. It exits when its standard input closes, so it never outlives the server.
 pub struct AttachedNode {
     dir: PathBuf,
-    input: Option<ChildStdin>,
-    child: Mutex<Child>,
+    child: Child,
 }
 
 impl AttachedNode {
@@ -68,32 +66,27 @@ impl AttachedNode {
         if Installation::at(dir).role() != Role::ClusterNode || is_node_running(dir) {
             return Ok(None);
         }
-        let mut command = Command::new(program());
-        command.args(["run", "--attached", "--"]).arg(dir);
-        // A terminal's signals are for the server, which ignores SIGHUP and needs the node while it drains.
-        command.process_group(0);
-        let spawned = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn();
-        let mut child = spawned.map_err(|error| not_started(&error))?;
-        let node = Self {
+        let mut node = Self {
             dir: dir.to_owned(),
-            input: child.stdin.take(),
-            child: Mutex::new(child),
+            child: spawn_node(dir).map_err(|error| not_started(&error))?,
         };
         while !is_node_running(dir) {
-            if let Some(status) = node.exit_status() {
-                return Err(exited(status));
+            match node.exit_status() {
+                // The server starts all the same, to say why nothing is allowed.
+                Some(_) if check_room(dir).is_err() => break,
+                Some(status) => return Err(exited(status)),
+                None => thread::sleep(POLL),
             }
-            thread::sleep(POLL);
         }
         Ok(Some(node))
     }
 
-    fn exit_status(&self) -> Option<ExitStatus> {
-        self.child.lock().ok()?.try_wait().ok()?
+    fn exit_status(&mut self) -> Option<ExitStatus> {
+        self.child.try_wait().ok()?
     }
 
     /// Runs `serve`, which has to end on SIGTERM once `is_listening`. It is ended if the node exits, so that the service
-    /// manager restarts both, unless that is because the directory has left the cluster.
+    /// manager restarts both, unless that is because the directory has left the cluster or its disk is full.
     pub fn supervise(
         mut self,
         is_listening: &AtomicBool,
@@ -101,26 +94,44 @@ impl AttachedNode {
     ) -> Result<(), CliError> {
         let (serving, ended) = mpsc::channel::<()>();
         let served = thread::scope(|scope| {
-            let node = &self;
-            scope.spawn(move || {
-                while ended.recv_timeout(POLL * 10) == Err(RecvTimeoutError::Timeout) {
-                    if is_listening.load(SeqCst) && node.exit_status().is_some() {
-                        if Installation::at(&node.dir).role() == Role::ClusterNode {
-                            let _ = signal_hook::low_level::raise(signal_hook::consts::SIGTERM);
-                        }
-                        return;
-                    }
-                }
-            });
+            let node = &mut self;
+            scope.spawn(move || node.watch(is_listening, &ended));
             let _serving = serving;
             serve()
         });
         let failure = self.exit_status().filter(|status| !status.success());
-        self.input = None;
-        // The next server's node needs the ledger's lock.
-        let _ = self.child.get_mut().map(Child::wait);
+        // This closes its standard input first. The next server's node needs the ledger's lock.
+        let _ = self.child.wait();
         served.and(failure.map_or(Ok(()), |status| Err(exited(status))))
     }
+
+    fn watch(&mut self, is_listening: &AtomicBool, ended: &mpsc::Receiver<()>) {
+        let mut was_full = false;
+        while ended.recv_timeout(POLL * 10) == Err(RecvTimeoutError::Timeout) {
+            if !is_listening.load(SeqCst) || self.exit_status().is_none() {
+                continue;
+            }
+            if Installation::at(&self.dir).role() != Role::ClusterNode {
+                return;
+            }
+            if check_room(&self.dir).is_err() {
+                was_full = true;
+            } else if was_full && let Ok(child) = spawn_node(&self.dir) {
+                (self.child, was_full) = (child, false);
+            } else {
+                let _ = signal_hook::low_level::raise(signal_hook::consts::SIGTERM);
+                return;
+            }
+        }
+    }
+}
+
+fn spawn_node(dir: &Path) -> io::Result<Child> {
+    let mut command = Command::new(program());
+    command.args(["run", "--attached", "--"]).arg(dir);
+    // A terminal's signals are for the server, which ignores SIGHUP and needs the node while it drains.
+    command.process_group(0);
+    command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()
 }
 
 fn exited(status: ExitStatus) -> CliError {
