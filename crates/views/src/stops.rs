@@ -5,6 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::SettledState;
+use althing::authorization::Authorizer;
 use althing::records::{Enforcement, EventKind, UseCounts};
 use althing::{GrantKind, Subject, Timestamp};
 
@@ -41,6 +42,24 @@ impl StopReport {
             denied: events.denied_since(since),
             unstopped: events.unstopped().count(),
         })
+    }
+
+    /// Returns whether it agrees with the installation's answers. The record of an `unblock` may be missing, as after a
+    /// full disk.
+    #[must_use]
+    pub fn is_current(&self, authorizer: &Authorizer) -> bool {
+        let state = authorizer.state();
+        let kinds = GrantKind::ALL.iter();
+        let grants = kinds.flat_map(|kind| state.grants.of(*kind, &self.subject));
+        let holders = grants.flat_map(|id| state.grants.lineage(*id));
+        let mut subjects = holders
+            .map(|grant| &grant.terms.subject)
+            .chain([&self.subject]);
+        let is_blocked = |subject: &Subject| {
+            let mut blocks = authorizer.blocks().iter();
+            blocks.any(|block| block.subject.as_ref() == Some(subject))
+        };
+        self.cause != "blocked" || subjects.any(is_blocked)
     }
 
     /// All reports, the newest first.

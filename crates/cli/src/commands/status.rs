@@ -326,10 +326,15 @@ fn confirmations_text(stops: &[ConfirmedStop]) -> String {
         } else {
             bad
         };
-        format!(
+        let mut line = format!(
             "  {subject}, {cause} {at} UTC ({id}): {}\n",
             paint(sentence)
-        )
+        );
+        if !stop.remaining_grants.is_empty() {
+            let grants: Vec<_> = stop.remaining_grants.iter().map(|id| id.short()).collect();
+            line += &format!("    It is allowed now, by grant {}.\n", grants.join(", "));
+        }
+        line
     });
     match lines.collect::<String>() {
         lines if lines.is_empty() => lines,
@@ -445,11 +450,12 @@ pub fn run(
         uses.iter()
             .flat_map(|uses| UnjudgedCalls::all(found.at, uses)),
     );
-    let stops = uses.map(|uses| StopReport::all(&settled, &uses));
+    let mut stops = uses.map_or_else(|_| Vec::new(), |uses| StopReport::all(&settled, &uses));
+    stops.retain(|stop| stop.is_current(&authorizer));
     let mut report = StatusReport::of(
         status,
         &settled,
-        stops.unwrap_or_default(),
+        stops,
         &authorizer,
         node.report()?,
         session,

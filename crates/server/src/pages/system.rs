@@ -102,7 +102,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         p #standing { (table::status(status)) " " (story.lead()) }
         (still_running(source, Some(&subject)))
         @for notice in &alarms { (today::alarm(state, &names, notice)) }
-        @if let Some(report) = uses.as_ref().and_then(|uses| StopReport::of(state, uses, &subject)) { p.notice #stopped { "On this server: " (report) "." } }
+        @if let Some(report) = uses.as_ref().and_then(|uses| StopReport::of(state, uses, &subject)).filter(|report| report.is_current(source.authorizer)) { p.notice #stopped { "On this server: " (report) "." } }
         (stop::notices(source, &subject))
         (stop::block_notice(source, &subject))
         (stop::unblock_button(source, &subject))
@@ -178,6 +178,7 @@ fn enforcement(source: &PageSource<'_>, subject: &Subject) -> Result<Markup, Htt
             p.notice.confirmations.good[stop.members.is_complete()].bad[!stop.members.is_complete()] {
                 "The group " (if stop.cause == CheckReason::Frozen { "froze" } else { "revoked" }) " it on "
                 (parts::utc(stop.decided_at)) ": " (escaped(&source.names.plain(&stop.sentence))) "."
+                @if !stop.remaining_grants.is_empty() { " It is allowed now." }
             }
         }
         @if !leases.is_empty() {
