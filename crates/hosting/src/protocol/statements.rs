@@ -6,6 +6,7 @@ use super::facts::Facts;
 use althing::authorization::overtakes;
 use althing::guards::Hazard;
 use althing::rules::decide;
+use althing::rules::state::ProposalState;
 use althing::rules::statements::{hash_of, id_of};
 use althing::values::time::Seconds;
 use althing::{Action, Command, Digest, Proposal, ProposalStatus, Refusal, State, Timestamp};
@@ -166,6 +167,12 @@ pub(crate) fn is_replaced(earlier: &Command, later: &Command) -> bool {
 
 pub(crate) const fn is_stop(action: &Action) -> bool {
     action.revokes().is_some() || matches!(action, Action::EmergencyFreeze { .. })
+}
+
+/// The freezes and revocations on which the ledger has a vote open.
+pub(crate) fn open_stops(state: &State) -> impl Iterator<Item = &ProposalState> {
+    let open = state.proposals.open();
+    open.filter(|vote| is_stop(&vote.content.action))
 }
 
 /// Returns whether a statement is safe to send to a new host without asking its signer.

@@ -10,8 +10,9 @@ mod oracle;
 mod steps;
 mod world;
 
+use althing::Decision;
 use oracle::Violation;
-use steps::Step;
+use steps::{Matter, Step};
 use world::World;
 
 fn setting(name: &str, default: u64) -> u64 {
@@ -51,6 +52,49 @@ fn random_schedules_keep_the_invariants() {
             fail(weights, schedule, violation);
         }
     }
+}
+
+#[test]
+fn members_leave_a_vote_that_an_admission_has_made_too_small() {
+    let schedule = [
+        Step::Pass(Matter::Revoke),
+        Step::Pass(Matter::Grant),
+        Step::Propose {
+            member: 0,
+            matter: Matter::Revoke,
+        },
+        Step::Sync { member: 0 },
+        Step::Pass(Matter::Admit),
+        Step::StopTogether { revokes: true },
+    ];
+    run(&[1, 1, 1], &schedule).unwrap();
+}
+
+#[test]
+fn a_newcomer_denies_for_a_stop_that_was_complete_before_its_admission() {
+    let mut world = World::new(&[1; 5]);
+    let approval = |member| Step::Vote {
+        member,
+        proposal: 0,
+        decision: Decision::Approve,
+    };
+    let steps = [
+        Step::Stop {
+            member: 1,
+            revokes: true,
+        },
+        Step::Exchange { one: 1, other: 2 },
+        approval(2),
+        Step::Exchange { one: 2, other: 3 },
+        approval(3),
+        Step::Pass(Matter::Admit),
+        Step::Sync { member: 3 },
+        Step::Sync { member: 4 },
+    ];
+    for step in &steps {
+        world.take(step).unwrap();
+    }
+    assert_eq!(world.observe()[4].unrecordable.len(), 1);
 }
 
 fn explore(weights: &[u64], world: &World, schedule: &mut Vec<Step>, depth: u64) {

@@ -14,6 +14,7 @@ use crate::lock;
 use crate::place::Lock;
 use crate::protocol::facts::Facts;
 use crate::protocol::queue::Queue;
+use crate::protocol::statements::open_stops;
 use crate::protocol::stops::Pool;
 use althing::State;
 use althing::authorization::Installation;
@@ -181,6 +182,7 @@ pub(crate) fn change_stops(dir: &Path, facts: Facts<'_>, change: impl Fn(&mut Qu
 pub(crate) fn has_stops(dir: &Path, state: &State) -> bool {
     PENDING_STOPS.exists(dir)
         || has_unsaved(dir)
+        || open_stops(state).next().is_some()
         || overtaken_revocations(state).next().is_some()
         || Installation::at(dir).has_unstored_stop()
 }

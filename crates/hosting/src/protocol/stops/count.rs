@@ -68,6 +68,10 @@ impl<'a> Membership<'a> {
         Self { state, changes }
     }
 
+    pub(super) fn has_changed_since(&self, at: Timestamp) -> bool {
+        self.weights_at(at) != self.weights_at(Timestamp::MAX)
+    }
+
     fn weights_at(&self, at: Timestamp) -> Weights {
         let members = &self.state.members;
         // A slow clock may date a stop before the founding.

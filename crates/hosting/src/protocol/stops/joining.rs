@@ -105,7 +105,10 @@ pub(crate) fn stop_to_join<'a>(
     });
     joinable.max_by_key(|vote| {
         let age = Reverse((vote.content.created_at, vote.hash));
-        (state.tally(vote).approve, age)
+        // A newcomer can't vote on an earlier proposal, whose electors may be too few by now.
+        let mut members = state.members.iter();
+        let is_open_to_all = members.all(|(id, _)| vote.electorate.contains_key(&id));
+        (is_open_to_all, state.tally(vote).approve, age)
     })
 }
 

@@ -12,7 +12,7 @@ use super::stored::{
     replacements,
 };
 use crate::protocol::facts::Facts;
-use crate::protocol::statements::{is_recorded, is_stop};
+use crate::protocol::statements::{is_recorded, is_stop, open_stops};
 use althing::authorization::PendingDenial;
 use althing::guards::overtaken_revocations;
 use althing::rules::decide;
@@ -259,11 +259,17 @@ impl Pool {
     pub(crate) fn settle(&mut self, facts: Facts<'_>) -> Denials {
         let mut denials = Denials::default();
         self.adopt_overtaken(facts);
-        if self.stops.is_empty() {
+        if self.stops.is_empty() && open_stops(facts.state).next().is_none() {
             return denials;
         }
         let membership = Membership::of(facts.state);
-        let mut open = Vec::new();
+        // A stop that was complete before the members changed may be recorded whole without passing. No statement is
+        // then left to carry its verdict to an installation that had not heard of it.
+        let mut open: Vec<_> = open_stops(facts.state)
+            .filter(|vote| !self.stops.contains_key(&vote.hash))
+            .filter(|vote| membership.has_changed_since(vote.content.created_at))
+            .map(|vote| (vote.hash, StoredStop::default()))
+            .collect();
         for (hash, stop) in &mut self.stops {
             let recorded = facts.state.proposals.named(hash);
             let has_passed = recorded.is_some_and(|vote| vote.status == ProposalStatus::Passed);

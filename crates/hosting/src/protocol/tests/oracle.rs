@@ -61,6 +61,8 @@ pub(super) struct Oracle {
     acknowledged: Vec<(NodeId, Command)>,
     /// When each installation first called a stop "stopped".
     promises: BTreeMap<(NodeId, ProposalId), Timestamp>,
+    /// The time of each installation's last entry before this step. It counts by the members that it knows.
+    known_until: BTreeMap<NodeId, Timestamp>,
 }
 
 impl Oracle {
@@ -72,6 +74,7 @@ impl Oracle {
             ballots: BTreeMap::new(),
             acknowledged: Vec::new(),
             promises: BTreeMap::new(),
+            known_until: BTreeMap::new(),
         }
     }
 
@@ -98,10 +101,14 @@ impl Oracle {
     /// The invariants that hold after every step.
     pub(super) fn check(&mut self, all: &[Observation], now: Timestamp) -> Result<(), Violation> {
         for seen in all {
-            for stop in seen.pending.iter().chain(&seen.unrecordable) {
-                self.promises.entry((seen.member, *stop)).or_insert(now);
+            let known_until = self.known_until.insert(seen.member, seen.state.now);
+            let denying = seen.denied.iter().map(|(_, stop)| stop);
+            for stop in seen.pending.iter().chain(&seen.unrecordable).chain(denying) {
+                if !self.promises.contains_key(&(seen.member, *stop)) {
+                    self.check_support(*stop, &seen.state, known_until)?;
+                    self.promises.insert((seen.member, *stop), now);
+                }
             }
-            self.check_support(seen)?;
             self.check_statements(seen)?;
             self.check_promises(seen, now)?;
             self.check_new_grants(seen)?;
@@ -179,25 +186,28 @@ impl Oracle {
     }
 
     /// Invariant 3.
-    fn check_support(&self, seen: &Observation) -> Result<(), Violation> {
-        for (_, stop) in &seen.denied {
-            let proposal = &self.proposals[stop];
-            let approvers = BTreeSet::from_iter(self.approvals(*stop).map(|ballot| ballot.voter));
-            let weight = weight_of(&seen.state, |member, _| approvers.contains(&member));
-            let total = weight_of(&seen.state, |_, joined_at| joined_at <= proposal.created_at);
-            let parts = if proposal.action.revokes().is_some() {
-                2
-            } else {
-                3
-            };
-            require(weight * parts > total, 3, || {
-                format!(
-                    "{:?} denies with weight {weight} of {total}",
-                    proposal.action
-                )
-            })?;
-        }
-        Ok(())
+    fn check_support(
+        &self,
+        stop: ProposalId,
+        state: &State,
+        known_until: Option<Timestamp>,
+    ) -> Result<(), Violation> {
+        let proposal = &self.proposals[&stop];
+        let approvers = BTreeSet::from_iter(self.approvals(stop).map(|ballot| ballot.voter));
+        let weight = weight_of(state, |member, _| approvers.contains(&member));
+        let counted_at = known_until.map_or(proposal.created_at, |at| at.min(proposal.created_at));
+        let total = weight_of(state, |_, joined_at| joined_at <= counted_at);
+        let parts = if proposal.action.revokes().is_some() {
+            2
+        } else {
+            3
+        };
+        require(weight * parts > total, 3, || {
+            format!(
+                "{:?} denies with weight {weight} of {total}",
+                proposal.action
+            )
+        })
     }
 
     /// Invariant 4.

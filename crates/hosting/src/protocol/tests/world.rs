@@ -166,7 +166,7 @@ impl World {
         self.oracle.check(&observations, self.now)
     }
 
-    fn observe(&self) -> Vec<Observation> {
+    pub(super) fn observe(&self) -> Vec<Observation> {
         let observe = |installation: &Installation| {
             let state = &installation.state;
             let mut denied = Vec::new();
