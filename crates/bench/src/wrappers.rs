@@ -14,7 +14,7 @@ use crate::{Outcome, new_dir, output};
 const PERIOD: Duration = Duration::from_secs(20);
 
 /// The share of a core that 100 wrappers may take.
-const TARGET: f64 = 0.05;
+const TARGET: f64 = 0.02;
 
 pub fn idle() -> Outcome {
     if !cfg!(target_os = "linux") {
@@ -25,7 +25,7 @@ pub fn idle() -> Outcome {
         for (has_server, through) in [(false, "a replica"), (true, "a replica's server")] {
             let share = share_of_a_core(count, has_server)?;
             println!(
-                "| {count} idle wrappers on {through}: {:.1} % of a core | 5 % for each 100 | {:.2} × as much |",
+                "| {count} idle wrappers on {through}: {:.1} % of a core | 2 % for each 100 | {:.2} × as much |",
                 share * 100.0,
                 share / TARGET / (count as f64 / 100.0)
             );

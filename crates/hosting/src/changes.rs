@@ -63,6 +63,8 @@ mod kernel {
 
     pub(super) fn watch(events: &OwnedFd, dir: &Path) -> bool {
         let names = WatchFlags::CREATE | WatchFlags::DELETE | WatchFlags::MOVED_TO;
+        // The kernel closes this file if the background worker is killed. It is missing while there is no worker.
+        let _ = inotify::add_watch(events, ATTENDANT.path(dir), WatchFlags::CLOSE_WRITE);
         inotify::add_watch(events, dir, names).is_ok()
             && inotify::add_watch(events, dir.join("ledger"), names | WatchFlags::MODIFY).is_ok()
     }

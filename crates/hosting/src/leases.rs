@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::time::{age, touch};
-use althing::authorization::Question;
+use althing::authorization::{Authorizer, Question};
 use althing::records::{EventKind, RecordEvent};
 use althing::side_files::LEASES;
 use althing::storage::files;
@@ -114,6 +114,13 @@ impl Lease {
             let _ = context.set(&key.to_ascii_lowercase(), value);
         }
         ask(Question::new(self.kind, &self.subject, &context).with_delegations())
+    }
+
+    /// Returns whether the grant that it names is the one that allows it.
+    #[must_use]
+    pub fn is_unchanged(&self, authorizer: &Authorizer) -> bool {
+        let answer = self.ask(|question| authorizer.authorize(question));
+        answer.is_ok_and(|answer| answer.is_allowed() && answer.verdict().grant == self.grant)
     }
 
     /// Ends it at `at`.

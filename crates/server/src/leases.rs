@@ -43,7 +43,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .says("Starts, renews or ends leases. With `wait`, it answers as soon as one is no longer allowed")
             .takes("clock wait")
             .reads("leases:array")
-            .gives("althing.leases/1", "allowed:boolean warning:string?"),
+            .gives("althing.leases/1", "allowed:boolean unchanged:boolean warning:string?"),
         post("fetchConfirmations", "/v1/confirmations", confirmations, TokenScope::Read)
             .says("The members' signed confirmations of the stops in `has`, except those that it lists")
             .reads("has:object")
@@ -100,6 +100,7 @@ async fn hold(asker: Asker, mut parameters: Parameters, body: RequestBody) -> cr
     Ok(Json(json!({
         "schema": "althing.leases/1",
         "allowed": now.as_ref().is_some_and(holds),
+        "unchanged": now.as_ref().is_some_and(|now| leases.iter().all(|lease| lease.is_unchanged(now))),
         "warning": now.and_then(|now| now.health().warning()),
     })))
 }

@@ -33,7 +33,7 @@ pub struct TokenArgs {
 }
 
 /// The fields of a check's JSON form that wrappers need.
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 pub struct Decision {
     pub allowed: bool,
     pub sentence: String,
@@ -121,12 +121,14 @@ impl Authority {
         })
     }
 
-    /// Keeps a local replica current, if no other process does. Call it every second.
-    pub fn tick(&self) {
-        if let Self::Local { worker, .. } = self {
-            let mut worker = worker.lock().unwrap_or_else(PoisonError::into_inner);
-            worker.iter_mut().for_each(BackgroundWorker::tick);
-        }
+    /// Keeps a local replica current, if no other process does. Returns whether that is this process's job, in which
+    /// case the next call is due in a second.
+    pub fn tick(&self) -> bool {
+        let Self::Local { worker, .. } = self else {
+            return false;
+        };
+        let mut worker = worker.lock().unwrap_or_else(PoisonError::into_inner);
+        worker.as_mut().is_some_and(BackgroundWorker::tick)
     }
 
     /// Delivers the stops that wrappers could not report to the server.

@@ -10,11 +10,12 @@ use super::authority::{Authority, Decision};
 use super::server::Server;
 use super::warnings::warn;
 use crate::error::CliError;
-use althing::{Context, GrantKind};
-use althing_hosting::HostError;
+use althing::ledger::past::AsOf;
+use althing::{Context, GrantKind, Seconds};
 use althing_hosting::internal::{Changes, Lease, Point, RENEWAL};
+use althing_hosting::{HostError, Node};
 
-/// Expiry and staleness change no file, so a local ledger is asked again this often.
+/// Expiry and staleness change no file. When either is near, a local ledger is asked again this often.
 pub const TICK: Duration = Duration::from_secs(1);
 
 /// The shortest time between two questions to a server that does not hold a request until it has news.
@@ -28,8 +29,12 @@ pub struct Holder {
     changes: Option<Changes>,
     /// When the next renewal is due. A server's requests renew the lease anyway, unless it has refused one.
     due: Instant,
-    /// Whether the last renewal failed, and whether the installation warned then.
-    troubles: [bool; 2],
+    has_failed: bool,
+    has_warning: bool,
+    /// The last decision, if it allowed.
+    allowed: Option<Decision>,
+    /// True if the server has just said that the same grant still allows the lease.
+    is_unchanged: bool,
     has_spool: bool,
     was_denied: bool,
 }
@@ -61,14 +66,17 @@ impl Holder {
             context: context.clone(),
             changes: None,
             due: Instant::now(),
-            troubles: [false; 2],
+            has_failed: false,
+            has_warning: false,
+            allowed: None,
+            is_unchanged: false,
             has_spool: true,
             was_denied: false,
         };
         match &**authority {
             Authority::Local { node, .. } => {
                 holder.changes = Some(node.changes());
-                holder.renew_locally();
+                holder.renew_locally(node);
             }
             Authority::Remote(server) => {
                 if holder
@@ -87,7 +95,13 @@ impl Holder {
     }
 
     pub fn decide(&mut self) -> Result<Decision, CliError> {
+        if std::mem::take(&mut self.is_unchanged)
+            && let Some(allowed) = &self.allowed
+        {
+            return Ok(allowed.clone());
+        }
         let decision = (self.authority).decide(self.lease.kind, &self.lease.subject, &self.context);
+        self.allowed = decision.as_ref().ok().filter(|it| it.allowed).cloned();
         if let Ok(decision) = &decision
             && decision.allowed
             && decision.grant != self.lease.grant
@@ -102,18 +116,12 @@ impl Holder {
         decision
     }
 
-    /// Renews the lease, and returns once the decision may have changed. A server may hold the request for `longest`.
+    /// Renews the lease, and returns once the decision may have changed, or after `longest`.
     pub fn wait(&mut self, longest: Duration) {
         let (authority, started) = (Arc::clone(&self.authority), Instant::now());
-        let Authority::Remote(server) = &*authority else {
-            authority.tick();
-            if started >= self.due {
-                self.renew_locally();
-            }
-            return self
-                .changes
-                .iter_mut()
-                .for_each(|changes| changes.wait(TICK));
+        let server = match &*authority {
+            Authority::Local { node, .. } => return self.wait_locally(node, longest),
+            Authority::Remote(server) => server,
         };
         let renewed = (started >= self.due).then(|| self.renew_at(server, Some(longest)));
         // News of a denial is acted on at once, but a server that keeps reporting it is not asked in a tight loop.
@@ -123,10 +131,39 @@ impl Holder {
         }
     }
 
-    fn renew_locally(&mut self) {
-        let Authority::Local { node, .. } = &*self.authority else {
-            return;
+    /// Sleeps until the next renewal, unless the directory changes or time alone ends the permission before then.
+    fn wait_locally(&mut self, node: &Node, longest: Duration) {
+        let is_working = self.authority.tick();
+        if Instant::now() >= self.due {
+            self.renew_locally(node);
+        }
+        let until_renewal = self.due.saturating_duration_since(Instant::now());
+        let pause = if is_working || !self.is_allowed_at_renewal(node) {
+            TICK
+        } else {
+            until_renewal.min(longest.max(TICK))
         };
+        if let Some(changes) = &mut self.changes {
+            changes.wait(pause);
+        }
+    }
+
+    /// Returns whether the lease's grant still allows it a whole renewal period from now.
+    fn is_allowed_at_renewal(&self, node: &Node) -> bool {
+        let Ok(period) = Seconds::new(RENEWAL.as_secs()) else {
+            return false;
+        };
+        let Ok(then) = node.state_at(AsOf {
+            known: None,
+            judged: Some(node.ledger().now().saturating_add(period)),
+        }) else {
+            return false;
+        };
+        then.authorizer()
+            .is_some_and(|(authorizer, _)| self.lease.is_unchanged(authorizer))
+    }
+
+    fn renew_locally(&mut self, node: &Node) {
         self.due = Instant::now() + RENEWAL;
         let failure = node.hold(self.lease.clone(), None).err();
         let warning = node
@@ -148,24 +185,27 @@ impl Holder {
                 self.report(Some(error.to_string()), None);
             }
         }
+        self.is_unchanged = reply.as_ref().is_ok_and(|reply| reply["unchanged"] == true);
         reply.map(|reply| reply["allowed"] == true)
     }
 
     /// Warns of each kind of trouble when it begins.
     fn report(&mut self, failure: Option<String>, warning: Option<String>) {
-        let kinds = [
-            (
+        if !self.has_failed
+            && let Some(cause) = &failure
+        {
+            warn(
                 "this wrapper has no lease, so its stop can't be confirmed",
-                failure,
-            ),
-            ("a stop may not reach this wrapper", warning),
-        ];
-        for ((what, cause), was_told) in kinds.into_iter().zip(&mut self.troubles) {
-            if let Some(cause) = cause.as_ref().filter(|_| !*was_told) {
-                warn(what, cause);
-            }
-            *was_told = cause.is_some();
+                cause,
+            );
         }
+        if !self.has_warning
+            && let Some(cause) = &warning
+        {
+            warn("a stop may not reach this wrapper", cause);
+        }
+        self.has_failed = failure.is_some();
+        self.has_warning = warning.is_some();
     }
 }
 

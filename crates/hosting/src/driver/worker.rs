@@ -44,7 +44,7 @@ impl Work {
     }
 }
 
-/// This process's share of the work. Call [`tick`](Self::tick) every second.
+/// This process's share of the work. Call [`tick`](Self::tick) every second while it works, and every few seconds otherwise.
 pub struct BackgroundWorker {
     node: Arc<Node>,
     warn: Warn,
@@ -73,8 +73,8 @@ impl BackgroundWorker {
         worker
     }
 
-    /// Starts the work if nobody else does it, and ends it if somebody does.
-    pub fn tick(&mut self) {
+    /// Starts the work if nobody else does it, and ends it if somebody does. Returns whether this process has to do it.
+    pub fn tick(&mut self) -> bool {
         if self.age_checked_at.elapsed() > RENEWAL {
             let age = (self.node.authorizer().ok()).and_then(|now| now.health().host_age());
             self.age_checked_at = Instant::now();
@@ -91,6 +91,7 @@ impl BackgroundWorker {
             // The next tick tries again.
             self.work = self.begin(is_server).ok();
         }
+        is_needed
     }
 
     fn begin(&self, is_server: bool) -> Result<Work, NodeError> {
