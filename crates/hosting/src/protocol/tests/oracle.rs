@@ -9,8 +9,8 @@ use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::{hash_of, id_of};
 use althing::{
-    Action, Ballot, Command, Decision, Digest, GrantId, GrantKind, NodeId, Proposal, ProposalId,
-    ProposalStatus, Seconds, State, Subject, Timestamp,
+    Action, Ballot, Command, Decision, Digest, GrantId, GrantKind, Member, NodeId, Proposal,
+    ProposalId, ProposalStatus, Seconds, State, Subject, Timestamp,
 };
 
 const THREE_DAYS: Seconds = Seconds::days(3);
@@ -109,6 +109,7 @@ impl Oracle {
                     self.promises.insert((seen.member, *stop), now);
                 }
             }
+            self.check_grants(seen, now)?;
             self.check_statements(seen)?;
             self.check_promises(seen, now)?;
             self.check_new_grants(seen)?;
@@ -185,6 +186,26 @@ impl Oracle {
         Ok(())
     }
 
+    /// Invariant 1. The rogue member alone must never be enough, whatever the policy asks for beyond that.
+    fn check_grants(&self, seen: &Observation, now: Timestamp) -> Result<(), Violation> {
+        for grant in self.allowed(seen, now) {
+            // The world starts with a grant that everyone approved.
+            let is_first = seen
+                .state
+                .grants
+                .iter()
+                .next()
+                .is_some_and(|(first, _)| first == grant);
+            let is_approved = self
+                .approvals(grant)
+                .any(|ballot| ballot.voter != self.rogue);
+            require(is_first || is_approved, 1, || {
+                "a grant allows that no honest member approved".to_owned()
+            })?;
+        }
+        Ok(())
+    }
+
     /// Invariant 3.
     fn check_support(
         &self,
@@ -196,7 +217,13 @@ impl Oracle {
         let approvers = BTreeSet::from_iter(self.approvals(stop).map(|ballot| ballot.voter));
         let weight = weight_of(state, |member, _| approvers.contains(&member));
         let counted_at = known_until.map_or(proposal.created_at, |at| at.min(proposal.created_at));
-        let total = weight_of(state, |_, joined_at| joined_at <= counted_at);
+        // Someone who leaves after the voting day does not turn a minority into a majority.
+        let total = weight_of(state, |_, member| {
+            let has_left = member
+                .left_at
+                .is_some_and(|at| at < voting_day_end(proposal));
+            member.joined_at <= counted_at && !has_left
+        });
         let parts = if proposal.action.revokes().is_some() {
             2
         } else {
@@ -297,8 +324,8 @@ impl Oracle {
                 continue;
             }
             approvers.insert(ballot.voter);
-            let weight = weight_of(state, |member, joined_at| {
-                approvers.contains(&member) && joined_at <= proposal.created_at
+            let weight = weight_of(state, |id, member| {
+                approvers.contains(&id) && member.joined_at <= proposal.created_at
             });
             if weight * 2 > weight_of(state, |_, _| true) {
                 return Some(ballot.cast_at.max(proposal.created_at));
@@ -398,10 +425,10 @@ fn voting_day_end(proposal: &Proposal) -> Timestamp {
     proposal.created_at.saturating_add(Seconds::DAY)
 }
 
-/// The weight of the members for whose id and date of joining `counts` holds.
-fn weight_of(state: &State, counts: impl Fn(NodeId, Timestamp) -> bool) -> u64 {
-    let members = state.members.iter();
-    let counted = members.filter(|(id, member)| counts(*id, member.joined_at));
+/// The weight of the current and former members for whom `counts` holds.
+fn weight_of(state: &State, counts: impl Fn(NodeId, &Member) -> bool) -> u64 {
+    let members = state.members.ever();
+    let counted = members.filter(|(id, member)| counts(*id, member));
     counted.map(|(_, member)| member.weight.get()).sum()
 }
 

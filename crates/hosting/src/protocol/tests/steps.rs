@@ -18,6 +18,7 @@ pub(super) enum Matter {
     Lift,
     Admit,
     ReplaceRogueKey,
+    RemoveRogue,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -68,6 +69,10 @@ pub(super) enum Step {
     },
     /// A member fetches the host's entries and sends what it has kept.
     Sync {
+        member: usize,
+    },
+    /// The member's disk takes no more writes until its next restart.
+    FillDisk {
         member: usize,
     },
     Restart {
@@ -210,6 +215,7 @@ impl Dice {
                 Matter::Lift,
                 Matter::Admit,
                 Matter::ReplaceRogueKey,
+                Matter::RemoveRogue,
             ])),
             44..52 => Step::RoguePropose {
                 to,
@@ -228,6 +234,7 @@ impl Dice {
             69..83 => Step::Exchange { one: member, other },
             83..91 => Step::Sync { member },
             91 => Step::Restart { member },
+            92 if revokes => Step::FillDisk { member },
             _ => Step::Wait {
                 seconds: self.pick(&[2, 3_600, 13 * 3_600, 25 * 3_600, 4 * 86_400, 10 * 86_400]),
             },

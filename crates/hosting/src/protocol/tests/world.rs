@@ -10,7 +10,7 @@ use crate::protocol::facts::Facts;
 use crate::protocol::queue::{Queue, Queued, Status};
 use crate::protocol::statements::{Prospect, prospect};
 use crate::protocol::stops::{
-    StopState, progress_of_all, stop_to_join, stops_to_sign, unsigned_twins,
+    Pool, StopState, progress_of_all, stop_to_join, stops_to_sign, unsigned_twins,
 };
 use althing::authorization::PendingDenial;
 use althing::guards::Hazard;
@@ -39,6 +39,8 @@ struct Installation {
     entries: usize,
     queue: Queue,
     denials: Vec<PendingDenial>,
+    /// The stops that a full disk holds. Each change starts from them and from what is in memory.
+    on_full_disk: Option<Pool>,
 }
 
 #[derive(Clone)]
@@ -131,8 +133,17 @@ impl World {
             Step::Flood { to } => self.flood(to),
             Step::Exchange { one, other } => self.exchange(one % count, other % count),
             Step::Sync { member } => self.sync(member % count),
+            Step::FillDisk { member } => {
+                let installation = &mut self.installations[member % count];
+                let stops = &installation.queue.stops;
+                installation
+                    .on_full_disk
+                    .get_or_insert_with(|| stops.clone());
+            }
             Step::Restart { member } => {
-                let stops = &mut self.installations[member % count].queue.stops;
+                let installation = &mut self.installations[member % count];
+                installation.on_full_disk = None;
+                let stops = &mut installation.queue.stops;
                 *stops = serde_json::from_str(&serde_json::to_string(stops).unwrap()).unwrap();
             }
             Step::Wait { seconds } => {
@@ -144,6 +155,9 @@ impl World {
 
     /// Ends the faults: the members reach each other, then the host, and then the three-day denials run out.
     pub(super) fn recover(mut self) -> Result<(), Violation> {
+        for installation in &mut self.installations {
+            installation.on_full_disk = None;
+        }
         self.exchange_all();
         self.check()?;
         self.oracle.check_spread(&self.observe(), self.now)?;
@@ -203,6 +217,10 @@ impl World {
 
     fn settle(&mut self, index: usize) {
         let installation = &mut self.installations[index];
+        if let Some(mut stored) = installation.on_full_disk.clone() {
+            stored.merge(&installation.queue.stops);
+            installation.queue.stops = stored;
+        }
         let settled = installation
             .queue
             .stops
@@ -222,6 +240,7 @@ impl World {
                     entries: self.group.history.len(),
                     queue: Queue::default(),
                     denials: Vec::new(),
+                    on_full_disk: None,
                 });
             }
         }
@@ -266,6 +285,9 @@ impl World {
             Matter::Lift => Action::LiftFreeze { target },
             Matter::Admit => self.group.add(1),
             Matter::ReplaceRogueKey => self.group.replace_key(self.rogue),
+            Matter::RemoveRogue => Action::RemoveNode {
+                node: self.group.id(self.rogue),
+            },
         }
     }
 
