@@ -1,9 +1,11 @@
 //! A group in which every member runs `althing serve`, on loopback.
 
+use std::fs;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use althing::ledger::clock::system_time;
 use althing::testing::{SignatureMode, TestGroup, free_ports};
@@ -65,6 +67,16 @@ impl Server {
     pub fn signal(&self, name: &str) -> Outcome {
         output(Command::new("sh").args(["-c", &format!("kill -{name} {}", self.process.id())]))
             .map(drop)
+    }
+
+    /// The CPU time that it has used, in the kernel's ticks of 10 ms. It is zero outside Linux.
+    pub fn cpu_time(&self) -> Duration {
+        let stat = fs::read_to_string(format!("/proc/{}/stat", self.process.id()));
+        let stat = stat.unwrap_or_default();
+        let after_name = stat.rsplit(')').next().unwrap_or_default();
+        let user_and_system = after_name.split_whitespace().skip(11).take(2);
+        let ticks = user_and_system.filter_map(|ticks| ticks.parse::<u64>().ok());
+        Duration::from_millis(10 * ticks.sum::<u64>())
     }
 
     /// Sends a request, and returns the connection on which the response will come.

@@ -15,53 +15,78 @@ use crate::program::command;
 use crate::{Outcome, new_dir, output};
 
 const REPLICAS: usize = 20;
+const FEW_REPLICAS: usize = 5;
 const REVOCATIONS: usize = 15;
+
+/// Long enough for every confirmation to reach every replica.
+const SETTLING: Duration = Duration::from_secs(20);
+
+/// What one group showed.
+struct Measurement {
+    /// The seconds to each denial at each replica, in ascending order.
+    delays: Vec<f64>,
+    /// The CPU time of all servers for one revocation, with its confirmations and the checks that wait for it.
+    cpu_per_stop: Duration,
+}
 
 /// Measures with the host up and no other peers.
 pub fn revoke() -> Outcome {
-    report("", None)
+    report("", None, 1.0)
 }
 
 /// Measures with every member's server as a peer, and the ballot sent to one of them.
 pub fn revoke_without_host() -> Outcome {
-    report(", host killed", Some("KILL"))?;
-    report(", host hung", Some("STOP"))
+    report(", host killed", Some("KILL"), 0.5)?;
+    report(", host hung", Some("STOP"), 0.5)?;
+    let [few, many] =
+        [FEW_REPLICAS, REPLICAS].map(|replicas| measure(replicas, 500, Some("KILL"), SETTLING));
+    let few = few?.cpu_per_stop;
+    let many = many?.cpu_per_stop;
+    println!(
+        "| CPU time of all servers for a stop at {REPLICAS} replicas: {} ms | at {FEW_REPLICAS} replicas: {} ms | {:.2} × as much |",
+        many.as_millis(),
+        few.as_millis(),
+        many.div_duration_f64(few),
+    );
+    Ok(())
 }
 
 /// Measures on a ledger of the usual size, and on one ten times as long. The host first gets `signal`.
-fn report(situation: &str, signal: Option<&str>) -> Outcome {
+fn report(situation: &str, signal: Option<&str>, limit: f64) -> Outcome {
     for entries in [500, 5_000] {
-        let mut delays = measure(entries, signal)?;
-        delays.sort_by(f64::total_cmp);
+        let delays = measure(REPLICAS, entries, signal, Duration::ZERO)?.delays;
         let percentile = |percent: usize| delays[(delays.len() * percent).div_ceil(100) - 1];
         println!(
-            "| revocation to denial at {REPLICAS} replicas{situation}, {entries} entries: p99 of {} | the limit of 1 s | {:.2} × (median {:.2} ×) |",
+            "| revocation to denial at {REPLICAS} replicas{situation}, {entries} entries: p99 of {} | the limit of {limit} s | {:.2} × (median {:.2} ×) |",
             delays.len(),
-            percentile(99),
-            percentile(50),
+            percentile(99) / limit,
+            percentile(50) / limit,
         );
     }
     Ok(())
 }
 
 /// A ledger in `dir` whose revocations each lack one ballot. Returns those ballots.
-fn prepare(dir: &Path, entries: u64) -> Outcome<Vec<Command>> {
-    let mut group = group(REPLICAS + 1);
+fn prepare(dir: &Path, replicas: usize, entries: u64) -> Outcome<Vec<Command>> {
+    let mut group = group(replicas + 1);
+    let two_thirds = (2 * (replicas + 1)).div_ceil(3);
     let mut models = 0;
     while models < REVOCATIONS || group.state.entries + 11 * (REVOCATIONS as u64) < entries {
         // Proposers take turns, to stay within their daily budgets.
-        let voters: Vec<_> = (0..14).map(|voter| (voter + models) % REPLICAS).collect();
+        let voters: Vec<_> = (0..two_thirds)
+            .map(|voter| (voter + models) % replicas)
+            .collect();
         group.pass(&voters, actions::authorize(&models.to_string()));
         models += 1;
     }
     let mut deciding = Vec::new();
     for model in 0..REVOCATIONS {
         let proposal = group.propose(0, actions::revoke(&model.to_string()));
-        for voter in 0..REPLICAS / 2 {
+        for voter in 0..replicas.div_ceil(2) {
             group.vote(voter, proposal, Decision::Approve)?;
         }
         deciding.push(Command::Vote(group.ballot(
-            REPLICAS,
+            replicas,
             proposal,
             Decision::Approve,
         )));
@@ -70,10 +95,15 @@ fn prepare(dir: &Path, entries: u64) -> Outcome<Vec<Command>> {
     Ok(deciding)
 }
 
-fn measure(entries: u64, signal: Option<&str>) -> Outcome<Vec<f64>> {
+fn measure(
+    replicas: usize,
+    entries: u64,
+    signal: Option<&str>,
+    settling: Duration,
+) -> Outcome<Measurement> {
     let root = new_dir()?;
     let dir = |member: usize| root.path().join(member.to_string());
-    let ballots = prepare(&dir(0), entries)?;
+    let ballots = prepare(&dir(0), replicas, entries)?;
     let start = |member, host| {
         let address = free_address();
         Server::start(
@@ -84,7 +114,7 @@ fn measure(entries: u64, signal: Option<&str>) -> Outcome<Vec<f64>> {
         )
     };
     let host = start(0, None)?;
-    let replicas = (1..=REPLICAS).map(|member| start(member, Some(&host)));
+    let replicas = (1..=replicas).map(|member| start(member, Some(&host)));
     let replicas = replicas.collect::<Outcome<Vec<_>>>()?;
     let (receiver, receiver_dir) = signal.map_or((&host, dir(0)), |_| (&replicas[0], dir(1)));
     let token = output(&mut command(
@@ -100,6 +130,8 @@ fn measure(entries: u64, signal: Option<&str>) -> Outcome<Vec<f64>> {
     thread::sleep(Duration::from_secs(10));
     signal.map(|signal| host.signal(signal)).transpose()?;
 
+    let cpu_time = || replicas.iter().map(Server::cpu_time).sum::<Duration>();
+    let cpu_before = cpu_time();
     let (mut delays, mut requests) = (Vec::new(), Vec::new());
     for (model, ballot) in ballots.iter().enumerate() {
         thread::sleep(Duration::from_millis(500));
@@ -115,7 +147,13 @@ fn measure(entries: u64, signal: Option<&str>) -> Outcome<Vec<f64>> {
         requests.push(receiver.send("POST /v1/statements", &headers, &ballot)?);
         delays.extend(await_denials(&replicas, &check, start)?);
     }
-    Ok(delays)
+    delays.sort_by(f64::total_cmp);
+    // The confirmations travel later.
+    thread::sleep(settling);
+    Ok(Measurement {
+        delays,
+        cpu_per_stop: cpu_time().saturating_sub(cpu_before) / u32::try_from(REVOCATIONS)?,
+    })
 }
 
 /// The seconds from `start` until each replica answers `check` with a revocation.
