@@ -57,10 +57,7 @@ fn questions() -> Vec<Endpoint> {
                  already_recorded:integer ignored:integer unjudged:integer denied_attempts:integer mapping:string? \
                  first_record:integer? last_record:integer? last_hash:string? warnings:array",
             ),
-        post("exportTraces", records::traces::ROUTE, records::traces::export, Record)
-            .says("Records the calls in a trace: OTLP/HTTP in JSON or protobuf, with that protocol's responses and errors")
-            .takes("mapping subjects* context* erasable")
-            .gives("", "partialSuccess:object?"),
+        records::traces::endpoint(),
         get("explainAuthorization", "/v1/why", group::why, Read)
             .says("A check, with the grants, freezes and votes that explain its answer")
             .takes("subject! kind context* at as_known_at")

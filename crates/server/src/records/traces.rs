@@ -14,6 +14,8 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 
 use super::{form, options, otlp};
+use crate::access::TokenScope;
+use crate::description::{Endpoint, object, post};
 use crate::error::HttpError;
 use crate::parameters::{Parameters, RawBody, bad};
 use crate::service::Asker;
@@ -24,6 +26,18 @@ pub(crate) const ROUTE: &str = "/v1/traces";
 
 /// Exporters send up to 512 spans at a time, often with whole prompts.
 const MAX_BYTES: usize = 16 << 20;
+
+pub(crate) fn endpoint() -> Endpoint {
+    let mut endpoint = post("exportTraces", ROUTE, export, TokenScope::Record)
+        .says("Records the calls in a trace: OTLP/HTTP in JSON or protobuf, with that protocol's responses and errors")
+        .takes("mapping subjects* context* erasable")
+        .gives("", "partialSuccess:object?");
+    endpoint.errors = serde_json::json!({
+        "description": "An error, as OTLP's `Status` message in the encoding of the request",
+        "content": {"application/json": {"schema": object("message:string")}},
+    });
+    endpoint
+}
 
 #[derive(Clone, Copy)]
 enum Encoding {
@@ -97,7 +111,7 @@ fn decompress(body: &[u8]) -> Result<Vec<u8>, HttpError> {
 }
 
 /// Records the spans that are calls, and answers once they are durable.
-pub(crate) async fn export(
+async fn export(
     asker: Asker,
     mut parameters: Parameters,
     request: Request,
