@@ -230,27 +230,33 @@ impl Life {
                     "invariant 3: {name} is {answer} at {machine}"
                 );
             }
+            let members = state.members.iter().count();
+            let known_before = self.known_members.insert(machine, members);
             for pending in authorizer.pending() {
                 let stop = self
                     .stops
                     .iter_mut()
                     .find(|stop| stop.id == pending.proposal)
                     .unwrap();
-                let approving = stop
-                    .approvals
-                    .iter()
-                    .map(|approval| self.world.ids[approval.member]);
-                let current = BTreeSet::from_iter(
-                    approving.filter(|id| state.members.present(*id).is_some()),
-                );
-                let share = if stop.is_freeze() { 3 } else { 2 };
-                assert!(
-                    current.len() * share > state.members.iter().count(),
-                    "invariant 3: {machine} denies {} for {} approvals",
-                    stop.target,
-                    current.len()
-                );
-                stop.honoured_by.insert(machine);
+                // A verdict is final, and counts against the members at the stop's date that the machine knew of.
+                if stop.honoured_by.insert(machine) {
+                    let approvers = BTreeSet::from_iter(stop.approvals.iter().map(|it| it.member));
+                    let at_its_date = state.members.ever().filter(|(_, member)| {
+                        seconds(member.joined_at) <= stop.date
+                            && member.left_at.is_none_or(|at| seconds(at) > stop.date)
+                    });
+                    let at_its_date = at_its_date.count();
+                    let fewest = at_its_date
+                        .min(members)
+                        .min(known_before.unwrap_or(members));
+                    let share = if stop.is_freeze() { 3 } else { 2 };
+                    assert!(
+                        approvers.len() * share > fewest,
+                        "invariant 3: {machine} denies {} for {} approvals",
+                        stop.target,
+                        approvers.len()
+                    );
+                }
                 self.happened.insert(format!("pending {}", pending.reason));
             }
         }

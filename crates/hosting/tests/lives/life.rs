@@ -67,6 +67,8 @@ pub struct Life {
     pub opposed: BTreeMap<String, Vec<usize>>,
     pub seen_revoked: BTreeSet<(usize, String)>,
     pub stops: Vec<Stop>,
+    /// The number of members in each machine's ledger at the last check.
+    pub known_members: BTreeMap<usize, usize>,
     /// Statements, with the machine that said that it has them.
     pub acknowledged: Vec<(usize, Command)>,
     /// The servers whose address everybody has known from the start.
@@ -90,6 +92,7 @@ impl Life {
             granted: names().collect(),
             opposed: BTreeMap::new(),
             seen_revoked: BTreeSet::new(),
+            known_members: BTreeMap::new(),
             stops: Vec::new(),
             acknowledged: Vec::new(),
             known_servers: world.members().filter(is_announced).collect(),
