@@ -301,6 +301,27 @@ fn the_command_line_and_the_server_open_and_write_only_through_a_node() {
 }
 
 #[test]
+fn a_node_has_no_hidden_methods() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/hosting/src");
+    let mut blocks = 0;
+    for file in sources(&root) {
+        let text = fs::read_to_string(&file).unwrap();
+        for (start, _) in text.match_indices("\nimpl Node {\n") {
+            let block = text[start..].split("\n}\n").next().unwrap();
+            let is_hidden =
+                block.contains("#[doc(hidden)]") || text[..start].ends_with("#[doc(hidden)]");
+            assert!(
+                !is_hidden,
+                "{}: document it, or move it to node/parts.rs",
+                file.display()
+            );
+            blocks += 1;
+        }
+    }
+    assert!(blocks > 0);
+}
+
+#[test]
 fn only_tests_make_signatures_forgeable() {
     let crates = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("crates")).unwrap();
     let dirs = crates.map(|entry| entry.unwrap().path().join("src"));

@@ -19,7 +19,7 @@ use althing::authorization::quorum::validators;
 use althing::keys::{KeyStore, StoredKey, StoredSecret};
 use althing::storage::{EntryStore as _, FileStore, LedgerFiles, LockTimeout};
 use althing::{NodeId, State};
-use althing_hosting::internal::ClusterStart;
+use althing_hosting::internal::{ClusterRole, ClusterStart};
 use althing_hosting::{Node, NodeError};
 
 /// Arguments of `setup`.
@@ -58,7 +58,9 @@ pub fn convert(dir: &Path, keys: &Path, args: SetupArgs) -> Result<ConvertedNode
     let store = KeyStore::new(keys);
     let node = Node::builder(dir).keys(store.clone()).open()?;
     let is_node = node.role() == Role::ClusterNode;
-    let start = (!is_node).then(|| node.cluster_start()).transpose()?;
+    let start = (!is_node)
+        .then(|| ClusterRole::of(&node).cluster_start())
+        .transpose()?;
     let view = node.ledger().view().map_err(NodeError::from)?;
     let (member, key) = own_key(&store, args.key.as_deref(), &view.state)?;
     let passphrase_file = match args.passphrase_file {
@@ -90,7 +92,7 @@ pub fn convert(dir: &Path, keys: &Path, args: SetupArgs) -> Result<ConvertedNode
         Some(start) => begin(dir, &config, start, node.is_host())?,
         None => config.write(dir)?,
     }
-    node.forget_host()?;
+    ClusterRole::of(&node).forget_host()?;
     let validators = validators(&view.state).into_iter();
     Ok(ConvertedNode {
         directory: dir.to_owned(),

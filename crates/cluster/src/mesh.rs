@@ -13,7 +13,7 @@ use tracing::debug;
 use crate::error::ClusterError;
 use althing::{Digest, NodeId};
 use althing_hosting::Node;
-use althing_hosting::internal::{FindVotingKey, Mesh};
+use althing_hosting::internal::{ClusterRole, FindVotingKey, Mesh};
 
 /// How often the directory is examined for what other processes have stored.
 const POLL: Duration = Duration::from_millis(40);
@@ -45,7 +45,7 @@ impl MeshLink {
         let sender = Arc::downgrade(&node);
         let resend = move || {
             while let Some(node) = sender.upgrade() {
-                if let Err(error) = node.resend_to_cluster() {
+                if let Err(error) = ClusterRole::of(&node).resend_to_cluster() {
                     debug!("kept statements were not recorded: {error}");
                 }
                 thread::sleep(RESEND);

@@ -21,7 +21,7 @@ use althing::keys::{ConsensusJournal, KeyStore};
 use althing::side_files::CLUSTER;
 use althing::storage::EntryStore as _;
 use althing::{Member, PublicKey, State};
-use althing_hosting::internal::ClusterStart;
+use althing_hosting::internal::{ClusterRole, ClusterStart};
 use althing_hosting::{Node, known_checkpoint};
 
 /// The subdirectory with a node's keys.
@@ -117,7 +117,7 @@ async fn run_engine(
     let node = Node::builder(dir)
         .keys(KeyStore::new(dir.join(KEY_DIR)))
         .open()?;
-    node.check_cluster_term()?;
+    ClusterRole::of(&node).check_cluster_term()?;
     let signer = signer(dir, config, replica.state())?;
     let next = replica.next_height();
     let has_log = fs::metadata(dir.join(engine::WAL)).is_ok_and(|metadata| metadata.len() > 0);

@@ -58,11 +58,13 @@ pub use http::HttpHost;
 pub use login::HostLogin;
 pub use machine_key::MachineKey;
 pub use node::{
-    Declined, Node, NodeBuilder, NodeError, StopOutcome, StopRequest, Submission, SyncReport,
+    Declined, Node, NodeBuilder, NodeError, NodeReport, Reach, StopOutcome, StopRequest,
+    Submission, SyncReport,
 };
 pub use place::{followed_host, known_checkpoint};
 #[allow(deprecated, reason = "released")]
 pub use place::{set_followed_host, vouched_until};
+pub use protocol::stops::{StopProgress, StopState};
 pub use published::compare_published;
 pub use service_client::ServiceClient;
 pub use store::statements::{DroppedStatement, SentStatement, dropped_statements, sent};
@@ -78,16 +80,16 @@ pub mod internal {
     pub use crate::driver::worker::BackgroundWorker;
     pub use crate::installation::roster::ReplicaId;
     pub use crate::leases::{Lease, Point, RENEWAL};
-    pub use crate::node::{ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{
-        Election, JoinOptions, NodeReport, Reach, Serving, SyncOptions, check_address,
-        sign_first_ballot,
+        ClusterRole, Election, Elections, Enforcement, JoinOptions, Replication, Serving,
+        StopSigning, SyncOptions, check_address, sign_first_ballot,
     };
+    pub use crate::node::{ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::peers::{PeerRequest, StopFeed, SyncMessage};
     pub use crate::place::{check_room, is_node_running};
     pub use crate::protocol::exchange::Summary;
     pub use crate::protocol::role::Reason;
-    pub use crate::protocol::stops::{StopProgress, StopState, open_stop};
+    pub use crate::protocol::stops::open_stop;
 }
 
 /// A panic can't leave these values inconsistent: they are caches of what is on disk.

@@ -15,6 +15,7 @@ mod heartbeats;
 mod leasing;
 mod mesh;
 mod outcomes;
+mod parts;
 mod record;
 mod report;
 mod requests;
@@ -50,6 +51,7 @@ pub use heartbeats::FindVotingKey;
 pub use leasing::OpenLease;
 pub use mesh::Mesh;
 pub use outcomes::ConfirmedStop;
+pub use parts::{ClusterRole, Elections, Enforcement, Replication, StopSigning};
 pub use report::{NodeReport, Reach};
 pub use signing::{Submission, sign_first_ballot};
 pub use stop::StopRequest;
@@ -78,6 +80,7 @@ pub struct Node {
     settings: Settings,
     options: builder::Options,
     ledger: Ledger,
+    local: Installation,
     /// False if the caller gave the ledger, and so owns its threads.
     owns_ledger: bool,
     /// The database of which the files are a cache.
@@ -171,14 +174,12 @@ impl Node {
     }
 
     /// The random id of this server process.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn instance(&self) -> Option<&str> {
+    pub(crate) fn instance(&self) -> Option<&str> {
         Some(&self.server.as_ref()?.instance)
     }
 
-    /// Returns whether this directory follows nobody and is in no cluster.
-    #[doc(hidden)]
+    /// Returns whether this directory follows nobody and is in no cluster. That is also true of a copy of a host's
+    /// directory, which [`role`](Self::role) tells apart.
     #[must_use]
     pub fn is_host(&self) -> bool {
         matches!(followed_host(self.dir()), Ok(None)) && !CLUSTER.exists(self.dir())
@@ -202,8 +203,8 @@ impl Node {
         Ok(view.or_else(|error| self.ledger.last_view().ok_or(error))?)
     }
 
-    fn local(&self) -> Installation {
-        Installation::at(self.dir())
+    const fn local(&self) -> &Installation {
+        &self.local
     }
 
     /// The time for replication. A time that the caller gave dates entries, but never a checkpoint or a login.

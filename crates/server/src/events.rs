@@ -19,6 +19,7 @@ use althing::chain::line::Line;
 use althing::storage::LedgerFiles;
 use althing::{Digest, Head};
 use althing_hosting::Node;
+use althing_hosting::internal::Replication;
 
 /// Bytes that are sent at once, unless a single entry is longer.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -67,9 +68,11 @@ pub(crate) async fn follow(
         let _ = timeout(CATCH_UP, heads.wait_for(|head| *head >= after))
             .await
             .map(drop);
-        let shared = asker
-            .service
-            .on_node(move |node| Ok(node.is_replaced(cursor)?.then(|| node.last_shared_entry())));
+        let shared = asker.service.on_node(move |node| {
+            Ok(Replication::of(node)
+                .is_replaced(cursor)?
+                .then(|| Replication::of(node).last_shared_entry()))
+        });
         if let Some(shared) = shared.await? {
             let message = format!("a failover has replaced entry {after}");
             let hint = format!(
@@ -116,8 +119,11 @@ impl EntryStream {
             return Some(());
         };
         if self.asker.service.ledger.last_view()?.head != cursor {
-            let replaced =
-                move |node: &Node| Ok(node.is_replaced(cursor)?.then(|| node.last_shared_entry()));
+            let replaced = move |node: &Node| {
+                Ok(Replication::of(node)
+                    .is_replaced(cursor)?
+                    .then(|| Replication::of(node).last_shared_entry()))
+            };
             if let Some(shared) = self.asker.service.on_node(replaced).await.ok()? {
                 (self.after, self.hash) = (shared.filter(|shared| *shared < cursor.seq)?, None);
             }

@@ -11,7 +11,7 @@ use crate::error::HttpError;
 use crate::service::Service;
 use althing::ledger::signing::JournaledKey;
 use althing::{Command, Entry, Member, Timestamp};
-use althing_hosting::internal::Reason;
+use althing_hosting::internal::{Reason, StopSigning};
 use althing_hosting::{CopyError, HostError, MachineKey, Node, NodeError};
 
 /// How a statement gets its date.
@@ -31,14 +31,17 @@ pub(crate) async fn approve_identical_stops(service: Arc<Service>) {
             .last_view()
             .and_then(|view| service.signs_for(&view.state));
         let has_unsigned = service.on_node(move |node| {
-            Ok(member.is_some_and(|member| !node.unsigned_stops(member).is_empty()))
+            Ok(member
+                .is_some_and(|member| !StopSigning::of(node).unsigned_stops(member).is_empty()))
         });
         if has_unsigned.await.unwrap_or(false) {
             let mut key = signer.lock().await;
-            let signed = service.prepare_signer(&mut key, Node::stop_time).await;
+            let signed = service
+                .prepare_signer(&mut key, |node| StopSigning::of(node).stop_time())
+                .await;
             match signed.and_then(|_| {
                 Ok(block_in_place(|| {
-                    service.node.sign_identical_stops(&mut key)
+                    StopSigning::of(&service.node).sign_identical_stops(&mut key)
                 })?)
             }) {
                 Ok(signed) => tracing::info!(

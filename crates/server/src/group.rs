@@ -17,6 +17,7 @@ use althing::ledger::past::AsOf;
 use althing::rules::state::ProposalState;
 use althing::storage::LedgerFiles;
 use althing::{Context, Digest, Event, GrantKind, NodeId, ProposalId, State, Subject};
+use althing_hosting::internal::Enforcement;
 use althing_legacy::with_old_fields;
 use althing_views::authorizations::GrantList;
 use althing_views::board::timeline::Timeline;
@@ -207,7 +208,12 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
     let mut status = asker.read(view).await?;
     let authorizer = asker.service.authorizer_or_last().await?;
     let (reader, now) = (asker.clone(), authorizer.clone());
-    let enforcement = move || Ok((reader.service.node.recent_stops(&now), reader.leases()?));
+    let enforcement = move || {
+        Ok((
+            Enforcement::of(&reader.service.node).recent_stops(&now),
+            reader.leases()?,
+        ))
+    };
     let (confirmations, leases) = asker.read(enforcement).await?;
     status["confirmations"] = serde_json::json!(confirmations);
     status["leases"] = serde_json::json!(leases);

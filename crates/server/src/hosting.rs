@@ -19,7 +19,8 @@ use althing::ledger::clock::system_time;
 use althing::rules::statement::Signed;
 use althing::rules::statements::HostElection;
 use althing::values::time::Seconds;
-use althing_hosting::{HostLogin, Node, RestoredEntries};
+use althing_hosting::internal::{ClusterRole, Elections, Replication};
+use althing_hosting::{HostLogin, RestoredEntries};
 
 /// The longest time that somebody waits for entries.
 pub(crate) const MAX_WAIT: u64 = 30;
@@ -42,9 +43,9 @@ pub(crate) async fn entries(
         let is_unversioned = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"ureq/"));
         asker
             .read(move || {
-                node.note_replica(&replica, None, Some(after));
+                Replication::of(&node).note_replica(&replica, None, Some(after));
                 if is_unversioned {
-                    node.note_unversioned(&replica);
+                    Replication::of(&node).note_unversioned(&replica);
                 }
                 Ok(())
             })
@@ -64,7 +65,11 @@ pub(crate) async fn entries(
         let _ = timeout(Duration::from_secs(wait), more).await;
     }
     let node = Arc::clone(&asker.service.node);
-    Ok(lines(asker.read(move || Ok(node.entries(after)?)).await?))
+    Ok(lines(
+        asker
+            .read(move || Ok(Replication::of(&node).entries(after)?))
+            .await?,
+    ))
 }
 
 /// Answers a removed member with the lines up to its removal, so that it learns of it.
@@ -79,7 +84,7 @@ pub(crate) async fn removal(
     let login = login_for(&service, &headers, &body).await?;
     Ok(lines(
         service
-            .on_node(move |node| node.entries_until_removal(&login, after))
+            .on_node(move |node| Replication::of(node).entries_until_removal(&login, after))
             .await?,
     ))
 }
@@ -88,7 +93,7 @@ pub(crate) async fn removal(
 pub(crate) async fn restore(asker: Asker, body: RequestBody) -> Result<Json<Value>, HttpError> {
     let (offered, node): (RestoredEntries, _) = (body.parse()?, Arc::clone(&asker.service.node));
     let entries = asker
-        .read_through(move || Ok(node.restore(&offered)?))
+        .read_through(move || Ok(Replication::of(&node).restore(&offered)?))
         .await?;
     Ok(Json(
         json!({"schema": "althing.restore/1", "entries": entries}),
@@ -97,12 +102,14 @@ pub(crate) async fn restore(asker: Asker, body: RequestBody) -> Result<Json<Valu
 
 /// Answers with the id by which this process recognizes itself behind an address.
 pub(crate) async fn instance(asker: Asker) -> Json<Value> {
-    Json(json!({"schema": "althing.instance/1", "instance": asker.service.node.instance()}))
+    Json(
+        json!({"schema": "althing.instance/1", "instance": Replication::of(&asker.service.node).instance()}),
+    )
 }
 
 /// Answers with the status of this server's cluster node.
 pub(crate) async fn cluster(asker: Asker) -> Result<Json<Value>, HttpError> {
-    let status = (asker.service).on_node(|node| node.cluster_status().transpose());
+    let status = (asker.service).on_node(|node| ClusterRole::of(node).cluster_status().transpose());
     let none = || HttpError::not_found("cluster.none", "this server has no cluster node");
     let mut status = json!(status.await?.ok_or_else(none)?);
     status["schema"] = "althing.cluster/1".into();
@@ -197,7 +204,9 @@ pub(crate) async fn log_in(
     body: String,
 ) -> Result<Json<Value>, HttpError> {
     let login = login_for(&service, &headers, &body).await?;
-    let member = service.on_node(move |node| node.log_in(&login)).await?;
+    let member = service
+        .on_node(move |node| Replication::of(node).log_in(&login))
+        .await?;
     let end = system_time().saturating_add(SESSION);
     let token = service.cookies.sign(&member.to_string(), end);
     Ok(Json(
@@ -207,7 +216,10 @@ pub(crate) async fn log_in(
 
 /// Answers with the change of host that this member asks signatures for.
 pub(crate) async fn candidacy(asker: Asker) -> Result<Json<Value>, HttpError> {
-    let election = asker.service.on_node(Node::candidacy).await?;
+    let election = asker
+        .service
+        .on_node(|node| Elections::of(node).candidacy())
+        .await?;
     let election = election.ok_or_else(|| {
         HttpError::not_found("host.no-candidate", "this member is not standing for host")
     })?;
@@ -228,7 +240,7 @@ pub(crate) async fn elect(asker: Asker, body: RequestBody) -> Result<Json<Value>
     let was_host = asker.service.node.is_host();
     let election = asker
         .service
-        .on_node(move |node| node.elect(&given))
+        .on_node(move |node| Elections::of(node).elect(&given))
         .await?;
     match (was_host, asker.service.node.is_host()) {
         (false, true) => tracing::info!("this member is now the host"),

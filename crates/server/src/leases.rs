@@ -24,7 +24,9 @@ use althing::ledger::clock::system_time;
 use althing::receipts::confirmation::Confirmation;
 use althing::{GrantId, Signed, Timestamp};
 use althing_hosting::Node;
-use althing_hosting::internal::{BackgroundWorker, Holdings, Lease, Point, RENEWAL};
+use althing_hosting::internal::{
+    BackgroundWorker, Enforcement, Holdings, Lease, Point, RENEWAL, Replication,
+};
 
 pub(crate) const ROUTE: &str = "/v1/leases";
 
@@ -82,7 +84,9 @@ async fn hold(asker: Asker, mut parameters: Parameters, body: RequestBody) -> cr
     let (service, stored) = (&asker.service, leases.clone());
     let clocks = clocks.map(|theirs| (theirs, arrived_at));
     service
-        .on_node(move |node| (stored.into_iter()).try_for_each(|lease| node.hold(lease, clocks)))
+        .on_node(move |node| {
+            (stored.into_iter()).try_for_each(|lease| Enforcement::of(node).hold(lease, clocks))
+        })
         .await?;
 
     leases.retain(|lease| lease.end.is_none());
@@ -124,7 +128,9 @@ struct Missing {
 
 async fn confirmations(asker: Asker, body: RequestBody) -> Result<Json<Missing>, HttpError> {
     let (Wanted { has }, node) = (body.parse()?, Arc::clone(&asker.service.node));
-    let confirmations = asker.read(move || Ok(node.confirmations_for(&has))).await?;
+    let confirmations = asker
+        .read(move || Ok(Replication::of(&node).confirmations_for(&has)))
+        .await?;
     Ok(Json(Missing { confirmations }))
 }
 
@@ -135,7 +141,7 @@ pub(crate) fn watch(service: Arc<Service>) -> std::io::Result<thread::JoinHandle
         tracing::warn!(%error, "stops could not be recorded or confirmed");
     });
     let run = move || {
-        let mut changes = service.node.changes();
+        let mut changes = Enforcement::of(&service.node).changes();
         while !*service.ending.borrow() {
             // Reading the entries of other processes also wakes the replicas' polls.
             service.answers.send_replace(service.node.authorizer().ok());
@@ -207,7 +213,7 @@ impl Gates {
         });
         let failures = due
             .into_iter()
-            .filter_map(|lease| node.hold(lease, None).err());
+            .filter_map(|lease| Enforcement::of(node).hold(lease, None).err());
         if let Some(error) = failures.reduce(|first, _| first) {
             tracing::warn!(%error, "the lease of a gate could not be stored");
         }

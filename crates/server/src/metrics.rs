@@ -181,10 +181,7 @@ fn gauge(name: &str, help: &str, value: impl Display) -> String {
 }
 
 /// The installation's health. `authorizer` is `None` if the ledger can't be read.
-pub(crate) fn health(
-    authorizer: &Authorizer,
-    report: &althing_hosting::internal::NodeReport,
-) -> String {
+pub(crate) fn health(authorizer: &Authorizer, report: &althing_hosting::NodeReport) -> String {
     let health = authorizer.health();
     let current = health.state();
     let mut out = header(

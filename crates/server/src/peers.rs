@@ -18,7 +18,7 @@ use crate::parameters::{MAX_BODY, Parameters};
 use crate::service::{Asker, Service};
 use althing::values::label::Label;
 use althing::{Digest, Timestamp};
-use althing_hosting::internal::{PeerRequest, StopFeed, Summary, SyncMessage};
+use althing_hosting::internal::{PeerRequest, Replication, StopFeed, Summary, SyncMessage};
 
 /// Anyone can send a request, so only a few are verified at a time.
 static EXCHANGES: Semaphore = Semaphore::const_new(8);
@@ -60,7 +60,9 @@ async fn exchange(
     let request: PeerRequest = serde_json::from_slice(&body)
         .map_err(|error| HttpError::bad_request("body.malformed", error))?;
     Ok(Json(
-        service.on_node(move |node| node.exchange(&request)).await?,
+        service
+            .on_node(move |node| Replication::of(node).exchange(&request))
+            .await?,
     ))
 }
 
@@ -71,7 +73,7 @@ async fn news(
     let (member, ticket) = (parameters.require("member")?, parameters.require("ticket")?);
     let poll = Poll::take(&mut parameters)?;
     parameters.end()?;
-    let news = || service.node.news(member, ticket);
+    let news = || Replication::of(&service.node).news(member, ticket);
     poll.wait(&service, || news().ok().map(|summary| summary.tag()))
         .await;
     Ok(Json(news()?))
@@ -86,16 +88,23 @@ async fn stops(asker: Asker, mut parameters: Parameters) -> Result<Json<StopFeed
     if let Some((replica, version)) = replica.zip(version) {
         service
             .on_node(move |node| {
-                node.note_replica(&replica, Some(version.as_str()), None);
-                clock.into_iter().for_each(|at| node.heard_from_fleet(at));
+                Replication::of(node).note_replica(&replica, Some(version.as_str()), None);
+                clock
+                    .into_iter()
+                    .for_each(|at| Replication::of(node).heard_from_fleet(at));
                 Ok(())
             })
             .await?;
     }
-    poll.wait(service, || service.node.stop_feed_tag()).await;
+    poll.wait(service, || Replication::of(&service.node).stop_feed_tag())
+        .await;
     asker.client.check_again(service)?;
     let node = Arc::clone(&service.node);
-    Ok(Json(asker.read(move || Ok(node.stop_feed()?)).await?))
+    Ok(Json(
+        asker
+            .read(move || Ok(Replication::of(&node).stop_feed()?))
+            .await?,
+    ))
 }
 
 /// What the client has seen, and how long it waits for something else.

@@ -26,7 +26,7 @@ use althing::ledger::{LedgerObserver, LedgerView, Moment, WriteTrouble};
 use althing::records::{Records, UseCounts};
 use althing::storage::LedgerFiles;
 use althing::{Ledger, LedgerError, NodeId, PublicKey, State};
-use althing_hosting::internal::{OpenLease, ReplicaId, Serving};
+use althing_hosting::internal::{Enforcement, OpenLease, ReplicaId, Serving};
 use althing_hosting::{MachineKey, Node};
 use althing_views::SettledState;
 use althing_views::status::StatusView;
@@ -356,7 +356,10 @@ impl Asker {
 
     /// The enforcement points, which name machines and so are not for other members to see. It waits for the disk.
     pub(crate) fn leases(&self) -> Result<Vec<OpenLease>, HttpError> {
-        let leases = self.client.is_own.then(|| self.service.node.leases());
+        let leases = self
+            .client
+            .is_own
+            .then(|| Enforcement::of(&self.service.node).leases());
         Ok(leases.transpose()?.unwrap_or_default())
     }
 

@@ -18,7 +18,7 @@ use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
 use althing::{Command, Decision, Entry, ProposalId, State, Timestamp};
 use althing_hosting::Node;
-use althing_hosting::internal::sign_first_ballot;
+use althing_hosting::internal::{ClusterRole, StopSigning, sign_first_ballot};
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::ProposalView;
 use althing_views::summary::EventSummary;
@@ -135,7 +135,9 @@ pub(crate) async fn preview(asker: Asker, body: RequestBody) -> Answer {
     let needs: Vec<String> = rules.iter().map(ToString::to_string).collect();
     let mut preview = state.preview(&action);
     let node = &asker.service.node;
-    (preview.warnings).extend(block_in_place(|| node.cluster_warning(&state, &action)));
+    (preview.warnings).extend(block_in_place(|| {
+        ClusterRole::of(node).cluster_warning(&state, &action)
+    }));
     Ok(Json(json!({
         "schema": "althing.preview/1",
         "sentence": preview.sentence,
@@ -210,18 +212,20 @@ pub(crate) async fn open(asker: &Asker, draft: ProposalDraft, vote: Option<VoteR
 
 /// Approves the open vote on a stop, or proposes the stop and approves it.
 pub(crate) async fn stop(asker: &Asker, draft: ProposalDraft, rationale: Prose) -> Answer {
-    sign(asker, Node::stop_time, |key, state| {
-        Ok(
-            match asker
-                .service
-                .node
-                .sign_stop(key, draft, rationale, state, state.at)?
-            {
-                (hash, commands) if commands.is_empty() => SignResult::Known(id_of(&hash)),
-                (_, commands) => SignResult::Signed(commands),
-            },
-        )
-    })
+    sign(
+        asker,
+        |node| StopSigning::of(node).stop_time(),
+        |key, state| {
+            Ok(
+                match StopSigning::of(&asker.service.node)
+                    .sign_stop(key, draft, rationale, state, state.at)?
+                {
+                    (hash, commands) if commands.is_empty() => SignResult::Known(id_of(&hash)),
+                    (_, commands) => SignResult::Signed(commands),
+                },
+            )
+        },
+    )
     .await
 }
 

@@ -25,6 +25,7 @@ use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
 use althing::storage::files;
 use althing::{Digest, Entry, Event, Head, State, Timestamp};
+use althing_hosting::internal::Replication;
 use althing_hosting::{HostError, HttpReceiver};
 use althing_views::board::names::Names;
 use althing_views::board::notices::{Notice, Topic};
@@ -128,10 +129,13 @@ impl Webhook {
         });
         let put_down =
             |taken: &TakenEntries| files::replace(&path, MODE, json!(taken).to_string().as_bytes());
-        let (seq, shared) = (taken.entry, service.node.last_shared_entry());
+        let (seq, shared) = (
+            taken.entry,
+            Replication::of(&service.node).last_shared_entry(),
+        );
         let is_here = taken
             .hash
-            .map(|hash| service.node.has_entry(Head { seq, hash }))
+            .map(|hash| Replication::of(&service.node).has_entry(Head { seq, hash }))
             .transpose()?;
         let rewound = match taken.term {
             _ if is_here == Some(true) => None,

@@ -24,6 +24,7 @@ use crate::replica::read_entries;
 use crate::stops::allows;
 use crate::trace::ArrowKind;
 use crate::world::{DAY, Happening, SECOND, World};
+use althing_hosting::internal::Replication;
 use tap::{Tap, whole_batches};
 
 /// What a machine has that others may lack.
@@ -253,7 +254,7 @@ impl World<'_> {
                 })
         });
         if let Some(source) = source {
-            node.gossip(true);
+            Replication::of(node).gossip(true);
             if self.holdings(member) != before {
                 self.trace
                     .arrow((0, ArrowKind::Entries), (source, member), self.now, Some(0));
@@ -398,7 +399,10 @@ impl World<'_> {
         let node = self
             .node(0)
             .filter(|node| node.is_host() && visible < host.replica.entries.len())?;
-        let (_, last) = whole_batches(&node.entries(known as u64).ok()?, visible as u64);
+        let (_, last) = whole_batches(
+            &Replication::of(&node).entries(known as u64).ok()?,
+            visible as u64,
+        );
         let state = &host.replica.state;
         let head = TreeHead {
             origin: LedgerOrigin {

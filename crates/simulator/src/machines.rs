@@ -24,7 +24,7 @@ use althing::storage::FileStore;
 use althing::{
     Context, Genesis, GrantKind, KeyStore, LedgerError, MlDsaVerifier, NodeId, Subject, Timestamp,
 };
-use althing_hosting::internal::{Connection, JoinOptions, Serving};
+use althing_hosting::internal::{Connection, Elections, JoinOptions, Serving};
 use althing_hosting::{CopyError, Node, NodeBuilder, NodeError, SyncReport};
 use tempfile::TempDir;
 
@@ -296,7 +296,9 @@ impl<F: Faults> Machines<F> {
     /// `althing host stand`
     pub fn stand_with(&self, member: usize, mut key: JournaledKey) -> Result<(), NodeError> {
         let url = url(member).parse().map_err(io::Error::other)?;
-        self.cli(member, |node| node.stand(url, &mut key).map(drop))
+        self.cli(member, |node| {
+            Elections::of(node).stand(url, &mut key).map(drop)
+        })
     }
 
     /// `althing host sign`
@@ -307,8 +309,10 @@ impl<F: Faults> Machines<F> {
         mut key: JournaledKey,
     ) -> Result<(), NodeError> {
         self.cli(member, |node| {
-            let election = node.candidacy_at(&url(candidate))?;
-            node.support(&url(candidate), election, &mut key).map(drop)
+            let election = Elections::of(node).candidacy_at(&url(candidate))?;
+            Elections::of(node)
+                .support(&url(candidate), election, &mut key)
+                .map(drop)
         })
     }
 

@@ -10,7 +10,7 @@ use crate::session::CliSession;
 use crate::style::{bold, escaped, fields, plural};
 use althing::authorization::Role;
 use althing::values::label::Label;
-use althing_hosting::internal::Election;
+use althing_hosting::internal::{Election, Elections};
 use althing_hosting::{CopyError, NodeError};
 
 /// Let another member write the ledger.
@@ -172,7 +172,7 @@ pub fn run(
         HostCommand::Resume => {
             session.confirm_loss("If another machine is hosting, or a replica has later entries, this forks the ledger. Resume?")?;
             let node = session.unsynced_node()?;
-            node.resume_hosting().map_err(|error| match error {
+            Elections::of(node).resume_hosting().map_err(|error| match error {
                 NodeError::Copy(CopyError::Sign(_)) => CliError::from(error)
                     .hint("fetch the missing entries with `althing join MEMBER-URL`, or have another member run `althing host stand`"),
                 error => error.into(),
@@ -200,7 +200,9 @@ fn offer(stand: &StandArgs, session: &CliSession) -> Result<HostReport, CliError
         "You stand for host at {}, after entry {count}.\n\n",
         escaped(url.as_str())
     ))?;
-    Ok(HostReport::of(&session.node()?.stand(url, &mut key)?))
+    Ok(HostReport::of(
+        &Elections::of(session.node()?).stand(url, &mut key)?,
+    ))
 }
 
 fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliError> {
@@ -216,7 +218,7 @@ fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliErr
     let state = std::sync::Arc::clone(&node.ledger().view().map_err(NodeError::from)?.state);
     let name = session.key_name(sign.signer.as_deref())?;
     let mut key = session.head_key(&name, &state)?;
-    let election = node.candidacy_at(&sign.url)?;
+    let election = Elections::of(node).candidacy_at(&sign.url)?;
     let change = election.statement.content();
     let host = state.members.name_of(change.host.node);
     let effect = match node.role() {
@@ -229,7 +231,7 @@ fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliErr
         escaped(change.host.url.as_ref().map_or("", Label::as_str)),
         change.size
     ))?;
-    let election = node.support(&sign.url, election, &mut key).map_err(|error| match error {
+    let election = Elections::of(node).support(&sign.url, election, &mut key).map_err(|error| match error {
         NodeError::Copy(CopyError::Sign(_)) => CliError::from(error)
             .hint("the candidate catches up with `althing join MEMBER-URL` and runs `althing host stand` again; or stand yourself"),
         error => error.into(),

@@ -11,7 +11,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{bad, bold, escaped};
 use althing_hosting::Node;
-use althing_hosting::internal::OpenLease;
+use althing_hosting::internal::{Enforcement, OpenLease};
 
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
@@ -91,7 +91,7 @@ pub fn run(
     let node = session.node()?;
     if let Some(is_on) = args.confirm {
         session.expect_online()?;
-        node.set_confirming(is_on)?;
+        Enforcement::of(node).set_confirming(is_on)?;
     }
     let mut cleared = 0;
     if let Some(id) = &args.clear {
@@ -100,9 +100,9 @@ pub fn run(
     }
     session.confirming_node()?;
     output.show(&LeasesReport {
-        leases: node.leases()?,
-        other_installations: node.other_installations()?,
-        confirms: node.is_confirming(),
+        leases: Enforcement::of(node).leases()?,
+        other_installations: Enforcement::of(node).other_installations()?,
+        confirms: Enforcement::of(node).is_confirming(),
         cleared,
     })?;
     Ok(ExitReason::Ok)
@@ -110,13 +110,15 @@ pub fn run(
 
 fn clear(node: &Node, wanted: &str) -> Result<usize, CliError> {
     if wanted == "lost" {
-        return Ok(node.clear_leases(|_| true)?);
+        return Ok(Enforcement::of(node).clear_leases(|_| true)?);
     }
     let is_meant = |id: &str| wanted.len() >= 8 && id.starts_with(wanted);
-    let mut others = node.other_installations()?;
+    let mut others = Enforcement::of(node).other_installations()?;
     others.retain(|id| is_meant(&id.to_string()));
-    others.iter().try_for_each(|id| node.retire(*id))?;
-    match others.len() + node.clear_leases(is_meant)? {
+    others
+        .iter()
+        .try_for_each(|id| Enforcement::of(node).retire(*id))?;
+    match others.len() + Enforcement::of(node).clear_leases(is_meant)? {
         0 => {
             let message =
                 format!("'{wanted}' is the id of no lost point and no other installation");

@@ -8,6 +8,7 @@ use althing::rules::action::Action;
 use althing::rules::kind::GrantKind;
 use althing::rules::preview::PreviewedChange;
 use althing::rules::state::ProposalState;
+use althing_hosting::internal::ClusterRole;
 use althing_views::board::{consequences, progress};
 
 /// The action in a sentence, and a table of what changes, below a heading.
@@ -34,7 +35,7 @@ pub fn for_cluster(
     state: &State,
     session: &CliSession,
 ) -> Result<String, CliError> {
-    let Some(warning) = session.node()?.cluster_warning(state, action) else {
+    let Some(warning) = ClusterRole::of(session.node()?).cluster_warning(state, action) else {
         return Ok(String::new());
     };
     if !session.has_shown() {

@@ -21,8 +21,11 @@ use althing::rules::statements::id_of;
 use althing::rules::{Command, State};
 use althing::values::id::NodeId;
 use althing::values::time::Timestamp;
-use althing_hosting::internal::{ClusterStatus, ConfirmedStop, NodeReport, OpenLease, StopState};
+use althing_hosting::internal::{
+    ClusterRole, ClusterStatus, ConfirmedStop, Enforcement, OpenLease, Replication, StopSigning,
+};
 use althing_hosting::{Node, SentStatement};
+use althing_hosting::{NodeReport, StopState};
 use althing_views::board::notices::Notice;
 use althing_views::board::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
@@ -305,7 +308,7 @@ fn confirmation_hint(node: &Node, state: &State, stops: &[ConfirmedStop]) -> Opt
     let mut silent = stops
         .iter()
         .flat_map(|stop| stop.members.with(Outcome::Unconfirmed));
-    (silent.any(|member| member.member == name) && !node.other_installations().ok()?.is_empty())
+    (silent.any(|member| member.member == name) && !Enforcement::of(node).other_installations().ok()?.is_empty())
         .then_some("this member's other installations have to confirm too; `althing leases` lists them, and `--clear` retires one that is gone")
 }
 
@@ -434,14 +437,15 @@ pub fn run(
         None => own(&found.state, session)?,
     };
     // After a failover, the same number may be another entry.
-    let since =
-        session
-            .memory()
-            .looked_at(found.state.ledger)
-            .map(|seen| match node.has_entry(seen) {
-                Ok(true) => seen.seq,
-                _ => node.last_shared_entry().unwrap_or(0).min(seen.seq),
-            });
+    let since = session.memory().looked_at(found.state.ledger).map(|seen| {
+        match Replication::of(node).has_entry(seen) {
+            Ok(true) => seen.seq,
+            _ => Replication::of(node)
+                .last_shared_entry()
+                .unwrap_or(0)
+                .min(seen.seq),
+        }
+    });
     let mut uses = UseCounts::default();
     let uses = uses.update(session.ledger_dir(), found.at).map(|()| uses);
     let settled = found.settled();
@@ -462,12 +466,12 @@ pub fn run(
     );
     report.sections.extend(UnjudgedCalls::section(&unjudged));
     report.unjudged = unjudged;
-    let leases = node
+    let leases = Enforcement::of(node)
         .leases()
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));
-    let confirmations = node.recent_stops(&authorizer);
+    let confirmations = Enforcement::of(node).recent_stops(&authorizer);
     let hint = confirmation_hint(node, authorizer.state(), &confirmations);
-    let cluster = (node.cluster_status().transpose())
+    let cluster = (ClusterRole::of(node).cluster_status().transpose())
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));
     output.show(&StatusReport {
         cluster: cluster.unwrap_or_default(),
@@ -478,7 +482,7 @@ pub fn run(
     hint.inspect(|hint| output.note(hint));
     for id in member
         .into_iter()
-        .flat_map(|member| node.unsigned_stops(member))
+        .flat_map(|member| StopSigning::of(node).unsigned_stops(member))
     {
         let id = id.short();
         output.note(&format!(

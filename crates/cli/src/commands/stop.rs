@@ -11,7 +11,7 @@ use crate::style::{bold, dim, escaped};
 use althing::ledger::signing::JournaledKey;
 use althing::values::label::Prose;
 use althing::{GrantKind, SubjectName};
-use althing_hosting::internal::SyncOptions;
+use althing_hosting::internal::{StopSigning, SyncOptions};
 use althing_hosting::{StopOutcome, StopRequest};
 
 /// Arguments of `stop`.
@@ -42,11 +42,12 @@ impl CommandReport for StopOutcome {
 
     fn text(&self) -> String {
         let mut text = format!("{}\n", bold(&escaped(&self.to_string())));
-        if let Some(end) = self.frozen_until() {
-            text += &format!(
-                "It is frozen until {} UTC; --revoke ends its grants.\n",
-                althing_views::text::time(end)
-            );
+        if let Some(end) = self.frozen_until().map(althing_views::text::time) {
+            text += &if self.is_stopped() {
+                format!("It is frozen until {end} UTC; --revoke ends its grants.\n")
+            } else {
+                format!("Meanwhile an earlier freeze denies it here, until {end} UTC.\n")
+            };
         }
         for (proposal, kind) in self.votes() {
             text += &dim(&format!(
@@ -125,7 +126,7 @@ fn confirm(
 pub fn approve_identical(key: &mut JournaledKey, session: &CliSession) {
     match session
         .node()
-        .and_then(|node| Ok(node.sign_identical_stops(key)?))
+        .and_then(|node| Ok(StopSigning::of(node).sign_identical_stops(key)?))
     {
         Ok(signed) => {
             for id in signed {
@@ -147,7 +148,8 @@ pub fn approve_identical_unasked(session: &CliSession) -> Result<(), CliError> {
     let (node, keys, state) = (session.node()?, session.keys(), session.view()?.state);
     for stored in keys.list().unwrap_or_default() {
         let member = state.members.with_key(&stored.export.key);
-        if member.is_some_and(|(member, _)| !node.unsigned_stops(member).is_empty())
+        if member
+            .is_some_and(|(member, _)| !StopSigning::of(node).unsigned_stops(member).is_empty())
             && let Ok(key) = keys.load(&stored.name, || Ok(None))
             && let Ok(journal) = keys.open_journal(key.public_key())
         {

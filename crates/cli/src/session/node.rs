@@ -9,7 +9,7 @@ use crate::style::escaped;
 use althing::authorization::Authorizer;
 use althing::ledger::{ClockError, LedgerOptions, LedgerView};
 use althing::{Command, Entry, LedgerError, Timestamp};
-use althing_hosting::internal::SyncOptions;
+use althing_hosting::internal::{Enforcement, Replication, SyncOptions};
 use althing_hosting::{Node, NodeBuilder, NodeError, SyncReport};
 
 impl CliSession {
@@ -66,7 +66,7 @@ impl CliSession {
             asks_everyone: true,
         })?;
         let node = self.node()?;
-        if let Err(error) = node.confirm() {
+        if let Err(error) = Enforcement::of(node).confirm() {
             self.warn(&escaped(&format!("stops were not confirmed: {error}")));
         }
         Ok(node)
@@ -127,7 +127,7 @@ impl CliSession {
 
     /// Syncs, and warns of what went wrong. Whatever the host does, the replica can be read.
     pub(super) fn sync(&self, node: &Node, options: SyncOptions) {
-        match node.sync_with(options) {
+        match Replication::of(node).sync_with(options) {
             Ok(synced) => self.report_sync(node, &synced),
             Err(error) => {
                 self.warn(&format!(
@@ -163,7 +163,7 @@ impl CliSession {
 
     /// Compares the replica with the heads that other members publish.
     pub fn compare_published(&self) -> Result<(), CliError> {
-        if let Err(error) = self.node_for_records()?.compare_published() {
+        if let Err(error) = Replication::of(self.node_for_records()?).compare_published() {
             self.warn(&escaped(&error.to_string()));
             self.trouble.replace(Some(error.to_string()));
         }
@@ -212,7 +212,7 @@ impl CliSession {
         failure.causes.extend(
             node.and_then(|node| node.stop_progress_of(commands))
                 // A recorded stop may have been lifted since.
-                .filter(|stop| stop.state != althing_hosting::internal::StopState::Recorded)
+                .filter(|stop| stop.state != althing_hosting::StopState::Recorded)
                 .map(|stop| stop.to_string()),
         );
         failure

@@ -192,7 +192,9 @@ impl Node {
     }
 
     /// As [`follow`](Self::follow). `warn` hears of each problem once, when it appears.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    /// If no thread can be started.
     pub fn follow_with(
         self: &Arc<Self>,
         warn: impl Fn(&str) + Send + 'static,

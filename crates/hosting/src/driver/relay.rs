@@ -14,7 +14,7 @@ use crate::node::{Node, NodeError};
 use crate::peers::SyncMessage;
 use crate::place::Lock;
 use crate::protocol::exchange::Summary;
-use crate::protocol::links::{Effect, Input, Links, Peer, Reply};
+use crate::protocol::links::{Effect, Input, Links, Peer, Reply, Urgency};
 use crate::protocol::timers::Timer;
 use crate::store::queue;
 use crate::threads::{StopSignal, Threads};
@@ -45,17 +45,17 @@ enum Event {
     Stopped,
 }
 
-/// Changes whenever the summary or the list of peers may have.
+/// Changes whenever the list of peers may have, or anything in the summary but the confirmations.
 #[derive(PartialEq)]
 struct DirectoryStamp {
     head: Option<Head>,
-    files: [Option<Stamp>; 4],
+    files: [Option<Stamp>; 3],
     unsaved_changes: u64,
 }
 
 impl DirectoryStamp {
     fn of(node: &Node) -> Self {
-        let files = [PENDING_STOPS, PEERS, HOST, CONFIRMATIONS];
+        let files = [PENDING_STOPS, PEERS, HOST];
         Self {
             head: node.ledger().view().ok().map(|view| view.head),
             files: files.map(|file| time::stamp(&file.path(node.dir()))),
@@ -77,6 +77,7 @@ struct Relay {
     lock: Option<Lock>,
     next_heartbeat: Instant,
     seen: Option<DirectoryStamp>,
+    seen_confirmations: Option<Stamp>,
 }
 
 /// Runs until the signal comes.
@@ -94,6 +95,7 @@ pub(super) fn run(node: Arc<Node>, signal: &StopSignal) {
         lock: None,
         next_heartbeat: Instant::now(),
         seen: None,
+        seen_confirmations: None,
     };
     let interrupt = move || drop(wake.send(Event::Stopped));
     signal.interrupting(interrupt, || {
@@ -121,16 +123,18 @@ impl Relay {
             return HEARTBEAT;
         }
         let stamp = Some(DirectoryStamp::of(node));
+        let confirmations = time::stamp(&CONFIRMATIONS.path(node.dir()));
+        // The stops decide which confirmations are compared.
+        if stamp != self.seen || confirmations != self.seen_confirmations {
+            self.seen_confirmations = confirmations;
+            self.links
+                .handle(Input::ConfirmationsChanged, self.started.elapsed());
+        }
         // A failed exchange can show that the followed server is not the host's.
         if stamp != self.seen || is_heartbeat && self.links.has_gaps() {
             node.announce();
-            if let Some(summary) = node.refresh_news() {
-                let local = Input::Local {
-                    summary,
-                    peers: node.peer_list(true),
-                    is_announced: node.is_announced(),
-                };
-                self.links.handle(local, self.started.elapsed());
+            if let Some(summary) = node.refresh_stop_news() {
+                self.report_local(summary);
                 self.seen = stamp;
             }
         }
@@ -140,6 +144,15 @@ impl Relay {
         }
         let timeout = self.links.next_timeout(now);
         timeout.map_or(TICK, |at| TICK.min(at - now))
+    }
+
+    fn report_local(&mut self, summary: Summary) {
+        let local = Input::Local {
+            summary,
+            peers: self.node.peer_list(true),
+            is_announced: self.node.is_announced(),
+        };
+        self.links.handle(local, self.started.elapsed());
     }
 
     /// Commands skip the peers while the lock is fresh. So it is touched only once all peers have been asked, and only
@@ -190,8 +203,8 @@ impl Relay {
 
     fn carry_out(&mut self, effect: Effect) {
         let (has_started, failure) = match effect {
-            Effect::Exchange { peer, is_first } => (
-                self.exchange(peer.clone(), is_first),
+            Effect::Exchange { peer, urgency } => (
+                self.exchange(peer.clone(), urgency),
                 Input::Exchanged(peer, Err(Timer::Failed)),
             ),
             Effect::StartPolling { peer, ticket, seen } => (
@@ -209,6 +222,12 @@ impl Relay {
             } => {
                 // The next probe is another chance.
                 self.probe(peer, ticket, before);
+                return;
+            }
+            Effect::PublishConfirmations => {
+                if let Some(summary) = self.node.refresh_news() {
+                    self.report_local(summary);
+                }
                 return;
             }
             Effect::StopPolling(peer) => {
@@ -244,8 +263,11 @@ impl Relay {
         self.threads.spawn("peer", run).ok()
     }
 
-    fn exchange(&mut self, peer: Peer, is_first: bool) -> Option<()> {
-        let last = self.last_messages.remove(&peer).filter(|_| !is_first);
+    fn exchange(&mut self, peer: Peer, urgency: Urgency) -> Option<()> {
+        let mut last = self.last_messages.remove(&peer);
+        if urgency == Urgency::First {
+            last = None;
+        }
         let connection = match self.node.connect_to_peer(&peer, TIMEOUT) {
             Ok(connection) => connection,
             Err(error) => {
@@ -254,7 +276,7 @@ impl Relay {
             }
         };
         self.request(connection, move |node, connection, _| {
-            let reply = node.exchange_with(&peer, connection, last);
+            let reply = node.exchange_with(&peer, connection, last, urgency == Urgency::Now);
             Some(Event::Exchanged(
                 peer,
                 reply.map(Box::new).map_err(pause_after),

@@ -13,7 +13,7 @@ use crate::machine_key::MachineKey;
 use crate::place::followed_host;
 use crate::replica::{Replica, Settings};
 use crate::threads::Executor;
-use althing::authorization::PinnedHeads;
+use althing::authorization::{Installation, PinnedHeads};
 use althing::ledger::{LedgerObserver, LedgerOptions, LedgerWriter};
 use althing::storage::{FileStore, Upstream};
 use althing::{Digest, KeyStore, Ledger, LedgerId, Seconds, Timestamp};
@@ -238,6 +238,7 @@ impl NodeBuilder {
         }
         let node = Node {
             owns_ledger,
+            local: Installation::at(dir),
             is_cache: self.database.is_some(),
             database: self.database,
             pins: pins.map(Mutex::new),

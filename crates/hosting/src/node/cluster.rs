@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::parts::ClusterRole;
 use super::submit::Outcome;
 use super::{Node, NodeError};
 use crate::cluster::{self, ClusterStatus, Ordered};
@@ -33,13 +34,12 @@ const RESEND_AFTER: Seconds = Seconds::new(8).unwrap();
 /// How long after an entry its attestations may still arrive.
 const ATTESTING: Duration = Duration::from_millis(1_200);
 
-#[doc(hidden)]
-impl Node {
+impl ClusterRole<'_> {
     /// The status of this directory's running cluster node; `None` in any other role.
     #[must_use]
     pub fn cluster_status(&self) -> Option<Result<ClusterStatus, NodeError>> {
-        let is_asked = self.role() == Role::ClusterNode && !self.options.is_offline;
-        is_asked.then(|| Ok(cluster::status(self.dir())?))
+        let is_asked = self.node.role() == Role::ClusterNode && !self.node.options.is_offline;
+        is_asked.then(|| Ok(cluster::status(self.node.dir())?))
     }
 
     /// What those who vote on `action` should know of its effect on the cluster.
@@ -51,9 +51,9 @@ impl Node {
 
     /// Where a node in this directory has to begin: a host starts a cluster, and a replica asks the server that it follows.
     pub fn cluster_start(&self) -> Result<ClusterStart, NodeError> {
-        if self.role() == Role::Replica {
-            self.sync()?;
-            let (url, server) = lock(&self.follower).followed()?;
+        if self.node.role() == Role::Replica {
+            self.node.sync()?;
+            let (url, server) = lock(&self.node.follower).followed()?;
             let not_a_node = |error: HostError| {
                 let detail = format!("{url} is not the server of a running cluster node ({error})");
                 let hint = "the host runs `althing cluster setup` and `althing serve` first";
@@ -61,13 +61,13 @@ impl Node {
             };
             return Ok(server.cluster_start().map_err(not_a_node)?);
         }
-        let state = &self.ledger.view()?.state;
-        self.check_writable()?;
-        if self.role() != Role::Host {
-            return Err(self.declined(Reason::Copy, state));
+        let state = &self.node.ledger.view()?.state;
+        self.node.check_writable()?;
+        if self.node.role() != Role::Host {
+            return Err(self.node.declined(Reason::Copy, state));
         }
         // The other members join with this signature, before there is a quorum.
-        self.checkpoint(None)?;
+        self.node.checkpoint(None)?;
         Ok(ClusterStart {
             entries: state.entries,
             first_height: Some(
@@ -81,9 +81,9 @@ impl Node {
 
     /// Refuses a node's directory that was restored from before an election, because its vote could revive the cluster.
     pub fn check_cluster_term(&self) -> Result<(), NodeError> {
-        let view = self.ledger.view()?;
+        let view = self.node.ledger.view()?;
         let signed =
-            (self.settings.keys.as_ref()).and_then(|keys| guards::signed_beyond(keys, &view));
+            (self.node.settings.keys.as_ref()).and_then(|keys| guards::signed_beyond(keys, &view));
         match signed.filter(|(head, _)| head.origin.term > view.state.term) {
             Some((_, detail)) => {
                 let detail = format!("an election has ended this cluster: {detail}");
@@ -96,25 +96,25 @@ impl Node {
 
     /// Forgets the host, once the directory has become a cluster node's.
     pub fn forget_host(&self) -> Result<(), NodeError> {
-        self.replica().stop_following()?;
+        self.node.replica().stop_following()?;
         // Setup may have cut the ledger back, so it can't be read on from there.
-        let view = self.ledger.last_view();
-        if let Some(path) = view.and_then(|view| self.cluster_marker(&view.state)) {
+        let view = self.node.ledger.last_view();
+        if let Some(path) = view.and_then(|view| self.node.cluster_marker(&view.state)) {
             files::create_private_dirs(files::parent_of(&path))?;
             files::replace(&path, 0o600, b"")?;
         }
-        Ok(HOST.remove(self.dir())?)
+        Ok(HOST.remove(self.node.dir())?)
     }
 
     /// Gives the cluster the kept statements and the pending stops. The node's own process does this.
     pub fn resend_to_cluster(&self) -> Result<(), NodeError> {
-        let now = self.now();
-        let outgoing = self.with(&mut self.replica(), |replica| {
+        let now = self.node.now();
+        let outgoing = self.node.with(&mut self.node.replica(), |replica| {
             replica.copy.reconcile(now, now)
         })?;
         for command in outgoing {
             let sent_at = || {
-                let kept = sent(self.dir()).unwrap_or_default().into_iter();
+                let kept = sent(self.node.dir()).unwrap_or_default().into_iter();
                 kept.filter(|sent| sent.command == command)
                     .map(|sent| sent.sent_at)
                     .min()
@@ -123,11 +123,13 @@ impl Node {
                 continue;
             }
             // The next round reports what the rules refuse, but only the node knows what the cluster refuses.
-            if let Ordered::Refused { code, message } = cluster::submit(self.dir(), &command)?
+            if let Ordered::Refused { code, message } = cluster::submit(self.node.dir(), &command)?
                 && code.starts_with("cluster.")
                 && let Some(since) = sent_at()
             {
-                queue::change(self.dir(), |queue| queue.give_up(&command, &message, since))?;
+                queue::change(self.node.dir(), |queue| {
+                    queue.give_up(&command, &message, since)
+                })?;
             }
         }
         Ok(())

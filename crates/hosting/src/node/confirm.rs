@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::gossip::TIMEOUT;
+use super::parts::Enforcement;
 use super::{Node, NodeError};
 use crate::confirmations::{ConfirmationStore, ENROLMENTS, is_valid};
 use crate::error::CopyError;
@@ -234,35 +235,27 @@ impl Signer<'_> {
     }
 }
 
-#[doc(hidden)]
-impl Node {
+impl Enforcement<'_> {
     /// Records what the enforcement points did, confirms the recent stops, and passes the confirmations on.
     pub fn confirm(&self) -> Result<(), NodeError> {
-        let is_bare_copy = self.role() == Role::Copy && !LEASES.exists(self.dir());
-        if self.options.is_offline || is_bare_copy {
+        let is_bare_copy = self.node.role() == Role::Copy && !LEASES.exists(self.node.dir());
+        if self.node.options.is_offline || is_bare_copy {
             return Ok(());
         }
-        let round = self.attend(LOCK_TIMEOUT);
-        if self.confirming.has_news.swap(false, Relaxed) {
-            self.gossip(false);
+        let round = self.node.attend(LOCK_TIMEOUT);
+        if self.node.confirming.has_news.swap(false, Relaxed) {
+            self.node.gossip(false);
         }
-        round?.map(drop).ok_or_else(|| self.is_busy().into())
-    }
-
-    /// Makes this installation confirm the stops that are decided from now on. A failure only makes it start later.
-    pub fn begin_confirming(&self) {
-        if !self.options.is_offline && !CONFIRMING.exists(self.dir()) {
-            let _ = self.change_progress(|_| Ok(()));
-        }
+        round?.map(drop).ok_or_else(|| self.node.is_busy().into())
     }
 
     /// Switches confirmations on or off for every process that uses this directory.
     pub fn set_confirming(&self, is_on: bool) -> Result<(), NodeError> {
-        let view = self.ledger.view()?;
+        let view = self.node.ledger.view()?;
         let entries = view.head.seq;
-        self.change_progress(|progress| {
+        self.node.change_progress(|progress| {
             // From now on it could not correct them.
-            if let Some(mut signer) = self.signer(&view.state, progress).filter(|_| !is_on) {
+            if let Some(mut signer) = self.node.signer(&view.state, progress).filter(|_| !is_on) {
                 for stop in std::mem::take(&mut progress.reported) {
                     signer.void(stop, progress)?;
                 }
@@ -279,19 +272,19 @@ impl Node {
     /// Returns whether confirmations are switched on.
     #[must_use]
     pub fn is_confirming(&self) -> bool {
-        !self.progress().is_ok_and(|progress| progress.is_off)
+        !self.node.progress().is_ok_and(|progress| progress.is_off)
     }
 
     /// When this installation last signed a confirmation that goes into its records.
     #[must_use]
     pub fn last_confirmed_at(&self) -> Option<Timestamp> {
-        self.progress().ok()?.last_signed_at
+        self.node.progress().ok()?.last_signed_at
     }
 
     /// The ids of the member's other installations that have to confirm its stops.
     pub fn other_installations(&self) -> Result<Vec<Uuid>, NodeError> {
-        let view = self.ledger.view()?;
-        let Some(signer) = self.signer(&view.state, &self.progress()?) else {
+        let view = self.node.ledger.view()?;
+        let Some(signer) = self.node.signer(&view.state, &self.node.progress()?) else {
             return Ok(Vec::new());
         };
         let mut others = signer.ever_signed(ENROLMENTS);
@@ -301,9 +294,9 @@ impl Node {
 
     /// Declares that another of the member's installations is gone, together with everything that it ran.
     pub fn retire(&self, installation: Uuid) -> Result<(), NodeError> {
-        let authorizer = self.ledger.authorizer()?;
-        self.change_progress(|progress| {
-            let Some(mut signer) = self.signer(authorizer.state(), progress) else {
+        let authorizer = self.node.ledger.authorizer()?;
+        self.node.change_progress(|progress| {
+            let Some(mut signer) = self.node.signer(authorizer.state(), progress) else {
                 return Ok(());
             };
             let stops = Stop::recent(&authorizer).into_iter();
@@ -327,6 +320,13 @@ impl Node {
 }
 
 impl Node {
+    /// Makes this installation confirm the stops that are decided from now on. A failure only makes it start later.
+    pub(super) fn begin_confirming(&self) {
+        if !self.options.is_offline && !CONFIRMING.exists(self.dir()) {
+            let _ = self.change_progress(|_| Ok(()));
+        }
+    }
+
     /// Does one round. Returns whether something is still under way, or `None` if another process kept the lock.
     pub(crate) fn attend(&self, timeout: Duration) -> Result<Option<bool>, NodeError> {
         self.change_progress_within(timeout, |progress| {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::parts::Elections;
 use super::{Node, NodeError, SyncReport};
 use crate::candidacy::Candidacy;
 use crate::connection::HostError;
@@ -30,19 +31,23 @@ pub struct Election {
     pub synced: Option<SyncReport>,
 }
 
-#[doc(hidden)]
-impl Node {
+impl Elections<'_> {
     /// Stands for host at `url`, with the signatures of every member whose machine key is here.
     pub fn stand(&self, url: Label, key: &mut JournaledKey) -> Result<Election, NodeError> {
         check_address(url.as_str())?;
-        if self.is_host() {
+        if self.node.is_host() {
             // Members who join to sign need a signed head, and a candidate's key signs none.
-            let _ = self.checkpoint(None);
+            let _ = self.node.checkpoint(None);
         }
-        let (view, dir, now) = (self.ledger.view()?, self.dir(), self.ledger.now());
+        let (view, dir, now) = (
+            self.node.ledger.view()?,
+            self.node.dir(),
+            self.node.ledger.now(),
+        );
         let mut election = Candidacy::stand(dir, &view, url, key)?;
         for member in view.state.head_signers() {
             if let Some(keys) = self
+                .node
                 .settings
                 .keys
                 .as_ref()
@@ -55,7 +60,7 @@ impl Node {
         Candidacy::add(dir, &election, &view.state)?;
         let is_won = Candidacy::is_won(&election, &view.state, now);
         if is_won {
-            self.with(&mut self.replica(), |replica| {
+            self.node.with(&mut self.node.replica(), |replica| {
                 replica.take_over(&election, now)
             })?;
         }
@@ -69,13 +74,13 @@ impl Node {
 
     /// This member's own open candidacy.
     pub fn candidacy(&self) -> Result<Option<HostElection>, NodeError> {
-        Ok(Candidacy::of(self.dir())?)
+        Ok(Candidacy::of(self.node.dir())?)
     }
 
     /// What the candidate at `url` asks signatures for. It has to answer at the address in the election too, since
     /// every member is sent there.
     pub fn candidacy_at(&self, url: &str) -> Result<HostElection, NodeError> {
-        let election = self.settings.connect(url)?.candidacy()?;
+        let election = self.node.settings.connect(url)?.candidacy()?;
         let signed = election
             .statement
             .content()
@@ -86,7 +91,7 @@ impl Node {
         check_address(signed)?;
         let answers_there = || {
             Ok::<_, CopyError>(
-                self.settings.connect(signed)?.candidacy()?.statement == election.statement,
+                self.node.settings.connect(signed)?.candidacy()?.statement == election.statement,
             )
         };
         if !crate::place::is_same_url(signed, url) && !answers_there().unwrap_or(false) {
@@ -108,16 +113,16 @@ impl Node {
         election: HostElection,
         key: &mut JournaledKey,
     ) -> Result<Election, NodeError> {
-        let supported = self.with(&mut self.replica(), |replica| {
+        let supported = self.node.with(&mut self.node.replica(), |replica| {
             let election = replica.support(url, election, key)?;
             // The winner's ledger is the proof, and shows who the members are by now.
-            let synced = replica.follow_winner(self.now())?.and_then(Result::ok);
+            let synced = replica.follow_winner(self.node.now())?.and_then(Result::ok);
             let synced = synced.map(|synced| SyncReport {
                 warning: synced.warning,
                 has_switched: replica.copy.has_switched,
             });
             let electorate = replica.electorate(&election)?;
-            let is_won = Candidacy::is_won(&election, &electorate, self.ledger.now());
+            let is_won = Candidacy::is_won(&election, &electorate, self.node.ledger.now());
             Ok(Election {
                 election,
                 electorate,
@@ -126,7 +131,7 @@ impl Node {
             })
         })?;
         if supported.is_won {
-            self.gossip(true);
+            self.node.gossip(true);
         }
         Ok(supported)
     }
@@ -134,20 +139,22 @@ impl Node {
     /// Makes this directory the host's again, on the operator's word that no other machine hosts and that no replica
     /// will return missing entries.
     pub fn resume_hosting(&self) -> Result<(), NodeError> {
-        if self.role() == Role::ClusterNode {
-            return Err(self.declined(Reason::ClusterNode, &self.ledger.view()?.state));
+        if self.node.role() == Role::ClusterNode {
+            return Err(self
+                .node
+                .declined(Reason::ClusterNode, &self.node.ledger.view()?.state));
         }
-        self.with(&mut self.replica(), |replica| {
-            replica.resume_hosting(self.ledger.now())
+        self.node.with(&mut self.node.replica(), |replica| {
+            replica.resume_hosting(self.node.ledger.now())
         })?;
-        self.confirm_time()
+        self.node.confirm_time()
     }
 
     /// Adds signatures to this member's candidacy, and takes over once they are a majority. A node that is shown a
     /// majority for another member follows that one.
     pub fn elect(&self, given: &HostElection) -> Result<HostElection, NodeError> {
-        let _changing = lock(&self.changing);
-        let (current, now) = (self.ledger.view()?, self.now());
+        let _changing = lock(&self.node.changing);
+        let (current, now) = (self.node.ledger.view()?, self.node.now());
         let other = || {
             Reason::OtherCandidacy
                 .because("these signatures are for no open candidacy of this member")
@@ -155,30 +162,33 @@ impl Node {
         if given.statement.content().term <= current.state.term {
             return Err(other());
         }
-        if Candidacy::of(self.dir())?.is_none_or(|own| own.statement != given.statement) {
+        if Candidacy::of(self.node.dir())?.is_none_or(|own| own.statement != given.statement) {
             let url = given.statement.content().host.url.as_ref();
-            self.follow_winner(
-                url.filter(|_| self.is_won(given, &current.state))
+            self.node.follow_winner(
+                url.filter(|_| self.node.is_won(given, &current.state))
                     .ok_or_else(other)?
                     .as_str(),
             )?;
             return Ok(given.clone());
         }
-        let mut replica = self.replica();
-        let state = self.with(&mut replica, |replica| replica.electorate(given))?;
-        let election = Candidacy::add(self.dir(), given, &state)?.ok_or_else(other)?;
+        let mut replica = self.node.replica();
+        let state = self
+            .node
+            .with(&mut replica, |replica| replica.electorate(given))?;
+        let election = Candidacy::add(self.node.dir(), given, &state)?.ok_or_else(other)?;
         if Candidacy::is_won(&election, &state, now) {
-            if self.is_cache {
+            if self.node.is_cache {
                 let change = [Command::ChangeHost(Box::new(election.clone()))];
-                for outcome in self.write(&change, &Queue::default(), None)? {
+                for outcome in self.node.write(&change, &Queue::default(), None)? {
                     outcome?;
                 }
                 replica.become_host(&election, &state, now)?;
             } else {
-                self.with(&mut replica, |replica| replica.take_over(&election, now))?;
+                self.node
+                    .with(&mut replica, |replica| replica.take_over(&election, now))?;
             }
             // Nobody can be ahead in a new term.
-            self.start_hosting(&*self.ledger.view()?, false);
+            self.node.start_hosting(&*self.node.ledger.view()?, false);
         }
         Ok(election)
     }

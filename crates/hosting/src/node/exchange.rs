@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::parts::Replication;
 use super::requests::no_member;
 use super::{Node, NodeError};
 use crate::copy::check_not_future;
@@ -23,55 +24,58 @@ use althing::{Checkpoint, Command, Digest, MlDsaVerifier, NodeId, Signed, State}
 /// How far a request's date may be off, in seconds. A clock that is too wrong to cosign with must still pass stops on.
 const REQUEST_WINDOW: u64 = 2 * 3_600;
 
-#[doc(hidden)]
-impl Node {
+impl Replication<'_> {
     /// Answers a peer's request with what the peer lacks.
     pub fn exchange(&self, request: &PeerRequest) -> Result<SyncMessage, NodeError> {
-        let host_time = self.is_host().then(|| self.now());
-        let view = self.ledger.view()?;
+        let host_time = self.node.is_host().then(|| self.node.now());
+        let view = self.node.ledger.view()?;
         let (header, state) = (request.header.content(), &view.state);
-        let message = self.open_request(request, state)?;
+        let message = self.node.open_request(request, state)?;
         // A cluster's replicas address whichever node they follow as the host.
-        let is_for_cluster = header.to == state.host.node && self.role() == Role::ClusterNode;
-        if !is_for_cluster && !self.speaks_for(header.to, state) {
+        let is_for_cluster = header.to == state.host.node && self.node.role() == Role::ClusterNode;
+        if !is_for_cluster && !self.node.speaks_for(header.to, state) {
             return Err(for_another());
         }
-        self.heard_from(header.from, header.at, &view);
-        self.unpack(&message);
-        lock(&self.peers.terms).insert(header.from, message.summary.term);
-        let view = self.ledger.view()?;
-        if !self.speaks_for(header.from, &view.state) {
+        self.node.heard_from(header.from, header.at, &view);
+        self.node.unpack(&message);
+        lock(&self.node.peers.terms).insert(header.from, message.summary.term);
+        let view = self.node.ledger.view()?;
+        if !self.node.speaks_for(header.from, &view.state) {
             let theirs = message.summary;
             let entries = (theirs.term <= view.state.term).then_some(theirs.entries);
-            self.note_replica(
+            self.node.note_replica(
                 &ReplicaId::Member(header.from),
                 Some(header.version.as_str()),
                 entries,
             );
         }
-        if self.is_host() {
-            self.collect(&message.ballots)?;
-            self.note_delivery(header.from);
+        if self.node.is_host() {
+            self.node.collect(&message.ballots)?;
+            self.node.note_delivery(header.from);
         }
-        self.refresh_news();
+        self.node.refresh_stop_news();
         Ok(SyncMessage {
-            visitors: lock(&self.gate).roster.peers(&view.state),
-            ticket: self.ticket(header.from),
+            visitors: lock(&self.node.gate).roster.peers(&view.state),
+            ticket: self.node.ticket(header.from),
             host_time,
-            ..self.pack(&view, Some(&message), header.from)
+            ..self
+                .node
+                .pack(&view, Some(&message), header.from, message.is_urgent)
         })
     }
 
     /// What this installation has, for a member that has made an exchange with this process.
     pub fn news(&self, member: NodeId, ticket: Digest) -> Result<Summary, NodeError> {
         let is_member = self
+            .node
             .ledger
             .last_view()
             .is_some_and(|view| view.state.members.present(member).is_some());
         let news = self
+            .node
             .peers
             .news()
-            .filter(|_| is_member && self.ticket(member) == Some(ticket));
+            .filter(|_| is_member && self.node.ticket(member) == Some(ticket));
         Ok(news
             .ok_or_else(|| Reason::Ticket.because("the ticket is not from this server process"))?
             .0)
@@ -79,17 +83,20 @@ impl Node {
 
     /// The complete pending stops, for replicas with a token.
     pub fn stop_feed(&self) -> Result<StopFeed, NodeError> {
-        let view = self.ledger.view()?;
-        let (stops, mut budget) = (self.shared_stops(&view), Budget::new());
-        let statements = stops.feed(&view.state, |vote| recorded_statements(vote, &self.files()));
-        let upstream = match self.stored_book().upstream.clone() {
+        let view = self.node.ledger.view()?;
+        let (stops, mut budget) = (self.node.shared_stops(&view), Budget::new());
+        let statements = stops.feed(&view.state, |vote| {
+            recorded_statements(vote, &self.node.files())
+        });
+        let upstream = match self.node.stored_book().upstream.clone() {
             Some((_, upstream)) => Some(upstream),
-            None => self.sign_announcement(None, &view.state),
+            None => self.node.sign_announcement(None, &view.state),
         };
-        let summary = self.summary(&view, &stops, &self.stored_book());
+        let published = self.node.published_confirmations();
+        let summary = summary(&view, &stops, &self.node.stored_book(), published);
         Ok(StopFeed {
             tag: summary.with_confirmations(stops.complete_tag),
-            confirmations: summary.confirmations,
+            confirmations: self.node.confirmations_tag(),
             statements: statements
                 .into_iter()
                 .filter(|command| budget.fits(command))
@@ -101,12 +108,8 @@ impl Node {
     /// The tag of the [`stop_feed`](Self::stop_feed), as of the last change that was noticed.
     #[must_use]
     pub fn stop_feed_tag(&self) -> Option<Digest> {
-        Some(self.peers.news()?.1)
+        Some(self.node.peers.news()?.1)
     }
-}
-
-fn for_another() -> NodeError {
-    Reason::Recipient.because("the request is for another member or ledger")
 }
 
 impl Node {
@@ -143,33 +146,24 @@ impl Node {
         ))
     }
 
-    pub(super) fn summary(
-        &self,
-        view: &LedgerView,
-        stops: &SharedStops,
-        book: &AddressBook,
-    ) -> Summary {
-        Summary {
-            term: view.state.term,
-            entries: view.head.seq,
-            head: view.head.hash,
-            stops: stops.tag,
-            addresses: tag_of(book.addresses(&view.state)),
-            confirmations: self.confirmations_tag(),
-        }
-    }
-
-    /// A message for the member `to`, whose last one was `theirs`. Without that, it holds only what is urgent.
+    /// A message for the member `to`, whose last one was `theirs`. Without that, it holds only the pending stops.
     pub(super) fn pack(
         &self,
         view: &LedgerView,
         theirs: Option<&SyncMessage>,
         to: NodeId,
+        is_urgent: bool,
     ) -> SyncMessage {
         let (state, book, mut budget) = (&view.state, self.book(view), Budget::new());
         let pooled = self.shared_stops(view);
+        let confirmations = if is_urgent {
+            self.published_confirmations()
+        } else {
+            self.confirmations_tag()
+        };
         let mut message = SyncMessage {
-            summary: self.summary(view, &pooled, &book),
+            summary: summary(view, &pooled, &book, confirmations),
+            is_urgent,
             has: BTreeSet::new(),
             is_diverged: false,
             elections: Vec::new(),
@@ -258,8 +252,10 @@ impl Node {
             .filter(|signed| is_new(id_of(*signed)) && budget.fits(signed))
             .cloned()
             .collect();
-        let own = message.summary.confirmations;
-        if let Some(theirs) = theirs.filter(|theirs| theirs.summary.confirmations != own) {
+        if !is_urgent
+            && let Some(theirs) = theirs
+            && theirs.summary.confirmations != confirmations
+        {
             message.confirmed = Some(self.holdings()).filter(|has| budget.fits(has));
             if let Some(has) = &theirs.confirmed {
                 message.confirmations = self.missing_from(has, &mut budget);
@@ -269,9 +265,7 @@ impl Node {
     }
 
     /// Returns whether a cluster has attested the stored checkpoint in the current term.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn follows_cluster(&self, state: &State) -> bool {
+    pub(super) fn follows_cluster(&self, state: &State) -> bool {
         place::known_checkpoint(self.dir()).is_some_and(|known| {
             known.head().origin.term == state.term && is_attested(&known, state)
         })
@@ -411,5 +405,25 @@ impl Node {
             }
             _ => Ok(()),
         }
+    }
+}
+
+fn for_another() -> NodeError {
+    Reason::Recipient.because("the request is for another member or ledger")
+}
+
+pub(super) fn summary(
+    view: &LedgerView,
+    stops: &SharedStops,
+    book: &AddressBook,
+    confirmations: Option<Digest>,
+) -> Summary {
+    Summary {
+        term: view.state.term,
+        entries: view.head.seq,
+        head: view.head.hash,
+        stops: stops.tag,
+        addresses: tag_of(book.addresses(&view.state)),
+        confirmations,
     }
 }

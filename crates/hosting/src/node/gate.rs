@@ -2,6 +2,7 @@
 
 use std::sync::atomic::Ordering::SeqCst;
 
+use super::parts::Replication;
 use super::{Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
@@ -32,6 +33,23 @@ pub(super) struct Gate {
     is_trusted: Option<bool>,
     /// Loaded by a server only.
     pub(super) roster: Roster,
+}
+
+impl Replication<'_> {
+    /// Notes that a replica has synced with a release that reports no version.
+    pub fn note_unversioned(&self, replica: &ReplicaId) {
+        let (mut gate, now) = (lock(&self.node.gate), self.node.now());
+        gate.roster.note_unversioned(self.node.dir(), replica, now);
+    }
+
+    /// Takes the time at a token replica as confirmation of this host's clock, unless members replicate it.
+    pub fn heard_from_fleet(&self, at: Timestamp) {
+        if let Some(view) = self.node.ledger.last_view()
+            && !lock(&self.node.gate).roster.has_members(&view.state)
+        {
+            self.node.confirm_clock(at, &view);
+        }
+    }
 }
 
 impl Node {
@@ -309,8 +327,12 @@ impl Node {
     }
 
     /// Notes that a replica has synced, with its version if it reports one. With `entries`, it has no more than that.
-    #[doc(hidden)]
-    pub fn note_replica(&self, replica: &ReplicaId, version: Option<&str>, entries: Option<u64>) {
+    pub(super) fn note_replica(
+        &self,
+        replica: &ReplicaId,
+        version: Option<&str>,
+        entries: Option<u64>,
+    ) {
         let (mut gate, now) = (lock(&self.gate), self.now());
         gate.roster.note(self.dir(), replica, version, now);
         let here = self.ledger.last_view().map(|view| view.head.seq);
@@ -321,13 +343,6 @@ impl Node {
         {
             start.unreported.remove(&replica.key());
         }
-    }
-
-    /// Notes that a replica has synced with a release that reports no version.
-    #[doc(hidden)]
-    pub fn note_unversioned(&self, replica: &ReplicaId) {
-        let (mut gate, now) = (lock(&self.gate), self.now());
-        gate.roster.note_unversioned(self.dir(), replica, now);
     }
 
     /// Notes that a member has handed over the ballots that it kept.
@@ -341,16 +356,6 @@ impl Node {
     pub(super) fn heard_from(&self, member: NodeId, at: Timestamp, view: &LedgerView) {
         if member != view.state.host.node {
             self.confirm_clock(at, view);
-        }
-    }
-
-    /// Takes the time at a token replica as confirmation of this host's clock, unless members replicate it.
-    #[doc(hidden)]
-    pub fn heard_from_fleet(&self, at: Timestamp) {
-        if let Some(view) = self.ledger.last_view()
-            && !lock(&self.gate).roster.has_members(&view.state)
-        {
-            self.confirm_clock(at, &view);
         }
     }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde_json::value::to_raw_value;
 
+use super::exchange::summary;
 use super::{Node, NodeError};
 use crate::connection::{Connection, HostError};
 use crate::error::CopyError;
@@ -75,8 +76,7 @@ impl Peers {
 impl Node {
     /// Makes one exchange with every peer; a replica without a member's key asks the server that it follows. Former
     /// hosts without an announced address are included if `asks_everyone`.
-    #[doc(hidden)]
-    pub fn gossip(&self, asks_everyone: bool) {
+    pub(super) fn gossip(&self, asks_everyone: bool) {
         if let Some((url, server)) = self.upstream(TIMEOUT) {
             let _ = server
                 .stops(None, self.now())
@@ -95,7 +95,7 @@ impl Node {
                 .executor
                 .map(&peers, |peer| match self.connect_to_peer(peer, TIMEOUT) {
                     // The outcome is noted for `status`.
-                    Ok(connection) => drop(self.exchange_with(peer, &connection, None)),
+                    Ok(connection) => drop(self.exchange_with(peer, &connection, None, false)),
                     Err(error) => self.note_unreachable(peer, &error),
                 });
         }
@@ -252,8 +252,9 @@ impl Node {
         peer: &Peer,
         connection: &Connection,
         theirs: Option<SyncMessage>,
+        is_urgent: bool,
     ) -> Result<SyncMessage, NodeError> {
-        let outcome = self.trade(peer, connection, theirs);
+        let outcome = self.trade(peer, connection, theirs, is_urgent);
         let answer = outcome.as_ref().map(|message| message.visitors.clone());
         lock(&self.peers.answers).insert(peer.clone(), answer.map_err(ToString::to_string));
         if let (Ok(SyncMessage { summary, .. }), Some(view)) = (&outcome, self.ledger.last_view()) {
@@ -300,8 +301,14 @@ impl Node {
         peer: &Peer,
         connection: &Connection,
         theirs: Option<SyncMessage>,
+        is_urgent: bool,
     ) -> Result<SyncMessage, NodeError> {
-        let mut message = self.pack(&*self.ledger.view()?, theirs.as_ref(), peer.member);
+        let mut message = self.pack(
+            &*self.ledger.view()?,
+            theirs.as_ref(),
+            peer.member,
+            is_urgent,
+        );
         let mut rounds = 1..MAX_ROUNDS;
         let mut last = None;
         loop {
@@ -313,7 +320,7 @@ impl Node {
                     }
                 })?;
             self.unpack(&reply);
-            let next = self.pack(&*self.ledger.view()?, Some(&reply), peer.member);
+            let next = self.pack(&*self.ledger.view()?, Some(&reply), peer.member, is_urgent);
             let has_gained = reply.has_content()
                 && next.summary != message.summary
                 && next.summary != reply.summary;
@@ -325,7 +332,11 @@ impl Node {
                 // Only what describes the peer is worth keeping.
                 (reply.elections, reply.entries, reply.addresses, reply.stops) = Default::default();
                 (reply.confirmed, reply.confirmations) = Default::default();
-                reply.answered = Some(next.summary).filter(|_| !(has_gained || owes));
+                let has_left_out =
+                    is_urgent && next.summary.confirmations != reply.summary.confirmations;
+                if !(has_gained || owes || has_left_out) {
+                    reply.answered = Some(next.summary);
+                }
                 return Ok(reply);
             }
             message = next;
@@ -342,7 +353,8 @@ impl Node {
         peers.retain(|peer| peer.member == view.state.host.node);
         peers.iter().find_map(|peer| {
             let connection = self.connect_to_peer(peer, TIMEOUT).ok()?;
-            let request = self.sign_request(&self.pack(&view, None, peer.member), peer.member);
+            let request =
+                self.sign_request(&self.pack(&view, None, peer.member, true), peer.member);
             let request = request.ok()?;
             let sample = |_| {
                 let sent_at = self.now();
@@ -415,11 +427,34 @@ impl Node {
 
     /// Works out what this installation has, and tells the server if that has changed.
     pub(crate) fn refresh_news(&self) -> Option<Summary> {
+        // Listed before the lock is taken, so that news of a stop never waits for that.
+        let confirmations = self.confirmations_tag();
+        self.publish(|_| confirmations)
+    }
+
+    /// As [`refresh_news`](Self::refresh_news), but without looking for new confirmations.
+    pub(crate) fn refresh_stop_news(&self) -> Option<Summary> {
+        self.publish(|known| known.map_or_else(|| self.confirmations_tag(), |it| it.confirmations))
+    }
+
+    /// The tag of the confirmations that the peers have last been told of.
+    pub(super) fn published_confirmations(&self) -> Option<Digest> {
+        match self.peers.news() {
+            Some((summary, _)) => summary.confirmations,
+            None => self.confirmations_tag(),
+        }
+    }
+
+    fn publish(
+        &self,
+        confirmations: impl FnOnce(Option<Summary>) -> Option<Digest>,
+    ) -> Option<Summary> {
         // Under the lock, so that an older summary can't replace a newer one.
         let mut known = lock(&self.peers.news);
         let view = self.ledger.view().ok()?;
         let stops = self.shared_stops(&view);
-        let summary = self.summary(&view, &stops, &self.stored_book());
+        let confirmations = confirmations(known.map(|(summary, _)| summary));
+        let summary = summary(&view, &stops, &self.stored_book(), confirmations);
         let news = (summary, summary.with_confirmations(stops.complete_tag));
         if known.replace(news) != Some(news)
             && let Some(notify) = self
@@ -514,7 +549,6 @@ impl Node {
     }
 
     /// The current member whose installation this is. A replica that also holds the host's key is the other member's.
-    #[doc(hidden)]
     #[must_use]
     pub fn own_member(&self, state: &State) -> Option<NodeId> {
         let keys = self.machine_keys(state);

@@ -6,7 +6,8 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use serde::Serialize;
 
-use super::{Node, NodeError};
+use super::NodeError;
+use super::parts::Enforcement;
 use crate::changes::Changes;
 use crate::leases::{self, Lease, MAX_LEASES, Point, Stop, Stored};
 use crate::time::{difference, shifted};
@@ -62,8 +63,7 @@ impl std::fmt::Display for OpenLease {
     }
 }
 
-#[doc(hidden)]
-impl Node {
+impl Enforcement<'_> {
     /// Stores the start, a renewal or the end of a lease. `clocks` are the point's time when it sent the lease and
     /// this installation's when it arrived, if they are different machines.
     pub fn hold(
@@ -72,19 +72,19 @@ impl Node {
         clocks: Option<(Timestamp, Timestamp)>,
     ) -> Result<(), NodeError> {
         let offset = clocks.map_or(0, |(theirs, own)| difference(own, theirs));
-        let known = leases::known(self.dir(), lease.id);
+        let known = leases::known(self.node.dir(), lease.id);
         if let Some(known) = &known {
             (lease.started_at, lease.entry) = (known.started_at, known.entry);
-        } else if self.confirming.lease_count.fetch_add(1, Relaxed) >= MAX_LEASES {
+        } else if self.node.confirming.lease_count.fetch_add(1, Relaxed) >= MAX_LEASES {
             let message = "this installation has too many leases; run `althing leases`";
             return Err(io::Error::other(message).into());
         } else {
             lease.started_at = shifted(lease.started_at, offset);
-            self.begin_confirming();
+            self.node.begin_confirming();
         }
         if let Some(mut end) = lease.end.take() {
-            end.at = shifted(end.at, offset).min(self.ledger.now());
-            end.decision = (self.authorizer().ok().filter(|_| end.denied)).and_then(|now| {
+            end.at = shifted(end.at, offset).min(self.node.ledger.now());
+            end.decision = (self.node.authorizer().ok().filter(|_| end.denied)).and_then(|now| {
                 let stops = Stop::recent(&now).into_iter();
                 let causes = stops.filter(|stop| stop.ends(&lease, end.at, &now));
                 Some(causes.min_by_key(|stop| stop.at)?.proposal)
@@ -92,12 +92,12 @@ impl Node {
             lease.grant = known.as_ref().map_or(lease.grant, |known| known.grant);
             lease.end = Some(end);
         }
-        Ok(leases::store(self.dir(), &lease, known.as_ref())?)
+        Ok(leases::store(self.node.dir(), &lease, known.as_ref())?)
     }
 
     /// The points that have not ended: the lost ones first, then by subject and age.
     pub fn leases(&self) -> Result<Vec<OpenLease>, NodeError> {
-        let stored = leases::load(self.dir(), self.ledger.now())?.into_iter();
+        let stored = leases::load(self.node.dir(), self.node.ledger.now())?.into_iter();
         let open = stored.filter(|stored| stored.lease.end.is_none());
         let mut open: Vec<_> = open.map(OpenLease::of).collect();
         open.sort_by_key(|lease| (!lease.lost, lease.subject.clone(), lease.started_at));
@@ -106,10 +106,14 @@ impl Node {
 
     /// Ends the lost leases whose ids `is_meant` accepts, and returns their number.
     pub fn clear_leases(&self, is_meant: impl Fn(&str) -> bool) -> Result<usize, NodeError> {
-        let mut lost = leases::load(self.dir(), self.ledger.now())?;
+        let mut lost = leases::load(self.node.dir(), self.node.ledger.now())?;
         lost.retain(|stored| stored.is_lost && is_meant(&stored.lease.id.to_string()));
         for stored in &lost {
-            leases::clear(self.dir(), stored.lease.clone(), self.ledger.now())?;
+            leases::clear(
+                self.node.dir(),
+                stored.lease.clone(),
+                self.node.ledger.now(),
+            )?;
         }
         Ok(lost.len())
     }
@@ -117,6 +121,6 @@ impl Node {
     /// A way to wait until an answer may have changed.
     #[must_use]
     pub fn changes(&self) -> Changes {
-        Changes::of(self.dir())
+        Changes::of(self.node.dir())
     }
 }

@@ -153,7 +153,7 @@ impl Mesh {
 
     /// A broadcast is addressed to its own sender.
     fn sync_message(&self, view: &LedgerView, theirs: Option<&SyncMessage>) -> Option<Message> {
-        let mut message = self.node.pack(view, theirs, self.member);
+        let mut message = self.node.pack(view, theirs, self.member, false);
         message.ballots.clear();
         let request = self.node.sign_request(&message, self.member);
         request.ok().map(Message::Sync)

@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::gossip::TIMEOUT;
+use super::parts::{Enforcement, Replication};
 use super::report::remaining_grants;
 use super::{Node, NodeError};
 use crate::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid};
@@ -47,12 +48,11 @@ impl ConfirmedStop {
     }
 }
 
-#[doc(hidden)]
-impl Node {
+impl Enforcement<'_> {
     /// The pending stops and those of the last 30 days, the newest first.
     #[must_use]
     pub fn recent_stops(&self, authorizer: &Authorizer) -> Vec<ConfirmedStop> {
-        self.outcomes(Stop::recent(authorizer), authorizer)
+        self.node.outcomes(Stop::recent(authorizer), authorizer)
     }
 
     /// The recorded stops that `is_wanted` accepts by id and time. A replica first fetches what it lacks of them.
@@ -68,27 +68,31 @@ impl Node {
         // What can't be fetched shows as not confirmed.
         let _ = ids
             .chunks(100)
-            .try_for_each(|some| self.fetch_confirmations(some));
-        self.outcomes(stops, authorizer)
+            .try_for_each(|some| self.node.fetch_confirmations(some));
+        self.node.outcomes(stops, authorizer)
     }
 
     /// The valid statements that bear on a stop, for a receipt.
     #[must_use]
     pub fn confirmations_of(&self, stop: ProposalId, state: &State) -> Vec<Signed<Confirmation>> {
-        let store = ConfirmationStore::open(self.dir());
+        let store = ConfirmationStore::open(self.node.dir());
         let names = store.names_of(ENROLMENTS).chain(store.names_of(stop));
         let stored = names.filter_map(|name| store.read(name));
         stored.filter(|signed| is_valid(signed, state)).collect()
     }
+}
 
+impl Replication<'_> {
     /// As many of the confirmations that `theirs` lacks as fit in a reply.
     #[must_use]
     pub fn confirmations_for(&self, theirs: &Holdings) -> Vec<Signed<Confirmation>> {
-        self.missing_from(theirs, &mut Budget::new())
+        self.node.missing_from(theirs, &mut Budget::new())
     }
+}
 
+impl Node {
     /// Stores the confirmations that are valid, new and about a known stop. Returns their number.
-    pub fn receive_confirmations(&self, offered: &[Signed<Confirmation>]) -> usize {
+    pub(super) fn receive_confirmations(&self, offered: &[Signed<Confirmation>]) -> usize {
         let Some(authorizer) = (!offered.is_empty())
             .then(|| self.authorizer().ok())
             .flatten()
@@ -106,9 +110,7 @@ impl Node {
             .filter(|signed| store.admit(signed, state).unwrap_or(false))
             .count()
     }
-}
 
-impl Node {
     fn outcomes(&self, mut stops: Vec<Stop>, authorizer: &Authorizer) -> Vec<ConfirmedStop> {
         let state = &authorizer.view().state;
         stops.sort_by_key(|stop| std::cmp::Reverse(stop.at));

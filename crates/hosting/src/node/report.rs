@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::gate::is_overdue;
+use super::parts::Replication;
 use super::{Node, NodeError};
 use crate::installation::roster::Roster;
 use crate::protocol::facts::Facts;
@@ -55,9 +56,53 @@ pub struct Reach {
     pub problems: Vec<String>,
 }
 
-#[doc(hidden)]
+impl Replication<'_> {
+    /// Compares this replica with the checkpoints that members publish at their domains.
+    pub fn compare_published(&self) -> Result<(), NodeError> {
+        if self.node.is_host()
+            || self.node.role() == Role::ClusterNode
+            || self.node.options.is_offline
+        {
+            return Ok(());
+        }
+        Ok(compare_published(
+            &self.node.replica().copy,
+            &self.node.ledger.view()?.state,
+        )?)
+    }
+
+    /// Returns whether `cursor` is an entry of the current history.
+    pub fn has_entry(&self, cursor: Head) -> Result<bool, NodeError> {
+        Ok(history::has_entry(
+            &*self.node.ledger.view()?,
+            &self.node.files(),
+            cursor,
+        ))
+    }
+
+    /// Returns whether the entry at `cursor` belongs to a history that this one has replaced. One beyond the head may
+    /// still arrive, but only if this installation knows that it may be behind.
+    pub fn is_replaced(&self, cursor: Head) -> Result<bool, NodeError> {
+        let lags = [Fault::Unreachable, Fault::LoginRefused, Fault::HostBehind];
+        let may_arrive = cursor.seq > self.node.ledger.view()?.head.seq
+            && self.last_shared_entry().is_none()
+            && lags.into_iter().any(|fault| self.node.local().has(fault));
+        Ok(!may_arrive && !self.has_entry(cursor)?)
+    }
+
+    /// The last entry that the current history shares with the one that it replaced on this installation.
+    #[must_use]
+    pub fn last_shared_entry(&self) -> Option<u64> {
+        LAST_SHARED.load(self.node.dir()).ok()?
+    }
+}
+
 impl Node {
-    /// Reports on this installation. The reach is that of the last exchanges.
+    /// What this installation has signed or received that the ledger does not show, and whom a stop would reach, as of
+    /// the last exchanges.
+    ///
+    /// # Errors
+    /// If the ledger has never been read.
     pub fn report(&self) -> Result<NodeReport, NodeError> {
         let view = self.latest_view()?;
         let (state, now, dir) = (&view.state, self.ledger.now(), self.dir());
@@ -84,8 +129,7 @@ impl Node {
     }
 
     /// What is true of the stop whose proposal has this hash; `None` if it stops nothing and no longer can.
-    #[must_use]
-    pub fn stop_progress(&self, proposal: &Digest) -> Option<StopProgress> {
+    pub(super) fn stop_progress(&self, proposal: &Digest) -> Option<StopProgress> {
         let view = self.latest_view().ok()?;
         let facts = Facts::new(&view.state, self.ledger.now());
         let mut progress = progress_of(&queue::stops(self.dir()), proposal, facts)?;
@@ -95,7 +139,10 @@ impl Node {
         Some(progress)
     }
 
-    /// Stops enforcing a dropped or pending decision on this installation.
+    /// Stops enforcing a dropped or pending decision on this installation, as `althing unblock --dropped` does.
+    ///
+    /// # Errors
+    /// If the ledger can't be read, or the directory can't be written.
     pub fn dismiss(&self, decision: &DroppedDecision) -> Result<(), NodeError> {
         let view = self.ledger.view()?;
         let facts = Facts::new(&view.state, self.ledger.now());
@@ -106,82 +153,15 @@ impl Node {
     }
 
     /// Stops reporting the statements that need a new signature, and returns their number.
+    ///
+    /// # Errors
+    /// If their list can't be read or written.
     pub fn dismiss_lost(&self) -> Result<usize, NodeError> {
         // A list that can't be read would otherwise count as empty.
         dropped_statements(self.dir())?;
         Ok(queue::change(self.dir(), |queue| queue.dismiss_lost())?)
     }
 
-    /// Compares this replica with the checkpoints that members publish at their domains.
-    pub fn compare_published(&self) -> Result<(), NodeError> {
-        if self.is_host() || self.role() == Role::ClusterNode || self.options.is_offline {
-            return Ok(());
-        }
-        Ok(compare_published(
-            &self.replica().copy,
-            &self.ledger.view()?.state,
-        )?)
-    }
-
-    /// Returns whether `cursor` is an entry of the current history.
-    pub fn has_entry(&self, cursor: Head) -> Result<bool, NodeError> {
-        Ok(history::has_entry(
-            &*self.ledger.view()?,
-            &self.files(),
-            cursor,
-        ))
-    }
-
-    /// Returns whether the entry at `cursor` belongs to a history that this one has replaced. One beyond the head may
-    /// still arrive, but only if this installation knows that it may be behind.
-    pub fn is_replaced(&self, cursor: Head) -> Result<bool, NodeError> {
-        let lags = [Fault::Unreachable, Fault::LoginRefused, Fault::HostBehind];
-        let may_arrive = cursor.seq > self.ledger.view()?.head.seq
-            && self.last_shared_entry().is_none()
-            && lags.into_iter().any(|fault| self.local().has(fault));
-        Ok(!may_arrive && !self.has_entry(cursor)?)
-    }
-
-    /// The last entry that the current history shares with the one that it replaced on this installation.
-    #[must_use]
-    pub fn last_shared_entry(&self) -> Option<u64> {
-        LAST_SHARED.load(self.dir()).ok()?
-    }
-}
-
-/// The grants by which this installation allows `subject` now, or will once they become valid.
-pub(super) fn remaining_grants(subject: &Subject, authorizer: &Authorizer) -> Vec<GrantId> {
-    let state = authorizer.state();
-    let now = authorizer.now().max(state.now);
-    let allows = |id: &GrantId| {
-        let is_live = state.grants.lineage(*id).all(|grant| {
-            matches!(
-                grant.state(now),
-                CheckReason::Granted | CheckReason::NotYetValid
-            ) && !state.grants.is_frozen(&grant.terms.subject, now)
-        });
-        let is_delegation = state
-            .grants
-            .get(*id)
-            .is_some_and(|grant| grant.parent.is_some());
-        is_live
-            && authorizer.local_denial(*id).is_none()
-            && !(is_delegation && RevokedAgents::of(state).ending(*id, state).is_some())
-    };
-    let kinds = GrantKind::ALL.iter();
-    let standing = kinds.flat_map(|kind| state.grants.standing(*kind, subject));
-    standing.filter(allows).collect()
-}
-
-fn note_remaining_grants(progress: &mut StopProgress, authorizer: &Authorizer) {
-    if matches!(progress.state, StopState::Pending | StopState::Unrecordable)
-        && let Ok(subject) = progress.subject.parse()
-    {
-        progress.remaining_grants = remaining_grants(&subject, authorizer);
-    }
-}
-
-impl Node {
     fn pending_stops(&self, facts: Facts<'_>) -> Vec<StopProgress> {
         let mut stops = progress_of_all(&queue::stops(self.dir()), facts);
         let Ok(authorizer) = self.authorizer() else {
@@ -252,5 +232,37 @@ impl Node {
             not_reached: names(not_reached),
             problems,
         })
+    }
+}
+
+/// The grants by which this installation allows `subject` now, or will once they become valid.
+pub(super) fn remaining_grants(subject: &Subject, authorizer: &Authorizer) -> Vec<GrantId> {
+    let state = authorizer.state();
+    let now = authorizer.now().max(state.now);
+    let allows = |id: &GrantId| {
+        let is_live = state.grants.lineage(*id).all(|grant| {
+            matches!(
+                grant.state(now),
+                CheckReason::Granted | CheckReason::NotYetValid
+            ) && !state.grants.is_frozen(&grant.terms.subject, now)
+        });
+        let is_delegation = state
+            .grants
+            .get(*id)
+            .is_some_and(|grant| grant.parent.is_some());
+        is_live
+            && authorizer.local_denial(*id).is_none()
+            && !(is_delegation && RevokedAgents::of(state).ending(*id, state).is_some())
+    };
+    let kinds = GrantKind::ALL.iter();
+    let standing = kinds.flat_map(|kind| state.grants.standing(*kind, subject));
+    standing.filter(allows).collect()
+}
+
+fn note_remaining_grants(progress: &mut StopProgress, authorizer: &Authorizer) {
+    if matches!(progress.state, StopState::Pending | StopState::Unrecordable)
+        && let Ok(subject) = progress.subject.parse()
+    {
+        progress.remaining_grants = remaining_grants(&subject, authorizer);
     }
 }

@@ -1,6 +1,8 @@
 //! The server's side of the replication protocol.
 
+use super::parts::Replication;
 use super::{Node, NodeError};
+use crate::candidacy::Candidacy;
 use crate::error::CopyError;
 use crate::history::{REPLY_BYTES, RestoredEntries, contains, read_batches};
 use crate::installation::roster::ReplicaId;
@@ -17,20 +19,15 @@ use althing::rules::tree_head::TreeHead;
 use althing::storage::LedgerFiles;
 use althing::{Action, Checkpoint, NodeId, ProposalStatus, Signed, Timestamp};
 
-#[doc(hidden)]
-impl Node {
-    pub(super) fn files(&self) -> LedgerFiles {
-        LedgerFiles::of_dir(self.dir())
-    }
-
+impl Replication<'_> {
     /// The next lines after an entry, in whole batches.
     pub fn entries(&self, after: u64) -> Result<Vec<u8>, NodeError> {
-        let head = self.ledger.view()?.head.seq;
+        let head = self.node.ledger.view()?.head.seq;
         if after > head {
             let detail = format!("expected an entry up to {head}, found {after}");
             return Err(Reason::Ahead.because(detail));
         }
-        Ok(read_batches(&self.files(), after, head, head, REPLY_BYTES)?.0)
+        Ok(read_batches(&self.node.files(), after, head, head, REPLY_BYTES)?.0)
     }
 
     /// As [`entries`](Self::entries), for a member that may have been removed: it reads up to its removal.
@@ -39,8 +36,8 @@ impl Node {
         login: &Signed<HostLogin>,
         after: u64,
     ) -> Result<Vec<u8>, NodeError> {
-        let view = self.ledger.view()?;
-        let (node, head) = (self.identify(login, &view)?, view.head.seq);
+        let view = self.node.ledger.view()?;
+        let (node, head) = (self.node.identify(login, &view)?, view.head.seq);
         if view.state.members.present(node).is_some() {
             return self.entries(after);
         }
@@ -50,18 +47,24 @@ impl Node {
         });
         let decided = removal.and_then(|proposal| proposal.ended.as_ref());
         let until = decided.map_or(0, |decided| decided.entry + 1);
-        Ok(read_batches(&self.files(), after, until, head, REPLY_BYTES)?.0)
+        Ok(read_batches(&self.node.files(), after, until, head, REPLY_BYTES)?.0)
     }
 
     /// The current member that signed a login. The caller checks the audience.
     pub fn log_in(&self, login: &Signed<HostLogin>) -> Result<NodeId, NodeError> {
-        let view = self.ledger.view()?;
-        let member = self.identify(login, &view)?;
+        let view = self.node.ledger.view()?;
+        let member = self.node.identify(login, &view)?;
         view.state.members.present(member).ok_or_else(no_member)?;
         if !login::is_borrowed(login.content().at) {
-            self.heard_from(member, login.content().at, &view);
+            self.node.heard_from(member, login.content().at, &view);
         }
         Ok(member)
+    }
+}
+
+impl Node {
+    pub(super) fn files(&self) -> LedgerFiles {
+        LedgerFiles::of_dir(self.dir())
     }
 
     fn identify(&self, login: &Signed<HostLogin>, view: &LedgerView) -> Result<NodeId, NodeError> {
@@ -78,7 +81,11 @@ impl Node {
         Ok(member.ok_or_else(no_member)?.0)
     }
 
-    /// The latest checkpoint, with the signatures in `cosigned` added. A replica passes on what it has from the host.
+    /// The latest checkpoint. The host signs its head and adds the valid signatures in `cosigned`, and a replica
+    /// returns the one that it has from the host.
+    ///
+    /// # Errors
+    /// If the host can't sign, or the replica has no checkpoint yet.
     pub fn checkpoint(&self, cosigned: Option<Checkpoint>) -> Result<Checkpoint, NodeError> {
         if self.role() == Role::ClusterNode {
             self.await_attestations()?;
@@ -114,7 +121,7 @@ impl Node {
                 known_checkpoint(self.dir()).ok_or(error)
             }
             // A candidate's key signs no more heads of this term, but members have to join in order to elect it.
-            Err(error) if matches!(self.candidacy(), Ok(Some(_))) => {
+            Err(error) if matches!(Candidacy::of(self.dir()), Ok(Some(_))) => {
                 known_checkpoint(self.dir()).ok_or(error)
             }
             signed => signed,
@@ -186,7 +193,7 @@ impl Node {
     }
 
     /// Takes back entries that this host signed and lost. Returns how many entries it has now.
-    pub fn restore(&self, offered: &RestoredEntries) -> Result<u64, NodeError> {
+    pub(super) fn restore(&self, offered: &RestoredEntries) -> Result<u64, NodeError> {
         let _changing = lock(&self.changing);
         let view = self.ledger.view()?;
         let is_longer = |shown: &Checkpoint| {

@@ -1,5 +1,6 @@
 //! Signing a stop: joining the open vote on it, or proposing one.
 
+use super::parts::StopSigning;
 use super::signing::sign_first_ballot;
 use super::stop_outcome::StopOutcome;
 use super::{Node, NodeError};
@@ -59,7 +60,8 @@ impl Node {
         key: &mut JournaledKey,
         request: &StopRequest,
     ) -> Result<StopOutcome, NodeError> {
-        let now = self.stop_time()?;
+        let signing = StopSigning::of(self);
+        let now = signing.stop_time()?;
         let mut signed = Vec::new();
         let mut warnings = Vec::new();
         for action in self.stop_actions(request)? {
@@ -70,12 +72,12 @@ impl Node {
             draft.description = request.reason.clone();
             let state = self.signing_state(now)?;
             let (hash, commands) =
-                self.sign_stop(key, draft, request.reason.clone(), &state, now)?;
+                signing.sign_stop(key, draft, request.reason.clone(), &state, now)?;
             let failure = match commands.is_empty() {
                 true => None,
                 false => self.submit(&commands).err(),
             };
-            match self.sign_identical_stops(key) {
+            match signing.sign_identical_stops(key) {
                 Ok(twins) => warnings.extend(twins.iter().map(|twin| {
                     let id = twin.short();
                     format!(
@@ -122,27 +124,33 @@ impl Node {
         let mut pending = report.pending_stops.iter();
         pending.any(|stop| stop.proposal == proposal)
     }
+
+    /// How far the stop has come that one of `commands` proposes or votes on, for a report after [`submit`](Self::submit).
+    #[must_use]
+    pub fn stop_progress_of(&self, commands: &[Command]) -> Option<StopProgress> {
+        let mut proposals = commands.iter().filter_map(proposal_of);
+        proposals.find_map(|hash| self.stop_progress(&hash))
+    }
 }
 
-#[doc(hidden)]
-impl Node {
-    /// As [`signing_time`](Self::signing_time), for a stop. Doubt about a clock must not prevent one, or a host could by
+impl StopSigning<'_> {
+    /// As [`signing_time`](Node::signing_time), for a stop. Doubt about a clock must not prevent one, or a host could by
     /// stating another time. This installation then goes by its own.
     pub fn stop_time(&self) -> Result<Timestamp, NodeError> {
-        let now = match self.signing_time() {
+        let now = match self.node.signing_time() {
             Err(error) if error.code() == SKEWED || error.reason() == Some(Reason::Clock) => {
-                self.ledger.now()
+                self.node.ledger.now()
             }
             time => time?,
         };
         // With an earlier date, it would count as lifted already, or would spare the latest grant.
-        match self.ledger.last_view() {
-            Some(view) if !self.is_host() => Ok(now.max(view.state.now.next())),
+        match self.node.ledger.last_view() {
+            Some(view) if !self.node.is_host() => Ok(now.max(view.state.now.next())),
             _ => Ok(now),
         }
     }
 
-    /// The open vote in a [`signing_state`](Self::signing_state) to join instead of proposing `action`.
+    /// The open vote in a [`signing_state`](Node::signing_state) to join instead of proposing `action`.
     #[must_use]
     pub fn stop_to_join<'a>(
         &self,
@@ -150,9 +158,9 @@ impl Node {
         action: &Action,
         voter: Option<NodeId>,
     ) -> Option<&'a ProposalState> {
-        let view = self.ledger.last_view()?;
-        let now = self.ledger.now();
-        let useless = queue::stops(self.dir()).not_worth_joining(Facts::new(&view.state, now));
+        let view = self.node.ledger.last_view()?;
+        let now = self.node.ledger.now();
+        let useless = queue::stops(self.node.dir()).not_worth_joining(Facts::new(&view.state, now));
         stop_to_join(state, action, voter, &useless, now)
     }
 
@@ -195,8 +203,8 @@ impl Node {
 
     /// The open stops that `member`'s approval of an identical one covers, and that it has yet to sign.
     pub fn unsigned_stops(&self, member: NodeId) -> Vec<ProposalId> {
-        let now = self.ledger.now();
-        let Ok(state) = self.signing_state(now) else {
+        let now = self.node.ledger.now();
+        let Ok(state) = self.node.signing_state(now) else {
             return Vec::new();
         };
         let twins = unsigned_twins(&state, member, now);
@@ -210,12 +218,12 @@ impl Node {
     ) -> Result<Vec<ProposalId>, NodeError> {
         let mut signed = Vec::new();
         loop {
-            let state = self.signing_state(self.ledger.now())?;
+            let state = self.node.signing_state(self.node.ledger.now())?;
             // The key may just have been rotated.
             let Ok(member) = key.member(&state) else {
                 return Ok(signed);
             };
-            let twins = unsigned_twins(&state, member, self.ledger.now());
+            let twins = unsigned_twins(&state, member, self.node.ledger.now());
             // One at a time, the closest to passing first: once it has passed, the others need no approval.
             let unsigned = twins.into_iter().filter(|vote| !signed.contains(&vote.id));
             let Some(vote) = unsigned.max_by_key(|vote| state.tally(vote).approve) else {
@@ -223,17 +231,10 @@ impl Node {
             };
             let approval = (Decision::Approve, Prose::default());
             let ballot = key.vote(approval, vote, &state, self.stop_time()?)?;
-            match self.submit(&[Command::Vote(ballot)]) {
+            match self.node.submit(&[Command::Vote(ballot)]) {
                 Err(error) if !error.is_kept() => return Err(error),
                 _ => signed.push(vote.id),
             }
         }
-    }
-
-    /// What is true of the stop that one of `commands` proposes or votes on, if any does.
-    #[must_use]
-    pub fn stop_progress_of(&self, commands: &[Command]) -> Option<StopProgress> {
-        let mut proposals = commands.iter().filter_map(proposal_of);
-        proposals.find_map(|hash| self.stop_progress(&hash))
     }
 }

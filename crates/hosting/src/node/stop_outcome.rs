@@ -4,11 +4,13 @@ use std::fmt;
 
 use serde::Serialize;
 
+use super::parts::ClusterRole;
 use super::report::{NodeReport, remaining_grants};
 use super::stop::StopRequest;
 use super::{Node, NodeError};
 use crate::protocol::stops::{StopProgress, StopState};
 use althing::authorization::Authorizer;
+use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::{Action, ProposalId, ProposalKind, Seconds, Subject, Timestamp};
 
@@ -75,7 +77,7 @@ impl Node {
         &self,
         request: &StopRequest,
         mut stops: Vec<StopProgress>,
-        warnings: Vec<String>,
+        mut warnings: Vec<String>,
     ) -> Result<StopOutcome, NodeError> {
         let report = self.report()?;
         let authorizer = self.authorizer()?;
@@ -107,6 +109,12 @@ impl Node {
             Some(least) if stopped || least.state == StopState::Collecting => least.to_string(),
             _ => "Not stopped: the vote has ended. Run this command again.".to_owned(),
         };
+        if !request.revokes && left.is_empty() && !has_own_freeze(&subject, &authorizer) {
+            warnings.push(format!(
+                "only the freeze of everything stops {subject}, so nothing was signed; to keep it frozen when that is \
+                 lifted, run `althing propose emergency-freeze {subject}`"
+            ));
+        }
         let is_unrecorded = !report.pending_stops.is_empty() && !left.is_empty();
         Ok(StopOutcome {
             frozen_until: match request.revokes {
@@ -124,7 +132,7 @@ impl Node {
 
     fn not_reached(&self, report: NodeReport, is_unrecorded: bool) -> Vec<String> {
         if is_unrecorded {
-            match self.cluster_status() {
+            match ClusterRole::of(self).cluster_status() {
                 Some(Ok(cluster)) => return cluster.quorum.missing,
                 Some(Err(_)) => return vec!["the other members".to_owned()],
                 None => {}
@@ -155,6 +163,12 @@ fn complete_twin<'a>(
                 .denies_until
                 .is_none_or(|until| until > now.saturating_add(Seconds::DAY))
     })
+}
+
+fn has_own_freeze(subject: &Subject, authorizer: &Authorizer) -> bool {
+    let state = authorizer.state();
+    let mut freezes = state.grants.freezes(authorizer.now().max(state.now));
+    freezes.any(|(target, _)| matches!(target, FreezeTarget::Subject(frozen) if frozen == subject))
 }
 
 fn frozen_until(subject: &Subject, authorizer: &Authorizer) -> Option<Timestamp> {

@@ -40,12 +40,15 @@ impl Node {
         let outcomes = self.submit_each(commands)?.into_iter();
         Ok(outcomes.collect::<Result<Vec<_>, _>>()?.concat())
     }
-}
 
-#[doc(hidden)]
-impl Node {
-    /// As [`submit`](Self::submit), with an outcome for each statement.
-    pub fn submit_each(&self, commands: &[Command]) -> Result<Vec<Outcome>, NodeError> {
+    /// As [`submit`](Self::submit), with the entries or the refusal of each statement.
+    ///
+    /// # Errors
+    /// If none of them can be recorded now.
+    pub fn submit_each(
+        &self,
+        commands: &[Command],
+    ) -> Result<Vec<Result<Vec<Entry>, NodeError>>, NodeError> {
         self.await_date(commands);
         self.guard(commands)?;
         let mut admission = self.admission(commands)?;
@@ -85,7 +88,10 @@ impl Node {
         outcomes
     }
 
-    /// Fails where a write would be refused, so that nobody signs in vain.
+    /// Checks that a statement would be accepted here, so that nobody signs in vain.
+    ///
+    /// # Errors
+    /// The reason for which [`submit`](Self::submit) would refuse any statement.
     pub fn check_writable(&self) -> Result<(), NodeError> {
         let admission = self.admission(&[])?;
         let view = self.ledger.view()?;
@@ -105,7 +111,10 @@ impl Node {
         }
     }
 
-    /// Records the deadlines that have passed, if this installation may.
+    /// On the host, closes the votes whose deadline has passed. In any other role it does nothing.
+    ///
+    /// # Errors
+    /// If the host may not write, or still has to wait for the ballots that replicas kept.
     pub fn record_deadlines(&self) -> Result<(), NodeError> {
         match self.admission(&[])? {
             Admission::Record => {
@@ -123,7 +132,11 @@ impl Node {
         }
     }
 
-    /// Takes the operator's word that the clock is right and that no replica needs to be waited for.
+    /// Takes the operator's word that the clock is right and that no replica needs to be waited for, as
+    /// `althing host confirm-time` does.
+    ///
+    /// # Errors
+    /// If this is not the host, or its directory can't be written.
     pub fn confirm_time(&self) -> Result<(), NodeError> {
         let (view, at) = (self.ledger.view()?, self.ledger.now());
         if self.role() == Role::ClusterNode {
@@ -146,9 +159,7 @@ impl Node {
         }
         Ok(())
     }
-}
 
-impl Node {
     /// Applies the guards before anything is stored or sent. The host applies them again when it writes.
     fn guard(&self, commands: &[Command]) -> Result<(), NodeError> {
         let Ok(view) = self.latest_view() else {
@@ -259,7 +270,7 @@ impl Node {
     /// Tells the peers of new stops. A server's background thread does, so that no request waits for a peer.
     fn spread(&self) {
         if self.server.is_some() && self.settings.executor == Executor::Threads {
-            self.refresh_news();
+            self.refresh_stop_news();
         } else {
             self.gossip(false);
         }

@@ -55,8 +55,7 @@ impl Node {
     }
 
     /// As [`sync`](Self::sync).
-    #[doc(hidden)]
-    pub fn sync_with(&self, options: SyncOptions) -> Result<SyncReport, NodeError> {
+    pub(crate) fn sync_with(&self, options: SyncOptions) -> Result<SyncReport, NodeError> {
         if self.options.is_offline {
             return Ok(SyncReport::default());
         }
@@ -129,8 +128,11 @@ impl Node {
         }
     }
 
-    /// Does one round of background work. Returns why this member could not cosign or deliver, if the rest went well.
-    #[doc(hidden)]
+    /// Does one round of a [`Follower`](crate::Follower)'s work with the host, for programs that have their own
+    /// scheduler. Returns why this member could not cosign or deliver, if the rest went well.
+    ///
+    /// # Errors
+    /// As [`sync`](Self::sync).
     pub fn step(&self) -> Result<Option<CopyError>, NodeError> {
         let mut replica = lock(&self.follower);
         if let Some(server) = &self.server {

@@ -71,6 +71,9 @@ pub struct PeerRequest {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct SyncMessage {
     pub(crate) summary: Summary,
+    /// True if a denial waits for this exchange, so that both sides leave the confirmations for a later one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_urgent: bool,
     /// The ids of the statements and addresses that the sender has.
     pub(crate) has: BTreeSet<String>,
     /// True if the recipient's last entry is not in the sender's history.

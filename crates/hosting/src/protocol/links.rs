@@ -38,6 +38,8 @@ pub(crate) enum Input {
         /// True if the peers have an address at which to call this process.
         is_announced: bool,
     },
+    /// The confirmations here may no longer be those in the summary.
+    ConfirmationsChanged,
     /// With the pause that a failure calls for.
     Exchanged(Peer, Result<Reply, Timer>),
     Polled(Peer, Summary),
@@ -54,11 +56,12 @@ pub(crate) enum Input {
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// `is_first` means that nothing is known of the peer.
     Exchange {
         peer: Peer,
-        is_first: bool,
+        urgency: Urgency,
     },
+    /// Put the new confirmations into the summary.
+    PublishConfirmations,
     /// Report each change of the peer's summary, until that fails.
     StartPolling {
         peer: Peer,
@@ -95,7 +98,8 @@ struct Link {
 
 /// How much an exchange matters, the most first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Urgency {
+pub(crate) enum Urgency {
+    /// Nothing is known of the peer.
     First,
     /// The peer may have a stop or an election that is missing here.
     Now,
@@ -120,6 +124,7 @@ pub(crate) struct Links {
     /// When and with whom the last exchange began with a peer that had each set of stops.
     asked: BTreeMap<Digest, (Duration, Peer)>,
     next_background: Duration,
+    publish_at: Option<Duration>,
     next_probe: Duration,
     probes: usize,
     effects: Vec<Effect>,
@@ -136,6 +141,10 @@ impl Links {
                 self.mine = Some(summary);
                 self.is_announced = is_announced;
                 self.set_peers(peers);
+            }
+            Input::ConfirmationsChanged => {
+                let at = now + self.background_pause();
+                self.publish_at.get_or_insert(at);
             }
             Input::Exchanged(peer, outcome) => self.exchanged(peer, outcome, now),
             Input::Polled(peer, summary) => {
@@ -173,6 +182,11 @@ impl Links {
                 };
             }
         }
+    }
+
+    fn background_pause(&self) -> Duration {
+        let fives = u32::try_from(self.links.len().div_ceil(5)).unwrap_or(u32::MAX);
+        Timer::Background.duration() * fives.max(1)
     }
 
     fn theirs(&mut self, peer: &Peer) -> Option<&mut (Summary, Digest)> {
@@ -224,6 +238,9 @@ impl Links {
             self.start_probe(now);
             self.start_feed(now);
         }
+        if self.publish_at.take_if(|at| *at <= now).is_some() {
+            self.effects.push(Effect::PublishConfirmations);
+        }
         std::mem::take(&mut self.effects)
     }
 
@@ -244,6 +261,7 @@ impl Links {
             }
         }
         wanted.sort();
+        let background_pause = self.background_pause();
         for (urgency, _, peer) in wanted {
             let Some(link) = self.links.get_mut(&peer) else {
                 continue;
@@ -251,7 +269,7 @@ impl Links {
             match (urgency, link.theirs) {
                 (Urgency::Background, _) if now < self.next_background => continue,
                 (Urgency::Background, _) => {
-                    self.next_background = now + Timer::Background.duration();
+                    self.next_background = now + background_pause;
                 }
                 (_, Some((theirs, _))) if self.asked.contains_key(&theirs.stops) => continue,
                 (_, Some((theirs, _))) => {
@@ -260,8 +278,7 @@ impl Links {
                 (_, None) => {}
             }
             link.is_exchanging = true;
-            let is_first = urgency == Urgency::First;
-            self.effects.push(Effect::Exchange { peer, is_first });
+            self.effects.push(Effect::Exchange { peer, urgency });
         }
     }
 
@@ -296,6 +313,7 @@ impl Links {
     /// The next time after `now` at which something may become due without an input.
     pub(crate) fn next_timeout(&self, now: Duration) -> Option<Duration> {
         let mut times = vec![self.feed.not_before, self.next_background, self.next_probe];
+        times.extend(self.publish_at);
         for link in self.links.values() {
             times.push(link.not_before);
             times.extend(

@@ -12,8 +12,9 @@ pub(crate) enum Timer {
     /// Entries usually come from the host within this time, and peers fetch new stops by themselves. Waiting saves an
     /// exchange with every peer.
     Lag,
-    /// Between two exchanges that only carry confirmations or addresses. Every member confirms every stop, and those
-    /// exchanges must not take the processor from the next one.
+    /// For every five peers: the time between two exchanges that only carry confirmations or addresses, and for which
+    /// new confirmations are collected before the peers are told. Every member confirms every stop to every other, and
+    /// that must not take the processor from the next stop.
     Background,
     /// Between two questions that an installation without an address asks on a new connection. Nobody can call it, and
     /// a poll on a dead connection looks like a quiet one.

@@ -12,6 +12,7 @@ use crate::invariants::SKEW;
 use crate::life::{Life, Shape};
 use crate::network::{Omission, Usage};
 use crate::world::{DAY, STATUS, draft, seeded_key};
+use althing_hosting::internal::{Replication, StopSigning};
 
 /// Whose machine an event happens to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -468,11 +469,11 @@ impl Life {
         at: usize,
         action: &Action,
     ) -> Result<(), NodeError> {
-        let _ = node.sync_with(STATUS);
-        let now = node.stop_time()?;
+        let _ = Replication::of(node).sync_with(STATUS);
+        let now = StopSigning::of(node).stop_time()?;
         let state = node.signing_state(now)?;
         let mut key = self.world.key(member, &state);
-        let (_, commands) = node.sign_stop(
+        let (_, commands) = StopSigning::of(node).sign_stop(
             &mut key,
             draft(action.clone()),
             Default::default(),
@@ -491,10 +492,10 @@ impl Life {
                 .iter()
                 .for_each(|command| self.note_taken(at, command));
         }
-        for twin in node.unsigned_stops(self.world.ids[member]) {
+        for twin in StopSigning::of(node).unsigned_stops(self.world.ids[member]) {
             self.note_approval(twin, member, key.key.public_key());
         }
-        if node
+        if StopSigning::of(node)
             .sign_identical_stops(&mut key)
             .is_ok_and(|signed| !signed.is_empty())
         {

@@ -8,6 +8,7 @@ use althing::authorization::{Fault, Installation};
 use althing::testing::actions::{authorize, freeze, model, revoke};
 use althing::values::time::Seconds;
 use althing::{Action, Command, Decision, GrantTerms};
+use althing_hosting::internal::Elections;
 use althing_hosting::{Node, dropped_statements, followed_host, known_checkpoint, sent};
 
 use crate::network::{Usage, url};
@@ -195,7 +196,9 @@ fn a_restore_that_nobody_corrects_is_a_fork_with_a_way_out() {
     );
     fs::remove_file(world.dir(1).join("evidence.json")).unwrap();
     world.join(1, 0, true).unwrap();
-    world.cli(0, Node::resume_hosting).unwrap();
+    world
+        .cli(0, |node| Elections::of(node).resume_hosting())
+        .unwrap();
     world.settle();
     assert_everyone(&world, "x", "revoked");
     assert_everyone(&world, "y", "granted");
@@ -240,7 +243,9 @@ fn a_host_restored_to_before_its_key_rotation_knows_that_it_is_behind() {
     world.settle();
     world.restore(0, false);
     assert_eq!(world.answer(0, "x"), "host.behind");
-    let refused = world.cli(0, Node::resume_hosting).unwrap_err();
+    let refused = world
+        .cli(0, |node| Elections::of(node).resume_hosting())
+        .unwrap_err();
     assert_eq!(refused.code(), "host.behind");
     world.settle();
     assert_everyone(&world, "x", "revoked");
@@ -254,7 +259,9 @@ fn a_host_whose_journal_outlived_its_entries_is_told_to_fail_over() {
     world.node(0).unwrap().checkpoint(None).unwrap();
     world.restore(0, false);
     assert_eq!(world.answer(0, "x"), "host.behind");
-    let refused = world.cli(0, Node::resume_hosting).unwrap_err();
+    let refused = world
+        .cli(0, |node| Elections::of(node).resume_hosting())
+        .unwrap_err();
     assert_eq!(refused.code(), "already-signed");
     let health = world
         .node(0)

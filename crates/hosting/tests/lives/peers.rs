@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering::SeqCst;
 
 use althing::Action;
 use althing::testing::actions::{authorize, freeze, revoke};
-use althing_hosting::internal::Reason;
+use althing_hosting::internal::{Elections, Reason, Replication};
 use serde_json::{Value, json};
 
 use crate::network::{Usage, url};
@@ -35,7 +35,7 @@ fn an_address_that_its_member_has_not_signed_is_not_used() {
 fn an_election_without_a_majority_deposes_nobody() {
     let world = World::new(3);
     world.stand(1).unwrap();
-    let candidacy = world.node(1).unwrap().candidacy().unwrap();
+    let candidacy = Elections::of(&world.node(1).unwrap()).candidacy().unwrap();
     world.plant(0, "elections", json!([candidacy]));
     assert!(world.node(0).unwrap().is_host());
 }
@@ -68,9 +68,7 @@ fn a_request_holds_for_one_recipient_one_parcel_and_two_hours() {
     let world = World::with_addresses(3, 1);
     let request = requests(&world, 1).remove(0);
     let code = |to: usize, request: &str| {
-        let reply = world
-            .node(to)
-            .unwrap()
+        let reply = Replication::of(&world.node(to).unwrap())
             .exchange(&serde_json::from_str(request).unwrap());
         reply.map_or_else(|error| error.code().to_owned(), |_| "ok".to_owned())
     };

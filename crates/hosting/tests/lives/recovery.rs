@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use althing::rules::grants::CheckReason;
 use althing::testing::actions::{authorize, freeze, revoke};
 use althing_hosting::Node;
+use althing_hosting::internal::Elections;
 
 use crate::life::Life;
 use crate::network::Usage;
@@ -98,7 +99,8 @@ impl Life {
                 self.note(
                     "resume",
                     machine,
-                    self.world.cli(machine, Node::resume_hosting),
+                    self.world
+                        .cli(machine, |node| Elections::of(node).resume_hosting()),
                 );
             } else if advice.contains("althing host confirm-time") {
                 self.note(

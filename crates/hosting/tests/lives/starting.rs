@@ -8,6 +8,7 @@ use althing_hosting::Node;
 use crate::network::Usage;
 use crate::stops::statuses;
 use crate::world::{DAY, World, draft};
+use althing_hosting::internal::StopSigning;
 
 fn anchor(world: &World, member: usize) -> Command {
     let view = world.view(0);
@@ -212,7 +213,7 @@ fn a_lone_server_keeps_a_stop_after_a_long_silence_and_records_it_once_its_clock
     let node = world.open(0).unwrap();
     let state = node.signing_state(world.clock(0)).unwrap();
     let mut key = world.key(1, &state);
-    let signed = node.sign_stop(
+    let signed = StopSigning::of(&node).sign_stop(
         &mut key,
         draft(revoke("x")),
         Default::default(),
@@ -224,10 +225,10 @@ fn a_lone_server_keeps_a_stop_after_a_long_silence_and_records_it_once_its_clock
     let server = world.node(0).unwrap();
     assert!(server.submit(&signed.unwrap().1).unwrap_err().is_kept());
     world.wait(1);
-    let now = server.stop_time().unwrap();
+    let now = StopSigning::of(&server).stop_time().unwrap();
     let state = server.signing_state(now).unwrap();
     let mut key = world.key(2, &state);
-    let signed = server.sign_stop(
+    let signed = StopSigning::of(&server).sign_stop(
         &mut key,
         draft(revoke("x")),
         Default::default(),

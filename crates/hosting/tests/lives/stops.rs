@@ -5,6 +5,7 @@ use althing::{Action, Command, Decision, ProposalStatus};
 use althing_hosting::{Node, dropped_statements, sent};
 
 use crate::world::{DAY, World, draft};
+use althing_hosting::internal::StopSigning;
 
 /// `althing stop`. Returns whether the statements were recorded.
 pub fn stop(world: &World, member: usize, action: Action) -> bool {
@@ -14,8 +15,13 @@ pub fn stop(world: &World, member: usize, action: Action) -> bool {
         let now = node.signing_time()?;
         let state = node.signing_state(now)?;
         let mut key = world.key(member, &state);
-        let (_, commands) =
-            node.sign_stop(&mut key, draft(action), Default::default(), &state, now)?;
+        let (_, commands) = StopSigning::of(node).sign_stop(
+            &mut key,
+            draft(action),
+            Default::default(),
+            &state,
+            now,
+        )?;
         node.submit(&commands)
     });
     submitted
@@ -114,7 +120,9 @@ fn split_identical_freezes_are_joined_by_the_next_command() {
     let sign = |member| {
         let mut key = world.key(member, &world.view(member).state);
         world
-            .cli(member, |node| node.sign_identical_stops(&mut key))
+            .cli(member, |node| {
+                StopSigning::of(node).sign_identical_stops(&mut key)
+            })
             .unwrap()
             .len()
     };

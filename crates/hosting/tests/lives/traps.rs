@@ -9,6 +9,7 @@ use althing_hosting::dropped_statements;
 use crate::network::Omission;
 use crate::stops::{plant, signed, statuses, stop};
 use crate::world::{DAY, World, draft};
+use althing_hosting::internal::StopSigning;
 
 /// A ballot that the rules are not asked about, dated `offset` seconds from now.
 fn ballot(world: &World, member: usize, on: &Command, decision: Decision, offset: i64) -> Command {
@@ -212,10 +213,11 @@ fn stop_at_two_replicas(world: &World, action: &Action) -> [&'static str; 2] {
     for member in [1, 2] {
         world.wait(1);
         let node = world.node(member).unwrap();
-        let now = node.stop_time().unwrap();
+        let now = StopSigning::of(&node).stop_time().unwrap();
         let state = node.signing_state(now).unwrap();
         let (mut key, draft) = (world.key(member, &state), draft(action.clone()));
-        let signed = node.sign_stop(&mut key, draft, Default::default(), &state, now);
+        let signed =
+            StopSigning::of(&node).sign_stop(&mut key, draft, Default::default(), &state, now);
         let _ = node.submit(&signed.unwrap().1);
         world.gossip(member);
     }
@@ -258,7 +260,11 @@ fn a_stop_from_a_clock_that_was_years_ahead_is_neither_joined_nor_listed() {
     world.skew(1, 0);
     let node = world.node(1).unwrap();
     let state = node.signing_state(world.clock(1)).unwrap();
-    assert!(node.stop_to_join(&state, &freeze("x", 3), None).is_none());
+    assert!(
+        StopSigning::of(&node)
+            .stop_to_join(&state, &freeze("x", 3), None)
+            .is_none()
+    );
     assert!(node.report().unwrap().pending_stops.is_empty());
 }
 
@@ -308,7 +314,10 @@ fn an_approval_does_not_cover_a_twin_that_reaches_a_later_grant() {
     world
         .submit(0, &world.proposal(2, 0, revoke("x")).unwrap())
         .unwrap();
-    assert_eq!(world.node(0).unwrap().unsigned_stops(world.ids[1]), []);
+    assert_eq!(
+        StopSigning::of(&world.node(0).unwrap()).unsigned_stops(world.ids[1]),
+        []
+    );
 }
 
 #[test]

@@ -14,6 +14,7 @@ use serde_json::json;
 
 use crate::network::unreachable;
 use crate::world::{World, seeded_key};
+use althing_hosting::internal::Replication;
 
 /// A server that answers with fixed lines and a fixed checkpoint.
 struct Scripted(Vec<u8>, Checkpoint);
@@ -85,7 +86,9 @@ fn signed_by(world: &World, member: usize, head: TreeHead) -> Checkpoint {
 }
 
 fn lines(world: &World, after: u64) -> Vec<u8> {
-    world.node(0).unwrap().entries(after).unwrap()
+    Replication::of(&world.node(0).unwrap())
+        .entries(after)
+        .unwrap()
 }
 
 fn sync(world: &World, server: &Scripted) -> CopyError {
@@ -198,9 +201,7 @@ fn a_host_takes_back_only_what_it_signed() {
         let checkpoint = signed_by(&world, signer, head).to_string();
         let request =
             json!({"checkpoint": checkpoint, "lines": str::from_utf8(lines).unwrap(), "proof": []});
-        let entries = world
-            .node(0)
-            .unwrap()
+        let entries = Replication::of(&world.node(0).unwrap())
             .restore(&serde_json::from_value(request).unwrap())
             .unwrap();
         assert_eq!((entries, world.answer(0, "x")), expected);

@@ -16,7 +16,7 @@ use althing::{
     Action, Command, Decision, Event, Genesis, KeyAlgorithm, MlDsaVerifier, Policy, Refusal, State,
     Statement, Timestamp,
 };
-use althing_hosting::internal::SyncOptions;
+use althing_hosting::internal::{Replication, SyncOptions};
 use althing_hosting::{CopyError, MachineKey, NodeError};
 use althing_simulator::machines::{self, Machines};
 
@@ -181,7 +181,9 @@ impl World {
         };
         if self.usage(member) == Usage::CommandLine {
             self.try_start(member)?;
-            return Ok(self.node(member).unwrap().sync_with(STATUS)?.warning);
+            return Ok(Replication::of(&self.node(member).unwrap())
+                .sync_with(STATUS)?
+                .warning);
         }
         let outcome = node.step();
         self.await_deadlines(member);
@@ -194,7 +196,7 @@ impl World {
             .node(member)
             .filter(|_| self.omission(member).is_none())
         {
-            node.gossip(true);
+            Replication::of(&node).gossip(true);
         }
     }
 

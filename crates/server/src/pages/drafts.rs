@@ -16,6 +16,7 @@ use crate::service::Asker;
 use crate::submit::VoteRequest;
 use althing::NodeId;
 use althing::ledger::signing::ProposalDraft;
+use althing_hosting::internal::ClusterRole;
 use althing_views::SettledState;
 use althing_views::board::facts::SystemFacts;
 use althing_views::board::import::daily_allowance;
@@ -153,7 +154,7 @@ fn card(source: &PageSource<'_>, proposal: &ProposalDraft, is_in_full: bool) -> 
         article {
             p { strong { "If it passes: " } (escaped(&preview.sentence)) }
             (parts::changes(&preview))
-            @if let Some(warning) = node.cluster_warning(&source.state, &proposal.action) { p.notice.open { (escaped(&warning)) } }
+            @if let Some(warning) = ClusterRole::of(node).cluster_warning(&source.state, &proposal.action) { p.notice.open { (escaped(&warning)) } }
             @if offered_key(&proposal.action).is_some() {
                 p.notice.open { "You rely on the secretary for whose key this is. To check it yourself, type the invitee's fingerprint under Members." }
             }

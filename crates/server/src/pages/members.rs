@@ -10,6 +10,7 @@ use crate::parameters::{Parameters, bad};
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
 use althing::{Action, NodeId, State};
+use althing_hosting::internal::ClusterRole;
 use althing_views::board::names::PersonName;
 use althing_views::board::progress::{OUTGROWN, can_be_proposed_again};
 use althing_views::nodes::NodeList;
@@ -46,7 +47,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         .member
         .and_then(|node| Some((node, state.members.present(node)?)));
     let mut members = NodeList::of(state);
-    if source.asker.service.node.follows_cluster(state) {
+    if ClusterRole::of(&source.asker.service.node).follows_cluster(state) {
         for member in &mut members.nodes {
             member.is_host = false;
         }

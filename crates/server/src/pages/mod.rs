@@ -41,7 +41,7 @@ use althing::authorization::Authorizer;
 use althing::ledger::LedgerView;
 use althing::storage::LedgerFiles;
 use althing::{Digest, NodeId, ProposalId};
-use althing_hosting::internal::StopProgress;
+use althing_hosting::StopProgress;
 use althing_views::SettledState;
 use althing_views::board::names::Names;
 use althing_views::pages::signing::{ServerSigner, Signing};

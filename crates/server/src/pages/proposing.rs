@@ -14,6 +14,7 @@ use crate::submit::{self, VoteRequest};
 use althing::GrantId;
 use althing::ledger::signing::ProposalDraft;
 use althing::values::label::Title;
+use althing_hosting::internal::ClusterRole;
 use althing_views::SettledState;
 use althing_views::board::progress::again;
 use althing_views::board::register::approved_facts;
@@ -99,8 +100,8 @@ fn review(source: &PageSource<'_>, id: GrantId, conclusion: Option<Conclusion>) 
 
 pub(super) fn desk(source: &PageSource<'_>, form: &ProposalForm) -> PageContent {
     let (state, node) = (&source.state, &source.asker.service.node);
-    let warning =
-        (form.draft_in(state).ok()).and_then(|draft| node.cluster_warning(state, &draft.action));
+    let warning = (form.draft_in(state).ok())
+        .and_then(|draft| ClusterRole::of(node).cluster_warning(state, &draft.action));
     let body = propose::page(
         &ProposalDesk::with_signing(state, &source.names, form, source.signing())
             .with_warning(warning),

@@ -18,7 +18,8 @@ use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, NodeId, ProposalKind, State, Subject};
 use althing_hosting::Node;
-use althing_hosting::internal::{StopProgress, StopState, open_stop};
+use althing_hosting::internal::{StopSigning, open_stop};
+use althing_hosting::{StopProgress, StopState};
 use althing_views::SettledState;
 use althing_views::board::card::Card;
 use althing_views::board::inventory::systems;
@@ -114,13 +115,16 @@ fn to_join<'a>(
 ) -> Option<(&'a ProposalState, bool)> {
     let twins = member
         .into_iter()
-        .flat_map(|member| node.unsigned_stops(member));
+        .flat_map(|member| StopSigning::of(node).unsigned_stops(member));
     let twins = twins
         .filter_map(|id| state.proposals.get(id))
         .filter(|twin| twin.content.action == *action);
     match twins.max_by_key(|twin| state.tally(twin).approve) {
         Some(twin) => Some((twin, true)),
-        None => Some((node.stop_to_join(state, action, member)?, false)),
+        None => Some((
+            StopSigning::of(node).stop_to_join(state, action, member)?,
+            false,
+        )),
     }
 }
 

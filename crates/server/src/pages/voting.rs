@@ -20,6 +20,7 @@ use althing::chain::line::Line;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, Ballot, Entry, Event, ProposalId};
+use althing_hosting::internal::ClusterRole;
 use althing_views::authorizations::FreezeView;
 use althing_views::board::card::{self, Card};
 use althing_views::board::notices::Topic;
@@ -133,7 +134,8 @@ fn notices(source: &PageSource<'_>, proposal: &ProposalState, with_status: bool)
     let warning =
         progress::caution(state, action, proposal.opened_at).filter(|_| proposal.ended.is_none());
     let node = &source.asker.service.node;
-    let for_cluster = (proposal.ended.is_none()).then(|| node.cluster_warning(state, action));
+    let for_cluster =
+        (proposal.ended.is_none()).then(|| ClusterRole::of(node).cluster_warning(state, action));
     let unrecorded = source.unrecorded(proposal.id);
     html! {
         @if let Some(status) = unrecorded.as_ref().filter(|_| with_status) { p.notice.bad.lead { strong { (escaped(status)) } } }

@@ -8,6 +8,7 @@ use crate::machines::{Usage, lock};
 use crate::promise::Promise;
 use crate::trace::Mark;
 use crate::world::{Happening, SECOND, World};
+use althing_hosting::internal::{Elections, Replication};
 
 impl World<'_> {
     pub(super) fn join_if_admitted(&mut self, member: usize) -> Result<(), NodeError> {
@@ -33,7 +34,9 @@ impl World<'_> {
         machines.set_usage(member, usage);
         machines.try_start(member)?;
         // This announces its address to those who have joined so far.
-        machines.node(member).inspect(|node| node.gossip(true));
+        machines
+            .node(member)
+            .inspect(|node| Replication::of(node).gossip(true));
         Ok(())
     }
 
@@ -212,7 +215,7 @@ impl World<'_> {
                 .join(member, host, advice.contains("--discard-history"))
                 .map(drop)
         } else if advice.contains("althing host resume") {
-            machines.cli(member, Node::resume_hosting)
+            machines.cli(member, |node| Elections::of(node).resume_hosting())
         } else if advice.contains("althing host confirm-time") {
             machines.cli(member, Node::confirm_time)
         } else {

@@ -9,7 +9,9 @@ use althing::rules::statements::HostElection;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::ConsistencyProof;
 use althing::{Checkpoint, Command, Digest, LedgerError, Timestamp};
-use althing_hosting::internal::{PeerRequest, ReplicaId, StopFeed, SyncMessage};
+use althing_hosting::internal::{
+    Elections, PeerRequest, ReplicaId, Replication, StopFeed, SyncMessage,
+};
 use althing_hosting::{CopyError, HostConnection, HostError, Node, NodeError, RestoredEntries};
 
 use super::{Machine, Network};
@@ -143,9 +145,9 @@ impl<F: Faults> HostConnection for Wire<F> {
     fn entries(&self, after: u64, _: Duration) -> Result<Vec<u8>, HostError> {
         self.call(|node| {
             if after > 0 {
-                node.note_replica(&self.caller(), None, Some(after));
+                Replication::of(node).note_replica(&self.caller(), None, Some(after));
             }
-            Ok(F::shown_lines(self, node.entries(after)?))
+            Ok(F::shown_lines(self, Replication::of(node).entries(after)?))
         })
     }
 
@@ -175,36 +177,36 @@ impl<F: Faults> HostConnection for Wire<F> {
     }
 
     fn candidacy(&self) -> Result<HostElection, HostError> {
-        let election = self.call(Node::candidacy)?;
+        let election = self.call(|node| Elections::of(node).candidacy())?;
         election.ok_or_else(|| unreachable("no candidacy"))
     }
 
     fn elect(&self, election: &HostElection) -> Result<HostElection, HostError> {
-        self.call(|node| node.elect(election))
+        self.call(|node| Elections::of(node).elect(election))
     }
 
     fn restore(&self, entries: &RestoredEntries) -> Result<Option<u64>, HostError> {
-        self.call(|node| node.restore(entries).map(Some))
+        self.call(|node| Replication::of(node).restore(entries).map(Some))
     }
 
     fn instance(&self) -> Option<String> {
-        self.call(|node| Ok(node.instance().map(str::to_owned)))
+        self.call(|node| Ok(Replication::of(node).instance().map(str::to_owned)))
             .ok()?
     }
 
     fn exchange(&self, request: &PeerRequest) -> Result<SyncMessage, HostError> {
         self.network.faults.exchange(request, || {
             self.check_relays()?;
-            self.call(|node| node.exchange(request))
+            self.call(|node| Replication::of(node).exchange(request))
         })
     }
 
     fn stops(&self, _: Option<Digest>, now: Timestamp) -> Result<StopFeed, HostError> {
         self.check_relays()?;
         self.call(|node| {
-            node.note_replica(&self.caller(), None, None);
-            node.heard_from_fleet(now);
-            node.stop_feed()
+            Replication::of(node).note_replica(&self.caller(), None, None);
+            Replication::of(node).heard_from_fleet(now);
+            Replication::of(node).stop_feed()
         })
     }
 

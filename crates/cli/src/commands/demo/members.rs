@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 use super::{DemoStage, off_script, set_private};
 use crate::error::CliError;
 use crate::exit::ExitReason;
+use althing_hosting::internal::Enforcement;
 
 /// The host's server, which ends with the demo.
 pub(super) struct Host(Child);
@@ -82,9 +83,8 @@ impl DemoStage<'_> {
             self.run(&at_member(name, "status"), ExitReason::Ok)?;
         }
         let session = self.session()?;
-        let stops = session
-            .confirming_node()?
-            .recent_stops(&session.authorizer()?);
+        let stops =
+            Enforcement::of(session.confirming_node()?).recent_stops(&session.authorizer()?);
         stops
             .iter()
             .try_for_each(|stop| self.say(&format!("   {}", stop.sentence)))

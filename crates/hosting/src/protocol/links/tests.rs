@@ -86,6 +86,18 @@ fn confirmations_travel_one_exchange_at_a_time_and_hold_up_no_stop() {
 }
 
 #[test]
+fn confirmations_that_arrive_close_together_wake_the_peers_once() {
+    let mut links = agreed(true);
+    for millis in [1_000, 1_200, 1_499] {
+        links.handle(Input::ConfirmationsChanged, at(millis));
+        assert_eq!(links.due(at(millis)), []);
+    }
+    assert_eq!(links.next_timeout(at(1_499)), Some(at(1_500)));
+    assert_eq!(links.due(at(1_500)), [Effect::PublishConfirmations]);
+    assert_eq!(links.due(at(3_000)), []);
+}
+
+#[test]
 fn a_server_pushes_its_stop_only_to_peers_that_have_not_fetched_it() {
     let mut links = agreed(true);
     let local = Input::Local {
@@ -149,7 +161,7 @@ fn a_peer_that_fails_is_asked_again_after_its_pause_and_one_that_leaves_is_not()
     links.handle(local, at(3_500));
     let retry = Effect::Exchange {
         peer: peer(1),
-        is_first: true,
+        urgency: Urgency::First,
     };
     assert_eq!(links.due(at(3_500)), [Effect::StopPolling(peer(2)), retry]);
 }

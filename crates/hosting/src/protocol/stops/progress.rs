@@ -22,6 +22,7 @@ use althing::{
 /// How far a freeze or revocation has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum StopState {
     /// It needs more approvals.
     Collecting,

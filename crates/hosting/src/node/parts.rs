@@ -1,0 +1,122 @@
+//! The jobs that Althing's own programs do on a [`Node`] and embedders don't. Their messages and types still change
+//! between releases, so they are not methods of `Node`, all of whose methods are stable.
+//!
+//! None of them is a second way into the ledger: what they sign goes through [`Node::submit`].
+
+use super::{Node, NodeError, SyncOptions, SyncReport};
+use crate::history::RestoredEntries;
+use crate::installation::roster::ReplicaId;
+use althing::State;
+
+/// What a server answers to replicas and peers.
+#[derive(Debug, Clone, Copy)]
+pub struct Replication<'a> {
+    pub(super) node: &'a Node,
+}
+
+impl<'a> Replication<'a> {
+    /// That of `node`.
+    #[must_use]
+    pub const fn of(node: &'a Node) -> Self {
+        Self { node }
+    }
+}
+
+impl<'a> Replication<'a> {
+    /// The random id of this server process.
+    #[must_use]
+    pub fn instance(&self) -> Option<&'a str> {
+        self.node.instance()
+    }
+
+    /// As [`Node::sync`], with options.
+    pub fn sync_with(&self, options: SyncOptions) -> Result<SyncReport, NodeError> {
+        self.node.sync_with(options)
+    }
+
+    /// Makes one exchange with every peer, and with former hosts too if `asks_everyone`.
+    pub fn gossip(&self, asks_everyone: bool) {
+        self.node.gossip(asks_everyone);
+    }
+
+    /// Takes back entries that this host signed and lost. Returns how many entries it has now.
+    pub fn restore(&self, offered: &RestoredEntries) -> Result<u64, NodeError> {
+        self.node.restore(offered)
+    }
+
+    /// Notes that a replica has synced, with its version if it reports one. With `entries`, it has no more than that.
+    pub fn note_replica(&self, replica: &ReplicaId, version: Option<&str>, entries: Option<u64>) {
+        self.node.note_replica(replica, version, entries);
+    }
+}
+
+/// A member's part in a failover.
+#[derive(Debug, Clone, Copy)]
+pub struct Elections<'a> {
+    pub(super) node: &'a Node,
+}
+
+impl<'a> Elections<'a> {
+    /// That of `node`.
+    #[must_use]
+    pub const fn of(node: &'a Node) -> Self {
+        Self { node }
+    }
+}
+
+/// What a cluster node's process and its server need.
+#[derive(Debug, Clone, Copy)]
+pub struct ClusterRole<'a> {
+    pub(super) node: &'a Node,
+}
+
+impl<'a> ClusterRole<'a> {
+    /// That of `node`.
+    #[must_use]
+    pub const fn of(node: &'a Node) -> Self {
+        Self { node }
+    }
+}
+
+impl ClusterRole<'_> {
+    /// Returns whether a cluster has attested the stored checkpoint in the current term.
+    #[must_use]
+    pub fn follows_cluster(&self, state: &State) -> bool {
+        self.node.follows_cluster(state)
+    }
+}
+
+/// The leases of enforcement points, and the members' confirmations of stops.
+#[derive(Debug, Clone, Copy)]
+pub struct Enforcement<'a> {
+    pub(super) node: &'a Node,
+}
+
+impl<'a> Enforcement<'a> {
+    /// That of `node`.
+    #[must_use]
+    pub const fn of(node: &'a Node) -> Self {
+        Self { node }
+    }
+}
+
+impl Enforcement<'_> {
+    /// Makes this installation confirm the stops that are decided from now on.
+    pub fn begin_confirming(&self) {
+        self.node.begin_confirming();
+    }
+}
+
+/// The steps of [`Node::stop`], for pages that show a stop before a passkey signs it.
+#[derive(Debug, Clone, Copy)]
+pub struct StopSigning<'a> {
+    pub(super) node: &'a Node,
+}
+
+impl<'a> StopSigning<'a> {
+    /// That of `node`.
+    #[must_use]
+    pub const fn of(node: &'a Node) -> Self {
+        Self { node }
+    }
+}
