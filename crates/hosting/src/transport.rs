@@ -1,6 +1,7 @@
 //! HTTP clients: TLS roots, proxies and webhooks.
 
 mod private;
+mod resolver;
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -13,6 +14,7 @@ use ureq::unversioned::transport::DefaultConnector;
 
 use crate::connection::HostError;
 use private::PublicOnly;
+use resolver::SystemResolver;
 
 /// How long the other side may stay silent.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -91,7 +93,8 @@ impl HttpReceiver {
 /// A client for an address that [`parse`] accepts.
 pub(crate) fn connect(url: &str) -> Result<(Agent, Uri), HostError> {
     let uri = parse(url)?;
-    Ok((config(&uri).into(), uri))
+    let agent = Agent::with_parts(config(&uri), DefaultConnector::default(), SystemResolver);
+    Ok((agent, uri))
 }
 
 /// As [`connect`], for an address that another member chose. It must not lead into this machine's own network.

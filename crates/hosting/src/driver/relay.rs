@@ -118,8 +118,8 @@ impl Relay {
             self.claim_directory();
         }
         let node = &self.node;
-        let is_needed = !node.is_alone() && !node.is_polled();
-        if node.instance().is_none() && self.lock.is_none() && !is_needed {
+        let has_duty = node.instance().is_some() || self.lock.is_some();
+        if !has_duty && (node.is_alone() || node.is_polled()) {
             return HEARTBEAT;
         }
         let stamp = Some(DirectoryStamp::of(node));

@@ -108,7 +108,7 @@ impl Node {
 
     /// Returns whether this is a host that knows of no peer.
     pub(crate) fn is_alone(&self) -> bool {
-        self.is_host() && !PEERS.exists(self.dir())
+        !PEERS.exists(self.dir()) && self.is_host()
     }
 
     /// Returns whether a background process keeps this directory in touch with its peers.

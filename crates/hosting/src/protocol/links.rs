@@ -125,6 +125,8 @@ pub(crate) struct Links {
     asked: BTreeMap<Digest, (Duration, Peer)>,
     next_background: Duration,
     publish_at: Option<Duration>,
+    /// The first new stop since the confirmations were last published.
+    held_since: Option<Duration>,
     next_probe: Duration,
     probes: usize,
     effects: Vec<Effect>,
@@ -138,6 +140,9 @@ impl Links {
                 peers,
                 is_announced,
             } => {
+                if self.mine.is_some_and(|mine| mine.stops != summary.stops) {
+                    self.hold_back(now);
+                }
                 self.mine = Some(summary);
                 self.is_announced = is_announced;
                 self.set_peers(peers);
@@ -182,6 +187,15 @@ impl Links {
                 };
             }
         }
+    }
+
+    /// A stop that has just arrived is still on its way to others, and more may follow. So the background work waits
+    /// for a whole pause without one.
+    fn hold_back(&mut self, now: Duration) {
+        let latest = *self.held_since.get_or_insert(now) + Timer::Burst.duration();
+        let until = latest.min(now + self.background_pause());
+        self.next_background = self.next_background.max(until);
+        self.publish_at = self.publish_at.map(|at| at.max(until));
     }
 
     fn background_pause(&self) -> Duration {
@@ -239,6 +253,7 @@ impl Links {
             self.start_feed(now);
         }
         if self.publish_at.take_if(|at| *at <= now).is_some() {
+            self.held_since = None;
             self.effects.push(Effect::PublishConfirmations);
         }
         std::mem::take(&mut self.effects)

@@ -16,6 +16,8 @@ pub(crate) enum Timer {
     /// new confirmations are collected before the peers are told. Every member confirms every stop to every other, and
     /// that must not take the processor from the next stop.
     Background,
+    /// The longest time for which stops in quick succession hold back the confirmations.
+    Burst,
     /// Between two questions that an installation without an address asks on a new connection. Nobody can call it, and
     /// a poll on a dead connection looks like a quiet one.
     Probe,
@@ -39,7 +41,7 @@ impl Timer {
             Self::Unreachable => 2_000,
             Self::Failed => 4_000,
             Self::Probe => 5_000,
-            Self::Refused => 30_000,
+            Self::Refused | Self::Burst => 30_000,
         })
     }
 }

@@ -5,8 +5,10 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use ureq::config::Config;
 use ureq::http::Uri;
-use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
+use ureq::unversioned::resolver::{ResolvedSocketAddrs, Resolver};
 use ureq::unversioned::transport::NextTimeout;
+
+use super::resolver::{SystemResolver, literal_address};
 
 pub(super) const REFUSED: &str = "the address is not public; --private-peers allows that";
 
@@ -20,7 +22,7 @@ pub(super) struct PublicOnly {
 impl PublicOnly {
     /// `None` if the address is private on its face.
     pub(super) fn for_peer(uri: &Uri, config: &Config) -> Option<Self> {
-        let literal = uri.host()?.trim_matches(['[', ']']).parse().ok();
+        let literal = literal_address(uri);
         let proxy = config.proxy().filter(|proxy| !proxy.is_no_proxy(uri));
         (!super::is_loopback(uri) && literal.is_none_or(is_public)).then(|| Self {
             proxy: proxy.map(|proxy| proxy.uri().clone()),
@@ -35,7 +37,7 @@ impl Resolver for PublicOnly {
         config: &Config,
         timeout: NextTimeout,
     ) -> Result<ResolvedSocketAddrs, ureq::Error> {
-        let found = DefaultResolver::default().resolve(uri, config, timeout)?;
+        let found = SystemResolver.resolve(uri, config, timeout)?;
         if self.proxy.as_ref() == Some(uri) || found.iter().all(|address| is_public(address.ip())) {
             return Ok(found);
         }

@@ -98,6 +98,26 @@ fn confirmations_that_arrive_close_together_wake_the_peers_once() {
 }
 
 #[test]
+fn stops_in_quick_succession_hold_back_the_confirmations_for_thirty_seconds_at_most() {
+    let mut links = agreed(true);
+    let published_at = (1..=200).map(|number| {
+        let now = at(1_000 + 250 * u64::from(number));
+        links.handle(Input::ConfirmationsChanged, now);
+        let local = Input::Local {
+            summary: summary(number, 0),
+            peers: (1..=3).map(peer).collect(),
+            is_announced: true,
+        };
+        links.handle(local, now);
+        links
+            .due(now)
+            .contains(&Effect::PublishConfirmations)
+            .then_some(now)
+    });
+    assert_eq!(Vec::from_iter(published_at.flatten()), [at(31_250)]);
+}
+
+#[test]
 fn a_server_pushes_its_stop_only_to_peers_that_have_not_fetched_it() {
     let mut links = agreed(true);
     let local = Input::Local {
