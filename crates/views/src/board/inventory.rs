@@ -50,6 +50,14 @@ impl Status {
         }
     }
 
+    /// Programs know every vote that did not pass as rejected, as the ledger does.
+    const fn for_programs(self) -> Self {
+        match self {
+            Self::Lapsed => Self::Rejected,
+            other => other,
+        }
+    }
+
     /// Whether a freeze would change anything.
     pub fn can_be_stopped(self) -> bool {
         self <= Self::Suspended && self != Self::Frozen
@@ -210,10 +218,14 @@ impl<'a> System<'a> {
             Outcome::Lapsed => Status::Lapsed,
             _ => Status::Rejected,
         };
-        if status == Status::Pending || status <= self.status {
+        // Of rejected and lapsed votes, the latest counts.
+        let outranks = status.for_programs() <= self.status.for_programs();
+        if outranks || status == Status::Pending {
             self.proposed = SystemFacts::of(&proposal.content.parameters);
         }
-        self.status = self.status.min(status);
+        if outranks {
+            self.status = status;
+        }
     }
 }
 
@@ -289,7 +301,7 @@ pub fn csv(state: &State, systems: &[System<'_>]) -> String {
             &approved.review_date,
             system_kind(system.kind).name(),
             system.id,
-            system.status.name(),
+            system.status.for_programs().name(),
             &system.approvers(state).join(", "),
             &system.last_use.map(date).unwrap_or_default(),
             &proposed.owner,

@@ -1,10 +1,12 @@
 //! Freeze progress, warnings, and the parts of forms that a board fills in.
 
 use althing::testing::{TestGroup, actions};
-use althing::{Action, Policy, ProposalKind};
+use althing::{Action, GrantKind, Policy, ProposalKind};
 use serde_json::json;
 
 use super::approve;
+use crate::board::facts::SystemFacts;
+use crate::board::inventory::{Status, System, csv};
 use crate::board::progress::{freeze_status, thresholds, warning};
 use crate::forms::ProposalForm;
 
@@ -159,4 +161,20 @@ fn a_job_title_is_one_role() {
         let draft = form(ProposalKind::ChangeNode, &fields).draft().unwrap();
         assert_eq!(json!(draft.action)["roles"], json!(expected));
     }
+}
+
+#[test]
+fn the_inventory_file_calls_a_lapsed_vote_rejected_as_programs_expect() {
+    let system = System {
+        id: "urn:model:triage",
+        kind: GrantKind::Model,
+        status: Status::Lapsed,
+        approved: SystemFacts::default(),
+        proposed: SystemFacts::default(),
+        grants: Vec::new(),
+        decision: None,
+        last_use: None,
+    };
+    let file = csv(&TestGroup::default().state, &[system]);
+    assert!(file.contains(",urn:model:triage,rejected,"), "{file}");
 }
