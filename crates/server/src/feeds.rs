@@ -23,7 +23,8 @@ pub(crate) const CALENDAR: &str = "text/calendar; charset=utf-8";
 /// Answers with the status as a feed.
 pub(crate) async fn feed(asker: Asker) -> Result<Response, HttpError> {
     written(asker, ATOM, |it, state| {
-        feeds::atom(&status(it, state), state)
+        let names = Invitations::new(&it.service.dir, state, state.at).names();
+        feeds::atom_of(&status(it, state), state, &names)
     })
     .await
 }

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::error::HttpError;
 use crate::history::entry;
+use crate::invitations::Invitations;
 use crate::parameters::{Parameters, bad};
 use crate::service::Asker;
 use althing::SubjectName;
@@ -195,7 +196,9 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
         let state = moment.settled();
         let node = node.map(|node| member(&state, &node)).transpose()?;
         let mut status = with_old_fields(reader.status(&state, node, after).to_json());
-        status["notices"] = serde_json::json!(Timeline::of(&state, state.at).notices());
+        let names = Invitations::new(&reader.service.dir, &state, state.at).names();
+        let notices = Timeline::of(&state, state.at).worded_notices(&names);
+        status["notices"] = serde_json::json!(notices);
         if let (Some(status), Value::Object(local)) = (
             status.as_object_mut(),
             serde_json::json!(reader.service.node.report()?),

@@ -10,7 +10,7 @@ use crate::MailSettings;
 use crate::error::HttpError;
 use crate::service::Service;
 use althing::Ledger;
-use althing::authorization::{Fault, Unavailable};
+use althing::authorization::{Authorizer, Fault, Unavailable};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -24,6 +24,13 @@ impl From<Unavailable> for HttpError {
     fn from(unavailable: Unavailable) -> Self {
         Self::busy(unavailable.code(), &unavailable).hint(unavailable.hint())
     }
+}
+
+/// Whether the ledger has the group's latest decisions, as far as this installation knows. Notices wait until it does,
+/// because "it stays approved" is false if a revocation is missing.
+pub(crate) fn is_current(authorizer: &Authorizer) -> bool {
+    // These two faults are about what others are missing.
+    [OK, Fault::MissingKey.name(), Fault::Omitted.name()].contains(&authorizer.health().state())
 }
 
 /// Logs and mails each change of health. What was sent is kept in memory, because a full disk is one of the things

@@ -262,7 +262,7 @@ pub fn serve_node<E: From<ServeError>>(
         .build()
         .map_err(ServeError::from)?;
     let ended = runtime.block_on(async {
-        let listener = listen::Listener::bind(&config).await?;
+        let listener = listen::Listener::bind(&config, &options).await?;
         let (news, serving) = service::LedgerNews::new(&config);
         let service = service::Service::start(config, &options, open(serving)?, news)?;
         Ok(listener.run(service, listening).await?)

@@ -25,7 +25,8 @@ use crate::health;
 use crate::service::Service;
 use crate::webhook::Webhook;
 use crate::{
-    MailSettings, ServeError, ServerConfig, following, leases, mail, records, routes, tls, webhook,
+    MailSettings, ServeError, ServerConfig, ServerOptions, following, leases, mail, records,
+    routes, tls, webhook,
 };
 
 /// The most bytes that the head of a request takes.
@@ -50,7 +51,10 @@ pub(crate) struct Listener {
 }
 
 impl Listener {
-    pub(crate) async fn bind(config: &ServerConfig) -> Result<Self, ServeError> {
+    pub(crate) async fn bind(
+        config: &ServerConfig,
+        options: &ServerOptions,
+    ) -> Result<Self, ServeError> {
         let address = config.listen;
         if config.tls.is_none() && !config.insecure && !address.ip().is_loopback() {
             return Err(ServeError::Insecure(address));
@@ -66,7 +70,7 @@ impl Listener {
             interrupted: signal(SignalKind::interrupt())?,
             connections: Connections::new(allowed(config.connections)),
             webhook: webhook
-                .map(|url| Webhook::open(&config.ledger, url))
+                .map(|url| Webhook::open(&config.ledger, url, options.webhook_notices))
                 .transpose()
                 .map_err(ServeError::Webhook)?,
             mail: config.mail.clone(),

@@ -21,6 +21,7 @@ use tokio::time::{sleep, timeout};
 use self::letter::{Letter, News, Recipient};
 use crate::drafts::Drafts;
 use crate::error::HttpError;
+use crate::health;
 use crate::invitations::Invitations;
 use crate::service::Service;
 use althing::side_files::MAIL;
@@ -93,7 +94,11 @@ impl MailSettings {
             .ledger
             .view()
             .map_err(|error| HttpError::from(&*error))?;
-        let moment = althing::ledger::Moment::of(service.ledger.authorizer()?);
+        let authorizer = service.ledger.authorizer()?;
+        if !health::is_current(&authorizer) {
+            return Ok(());
+        }
+        let moment = althing::ledger::Moment::of(authorizer);
         let state = moment.settled();
         let invitations = Invitations::new(&service.dir, &state, state.at);
         let timeline = Timeline::of(&state, state.at);

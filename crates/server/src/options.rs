@@ -9,6 +9,7 @@ use althing::values::time::Seconds;
 pub struct ServerOptions {
     pub(crate) proxy_login: Option<ProxyLogin>,
     pub(crate) mail_from: Option<MailAddress>,
+    pub(crate) webhook_notices: bool,
     pub(crate) max_staleness: Option<Seconds>,
     pub(crate) pinned_heads: Option<PinnedHeads>,
 }
@@ -25,6 +26,13 @@ impl ServerOptions {
     #[must_use]
     pub fn with_mail_from(mut self, address: impl Into<Option<MailAddress>>) -> Self {
         self.mail_from = address.into();
+        self
+    }
+
+    /// Posts notices to the webhook too, such as reminders and the end of a freeze. Otherwise it gets only entries.
+    #[must_use]
+    pub const fn with_webhook_notices(mut self, is_wanted: bool) -> Self {
+        self.webhook_notices = is_wanted;
         self
     }
 

@@ -1,6 +1,5 @@
-//! Posts every entry to a webhook in order, retrying each until it is accepted, and the timeline's notices that no
-//! entry tells. Requests follow [Standard
-//! Webhooks](https://www.standardwebhooks.com), which has libraries for most languages.
+//! Posts every entry to a webhook in order, retrying each until it is accepted, and on request the timeline's notices.
+//! Requests follow [Standard Webhooks](https://www.standardwebhooks.com), which has libraries for most languages.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -17,18 +16,17 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use crate::error::HttpError;
-use crate::history;
 use crate::invitations::Invitations;
 use crate::service::Service;
 use crate::submit::RecordedEntry;
+use crate::{health, history};
 use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
 use althing::storage::files;
 use althing::{Digest, Entry, Event, Head, State, Timestamp};
 use althing_hosting::internal::Replication;
 use althing_hosting::{HostError, HttpReceiver};
-use althing_views::board::names::Names;
-use althing_views::board::notices::{Notice, Topic};
+use althing_views::board::notices::{self, Notice};
 use althing_views::board::timeline::Timeline;
 use althing_views::board::words::moment;
 use althing_views::text::escaped;
@@ -72,6 +70,8 @@ pub(crate) struct Webhook {
     receiver: HttpReceiver,
     key: hmac::Key,
     dir: PathBuf,
+    /// A receiver that has not asked for notices may rely on every request having an entry.
+    gets_notices: bool,
 }
 
 /// The last entry that a receiver has taken.
@@ -92,7 +92,7 @@ struct TakenEntries {
 
 impl Webhook {
     /// The receiver at an address, for the ledger in `dir`. The secret is made where there is none.
-    pub(crate) fn open(dir: &Path, url: &str) -> Result<Self, HostError> {
+    pub(crate) fn open(dir: &Path, url: &str, gets_notices: bool) -> Result<Self, HostError> {
         let failed = |error: io::Error| HostError::Unreachable {
             url: redacted(url),
             problem: format!("{}: {error}", dir.join(SECRET).display()),
@@ -104,6 +104,7 @@ impl Webhook {
             })?,
             key: hmac::Key::new(hmac::HMAC_SHA256, &secret(dir).map_err(failed)?),
             dir: dir.to_owned(),
+            gets_notices,
         })
     }
 
@@ -163,13 +164,16 @@ impl Webhook {
             (taken.entry, taken.hash) = (entry.seq, Some(entry.hash));
             put_down(&taken)?;
         }
+        if !self.gets_notices {
+            return Ok(());
+        }
         let before = taken.notices.clone();
         let told = self.tell_notices(service, view.head, &mut taken.notices);
         if taken.notices != before {
             put_down(&taken)?;
         }
         match told {
-            // A receiver that was written for entries alone may refuse notices for ever. Entries must not wait for it.
+            // A receiver may refuse one kind of notice for ever. Entries must not wait for it.
             Err(Failure::Retry(HttpError { code, detail, .. }, Duration::ZERO)) => {
                 tracing::warn!(code, detail, "a notice was not delivered to the webhook");
                 Ok(())
@@ -187,29 +191,26 @@ impl Webhook {
     ) -> Result<(), Failure> {
         let authorizer = service.ledger.authorizer()?;
         // A notice follows the entries that it comes from, and newer entries start another round.
-        if authorizer.view().head != head {
+        if authorizer.view().head != head || !health::is_current(&authorizer) {
             return Ok(());
         }
         let (state, now) = (authorizer.state(), authorizer.now());
-        let mut notices = Timeline::of(state, now).notices();
-        notices.retain(|notice| {
-            !matches!(notice.topic, Topic::Vote | Topic::Objection | Topic::Frozen)
-        });
-        let current = BTreeSet::from_iter(notices.iter().map(|notice| notice.key.clone()));
-        let taken = taken.get_or_insert_with(|| current.clone());
-        taken.retain(|key| current.contains(key));
+        let notices = Timeline::of(state, now).notices();
+        let notices = Vec::from_iter(&notices);
+        let known = notices::known(state, &notices, taken.as_ref());
+        let taken = taken.get_or_insert_with(|| known.clone());
         let names = Invitations::new(&service.dir, state, now).names();
-        for notice in &notices {
-            if !taken.contains(&notice.key) {
-                let id = format!(
-                    "{}-notice-{}",
-                    state.ledger,
-                    Digest::of(notice.key.as_bytes())
-                );
-                self.tell(&id, &notice_payload(service, state, &names, notice, now))?;
-                taken.insert(notice.key.clone());
-            }
+        for notice in notices::unsent(&notices, Some(taken)) {
+            let id = format!(
+                "{}-notice-{}",
+                state.ledger,
+                Digest::of(notice.key.as_bytes())
+            );
+            let worded = notice.worded(state, &names, now);
+            self.tell(&id, &notice_payload(service, state, &worded, now))?;
+            taken.insert(notice.key.clone());
         }
+        *taken = known;
         Ok(())
     }
 
@@ -270,13 +271,7 @@ fn payload(service: &Service, state: &State, entry: &Entry) -> String {
     payload.to_string()
 }
 
-fn notice_payload(
-    service: &Service,
-    state: &State,
-    names: &Names<'_>,
-    notice: &Notice,
-    now: Timestamp,
-) -> String {
+fn notice_payload(service: &Service, state: &State, notice: &Notice, now: Timestamp) -> String {
     let headline = notice.headline.trim_end_matches('.');
     let text = format!(
         "{}: {headline} ({}: {}). {}",
@@ -290,7 +285,7 @@ fn notice_payload(
     let payload = json!({
         "type": format!("notice.{}", notice.topic.name()),
         "timestamp": now,
-        "text": chat_text(&names.plain(&text)),
+        "text": chat_text(text.trim_end()),
         "attachments": [{"fallback": place, "text": place}],
         "data": {"ledger": state.ledger, "notice": notice, "proposal_id": notice.proposal_id},
     });

@@ -13,7 +13,14 @@ use althing::{LedgerId, State, Timestamp};
 /// A feed with an entry for each item.
 #[must_use]
 pub fn atom(status: &StatusView, state: &State) -> String {
-    let sections = status.sections_in(state);
+    atom_of(status, state, &Names::of(state))
+}
+
+/// As [`atom`], with the names that an installation knows.
+#[doc(hidden)]
+#[must_use]
+pub fn atom_of(status: &StatusView, state: &State, names: &Names<'_>) -> String {
+    let sections = status.sections_in(state, names);
     let feed = html! {
         (PreEscaped("<?xml version=\"1.0\" encoding=\"utf-8\"?>"))
         feed xmlns="http://www.w3.org/2005/Atom" {

@@ -6,10 +6,11 @@ use serde::Serialize;
 
 use super::SettledState;
 use super::authorizations::{FreezeView, GrantView};
+use super::board::names::{Names, spelled_out};
 use super::board::notices::{Notice, Topic};
 use super::board::outcome::Outcome;
 use super::board::timeline::Timeline;
-use super::board::words::listed;
+use super::board::words::{self, listed};
 use super::evidence::{EvidenceList, EvidenceSummary};
 use super::forms::ProposalForm;
 use super::nodes::NodeName;
@@ -271,7 +272,7 @@ impl StatusView {
     /// The timeline's notices, with the view's findings and decisions. `state` has its deadlines applied.
     #[doc(hidden)]
     #[must_use]
-    pub fn sections_in(&self, state: &State) -> Vec<StatusSection> {
+    pub fn sections_in(&self, state: &State, names: &Names<'_>) -> Vec<StatusSection> {
         let member = self.node.as_ref().map(|node| node.id);
         let mut notices = Timeline::of(state, self.at).notices();
         // A list that is always current needs no reminders, and shows an objection with its vote.
@@ -285,14 +286,14 @@ impl StatusView {
         let has_own_votes = notices.iter().any(is_mine);
         let mut sections = Vec::<StatusSection>::new();
         for notice in &notices {
-            let mut item = notice.item();
+            let mut item = notice.worded(state, names, self.at).item();
             let mut title = notice.topic.heading();
             if notice.topic == Topic::Vote {
                 for objection in objections
                     .iter()
                     .filter(|objection| objection.proposal_id == notice.proposal_id)
                 {
-                    item.remark += &format!(" {}", objection.detail);
+                    item.remark += &format!(" {}", names.plain(&objection.detail));
                 }
                 if is_mine(notice) {
                     title = StatusSection::YOURS;
@@ -309,13 +310,25 @@ impl StatusView {
                 }),
             }
         }
-        sections.extend(self.findings());
+        for mut section in self.findings() {
+            for item in &mut section.items {
+                item.sentence = spelled_out(&item.sentence);
+            }
+            sections.push(section);
+        }
         sections.sort_by_key(|section| !section.is_urgent);
         if !self.ended.is_empty() {
+            let decisions = self.ended.iter().rev().map(|vote| {
+                let mut item = StatusItem::from(vote);
+                if let Some(proposal) = state.proposals.get(vote.proposal.proposal_id) {
+                    item.sentence = words::headline(state, names, proposal, &item.sentence);
+                }
+                item
+            });
             sections.push(StatusSection {
                 title: StatusSection::DECIDED,
                 is_urgent: false,
-                items: items(self.ended.iter().rev()),
+                items: decisions.collect(),
             });
         }
         sections

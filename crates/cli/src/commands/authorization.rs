@@ -10,6 +10,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, PastArgs};
 use crate::style::{TextGrid, escaped};
 use althing_views::authorizations::{GrantList, GrantView};
+use althing_views::board::names::spelled_out;
 use althing_views::moment::MomentViews as _;
 use althing_views::{View, text};
 
@@ -43,7 +44,12 @@ fn rows(grants: Vec<(&GrantView, &str)>) -> String {
         let status = status.to_owned();
         let end = grant.ended_at.or(grant.expires_at);
         let until = end.map_or_else(|| "–".to_owned(), text::time);
-        grid.row([grant.id.short(), status, until, escaped(&grant.sentence)]);
+        grid.row([
+            grant.id.short(),
+            status,
+            until,
+            escaped(&spelled_out(&grant.sentence)),
+        ]);
     }
     grid.text()
 }

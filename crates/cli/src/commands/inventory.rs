@@ -18,6 +18,7 @@ use althing_logs::Workbook;
 use althing_views::board::columns::{Field, Mapping, Register};
 use althing_views::board::facts::{FactChange, SystemFacts};
 use althing_views::board::import::{Change, ImportPlan, ImportTerms};
+use althing_views::board::names::spelled_out;
 use althing_views::board::words::shortened;
 use althing_views::uses::date;
 
@@ -168,7 +169,7 @@ fn preview(plan: &ImportPlan, terms: &ImportTerms) -> String {
             [&facts.owner, &facts.purpose, &facts.risk].map(|fact| shortened(fact, 40));
         grid.row(
             [
-                row.subject.as_str(),
+                &spelled_out(row.subject.as_str()),
                 row.change.name(),
                 &owner,
                 &purpose,
@@ -223,7 +224,14 @@ fn read(import: &InventoryImportArgs) -> Result<Register, CliError> {
         |problem: String| CliError::usage("inventory.rows", problem.replace(['\r', '\n'], " "));
     let register = Register::find(workbook.into_sheets(), &mapping).map_err(unusable)?;
     register.check(&mapping).map_err(|problem| {
-        unusable(problem).hint("name your own heading, such as --column name=Tool")
+        let hint = match register.header.unclear.keys().next() {
+            Some(field) => format!(
+                "choose with --column '{0}=HEADING', or read no column with --column {0}=",
+                field.name()
+            ),
+            None => "name your own heading, such as --column name=Tool".to_owned(),
+        };
+        unusable(problem).hint(hint)
     })?;
     Ok(register)
 }

@@ -16,6 +16,7 @@ use althing::chain::line::Line;
 use althing::rules::event::OPERATIONS;
 use althing::rules::{Constitution, Event, State};
 use althing::values::time::Timestamp;
+use althing_views::board::names::spelled_out;
 use althing_views::filter::EntryFilter;
 use althing_views::summary::EventSummary;
 use althing_views::text;
@@ -187,5 +188,9 @@ fn learn<'s>(state: &'s mut Option<State>, entry: &Entry) -> Option<&'s State> {
 fn row(line: &Line<'_>, said: &str) -> String {
     let time = dim(&text::time(line.timestamp));
     let operation = bold(&format!("{:<21}", line.operation));
-    format!("{:>6}  {time}  {operation}  {}\n", line.seq, escaped(said))
+    format!(
+        "{:>6}  {time}  {operation}  {}\n",
+        line.seq,
+        escaped(&spelled_out(said))
+    )
 }

@@ -9,6 +9,7 @@ use althing::rules::kind::GrantKind;
 use althing::rules::preview::PreviewedChange;
 use althing::rules::state::ProposalState;
 use althing_hosting::internal::ClusterRole;
+use althing_views::board::names::spelled_out;
 use althing_views::board::{consequences, progress};
 
 /// The action in a sentence, and a table of what changes, below a heading.
@@ -58,7 +59,10 @@ pub fn with_warning(
     further: Option<String>,
 ) -> String {
     let preview = state.preview(action);
-    let mut text = format!("{heading}\n\n  {}\n", bold(&escaped(&preview.sentence)));
+    let mut text = format!(
+        "{heading}\n\n  {}\n",
+        bold(&escaped(&spelled_out(&preview.sentence)))
+    );
     if !preview.changes.is_empty() {
         text.push('\n');
         text += &changes(&preview.changes);

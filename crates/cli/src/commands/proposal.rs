@@ -14,6 +14,7 @@ use althing::rules::kind::Decision;
 use althing::rules::state::ProposalStatus;
 use althing_views::board::consequences;
 use althing_views::board::facts::{Citation, SystemFacts, member_name};
+use althing_views::board::names::spelled_out;
 use althing_views::board::outcome::Outcome;
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::{ProposalEnd, ProposalList, ProposalView};
@@ -67,7 +68,7 @@ impl CommandReport for ProposalList {
                 proposal.approve_weight.to_string(),
                 proposal.reject_weight.to_string(),
                 proposal.total_weight.to_string(),
-                escaped(&proposal.preview.sentence),
+                escaped(&spelled_out(&proposal.preview.sentence)),
             ]);
         }
         grid.text()
@@ -79,7 +80,10 @@ impl CommandReport for ProposalView {
 
     fn text(&self) -> String {
         let summary = &self.summary;
-        let mut text = format!("{}\n\n", bold(&escaped(&summary.preview.sentence)));
+        let mut text = format!(
+            "{}\n\n",
+            bold(&escaped(&spelled_out(&summary.preview.sentence)))
+        );
         if !summary.preview.changes.is_empty() {
             text += &format!("{}\n", changes(&summary.preview.changes));
         }

@@ -57,6 +57,9 @@ pub struct ServeArgs {
     /// Post every entry to this URL, signed with the secret in LEDGER/webhook-secret.
     #[arg(long, value_name = "URL")]
     webhook: Option<String>,
+    /// Also post reminders, warnings and other notices to the webhook
+    #[arg(long, requires = "webhook")]
+    webhook_notices: bool,
     /// Mail pending votes, decisions and warnings to this address. Repeatable.
     #[arg(long, value_name = "ADDRESS")]
     mail: Vec<MailAddress>,
@@ -184,6 +187,7 @@ fn run_server(
     };
     let options = ServerOptions::default()
         .with_proxy_login(proxy_login(serve)?)
+        .with_webhook_notices(serve.webhook_notices)
         .with_mail_from(serve.mail_from.clone());
     let open = |serving| {
         session

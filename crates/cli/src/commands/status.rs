@@ -26,6 +26,7 @@ use althing_hosting::internal::{
 };
 use althing_hosting::{Node, SentStatement};
 use althing_hosting::{NodeReport, StopState};
+use althing_server::invitations::Invitations;
 use althing_views::board::notices::Notice;
 use althing_views::board::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
@@ -106,9 +107,10 @@ impl StatusReport {
         } else {
             (Vec::new(), said)
         };
+        let names = Invitations::new(session.ledger_dir(), settled, status.at).names();
         Self {
-            sections: status.sections_in(settled),
-            notices: Timeline::of(settled, status.at).notices(),
+            sections: status.sections_in(settled, &names),
+            notices: Timeline::of(settled, status.at).worded_notices(&names),
             status,
             seen: node
                 .checkpoint

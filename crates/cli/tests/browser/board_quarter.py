@@ -215,6 +215,11 @@ def a_review_fails(board):
     for text in "It missed two infants.", "Freeze ends", "rejected", "Untested on infants.":
         says(page, text, "#history")
     board.inspect_wide(page, "system-revoked")
+    page.select_option("select[name=context]", "environment=prod")
+    for day, answer in {5: "it was approved", 10: "it was frozen", 30: "it will be revoked"}.items():
+        page.fill("[name=on]", board.date(day))
+        page.click("text=May it run?")
+        says(page, answer, "#answer")
 
 
 def a_monthly_meeting_renews(board):

@@ -43,10 +43,25 @@ def open_board(site):
     return page
 
 
+def choose_an_unclear_column(site, page, file):
+    header = [["Name", "Owner", "", "Lifecycle", ""], ["", "Team", "Person", "Status", "Review date"]]
+    write_workbook(file, [*header, ["Scribe", "Ward", "Bo Lind", "in use", "2099-05-01"]])
+    page.goto(site.url + "/inventory/import")
+    with page.expect_navigation():
+        page.set_input_files(".upload [type=file]", file)
+    says(page, "owner may be in “Owner / Team” or “Owner / Person”")
+    site.inspect(page, "unclear-column")
+    page.select_option("[name=owner]", "Owner / Person")
+    page.click("text=Update the preview")
+    for text in "Bo Lind", "2099-05-01":
+        says(page, text, "#preview-rows")
+
+
 def import_a_workbook(site):
     site.run("key", "new", "chair")
     site.run("init", "--name", "Agency", "--founder", "chair")
     page, file = open_board(site), site.dir / "register.xlsx"
+    choose_an_unclear_column(site, page, file)
 
     def upload(team, stage):
         rows = [["Tool", "Team", "Stage", "Notes"], ["Röntgen helper", team, "Rolled out", ""]]

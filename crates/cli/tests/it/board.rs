@@ -473,6 +473,14 @@ fn headings_and_unknown_cells_neither_approve_nor_revoke() {
             "new scribe, skipped row 2",
         ),
         (
+            "Name,Retired?\nName of the system,yes or no\nscribe,yes\nGuess my name,no",
+            "new guess-my-name, skipped row 2, skipped row 3",
+        ),
+        (
+            "Name\nTri\u{430}ge\nscribe\ns\u{441}ribe",
+            "new scribe, skipped row 2, skipped row 4",
+        ),
+        (
             "Name,In use?\nscribe,#N/A\nporter,yes",
             "new porter, skipped row 2",
         ),

@@ -9,7 +9,7 @@ use althing::{NodeId, ProposalKind};
 use althing_views::SettledState;
 use althing_views::board::card::Card;
 use althing_views::board::names::Names;
-use althing_views::board::notices::{Notice, Topic, unsent};
+use althing_views::board::notices::{Notice, Topic, known, unsent};
 use althing_views::board::words::{day, moment};
 use althing_views::feeds;
 use althing_views::pages::LinkStyle;
@@ -117,7 +117,7 @@ impl News<'_> {
                 .filter(|notice| recipient.gets_everything || is_own(notice)),
         );
         let mut letter = Letter {
-            keys: notices.iter().map(|notice| notice.key.clone()).collect(),
+            keys: known(self.state, &notices, sent),
             ..Letter::default()
         };
         let mut shown = BTreeSet::new();

@@ -95,7 +95,11 @@ impl Choice {
         let (state, now) = (authorizer.state(), authorizer.now());
         let answered = self.terms(now)?;
         let terms = answered.clone().unwrap_or_else(|| self.open_terms(now));
-        let mut rows = ImportPlan::new(state, member, now, &self.register()?, &terms).today;
+        let register = self.register()?;
+        register
+            .check(&self.mapping)
+            .map_err(|problem| HttpError::bad_request("inventory.rows", problem))?;
+        let mut rows = ImportPlan::new(state, member, now, &register, &terms).today;
         rows.retain(|row| {
             tokens.contains(&token(row)) && (answered.is_some() || row.change != Change::New)
         });
@@ -161,9 +165,12 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
 }
 
 fn planned(source: &PageSource<'_>, choice: &Choice, register: &Register) -> Markup {
-    if register.check(&choice.mapping).is_err() {
+    if let Err(problem) = register.check(&choice.mapping) {
         return html! {
-            p.notice.open role="alert" { "Choose the column that has the systems' names." }
+            p.notice.open role="alert" {
+                @if register.header.unclear.is_empty() { "Choose the column that has the systems' names." }
+                @else { "Choose below, because " (escaped(&problem)) "." }
+            }
             (columns(choice, register, None))
         };
     }
@@ -215,10 +222,13 @@ fn columns(choice: &Choice, register: &Register, plan: Option<&ImportPlan>) -> M
             input type="hidden" name="sheet" value=(register.sheet);
             div.mapping {
                 @for field in Field::ALL {
-                    label.field { (field.label()) select name=(field.name()) {
+                    @let is_unclear = register.header.unclear.contains_key(&field);
+                    label.field { (field.label()) select name=(field.name()) required[is_unclear] {
+                        @if is_unclear { option value="" { "choose…" } }
                         option value=(NO_COLUMN) { "none" }
-                        @for (index, heading) in register.header.iter().enumerate().filter(|(_, heading)| !heading.is_empty()).take(200) {
-                            option value=(one_line(heading)) selected[register.positions.get(&field) == Some(&index)] { (escaped(&shortened(&one_line(heading), 40))) }
+                        @for (index, heading) in register.header.headings.iter().enumerate().filter(|(_, heading)| !heading.label.is_empty()).take(200) {
+                            @let label = one_line(&heading.label);
+                            option value=(label) selected[register.header.positions.get(&field) == Some(&index)] { (escaped(&shortened(&label, 60))) }
                         }
                     } }
                 }

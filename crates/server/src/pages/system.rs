@@ -9,7 +9,7 @@ use crate::parameters::{Parameters, bad};
 use althing::authorization::Question;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
-use althing::{GrantId, GrantKind, ProposalKind, State, Subject, SubjectName};
+use althing::{GrantId, GrantKind, ProposalKind, State, Subject, SubjectName, Timestamp};
 use althing_hosting::internal::Enforcement;
 use althing_views::answer::AnswerView;
 use althing_views::board::inventory::{Status, System, short_name, system_kind, systems};
@@ -18,10 +18,12 @@ use althing_views::board::register::current_grant;
 use althing_views::board::story::Story;
 use althing_views::board::timeline::Timeline;
 use althing_views::board::{review, table, today, words};
-use althing_views::pages::{self, LinkStyle, NavItem, authorizations, decision, links, parts};
+use althing_views::pages::{LinkStyle, NavItem, authorizations, decision, links, parts};
 use althing_views::stops::StopReport;
 use althing_views::text::escaped;
+use althing_views::uses::date;
 use althing_views::why::WhyView;
+use althing_views::{SettledState, input};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
 
@@ -44,10 +46,23 @@ fn take_subject(
     }
 }
 
+/// The day that the question is about, unless it is today.
+fn take_other_day(
+    parameters: &mut Parameters,
+    now: Timestamp,
+) -> Result<Option<Timestamp>, HttpError> {
+    let Some(text) = parameters.take::<String>("on")? else {
+        return Ok(None);
+    };
+    let day = input::time(&text).map_err(|problem| bad("on", problem))?;
+    Ok((date(day) != date(now)).then_some(day))
+}
+
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let state = &source.state;
     let (kind, subject) = take_subject(state, parameters)?;
     let (context, given) = take_context(parameters)?;
+    let other_day = take_other_day(parameters, state.at)?;
     let uses = source.asker.uses().and_then(Result::ok);
     let found = systems(
         source.authorizer,
@@ -85,9 +100,6 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         };
         form.kind != ProposalKind::EmergencyFreeze && !alarms.iter().any(is_offered)
     });
-    let chart = uses
-        .as_ref()
-        .map(|uses| pages::uses::subject(state, kind, &subject, uses));
     let is_unaddressed = given.is_empty()
         && system.is_some_and(|system| {
             system
@@ -116,7 +128,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
             }
             @for (label, form) in actions { a href=(form.link()) { (label) } }
         }
-        @let figure = chart.filter(|chart| !chart.0.is_empty()).unwrap_or_else(|| story.strip());
+        @let figure = story.figure(kind, uses.as_deref());
         @if !figure.0.is_empty() { div.card { (figure) } }
         div.columns.system {
             div { (story.future()) (story.history()) }
@@ -124,8 +136,10 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
                 @if let Some(system) = system { (approvals(state, system)) }
                 div.card {
                     h3.label { "May it " (verb(kind)) "…" }
-                    @if !is_unaddressed { (answer(source, Question::new(kind, &subject, &context))) }
-                    (authorizations::question_about(&why, &given))
+                    (authorizations::question_about(&why, &given, &date(other_day.unwrap_or(state.at))))
+                    @let question = Question::new(kind, &subject, &context);
+                    @if let Some(day) = other_day { (answer_for_day(state, question, day)) }
+                    @else if !is_unaddressed { (answer(source, question)) }
                     details.terms { summary { "The name that programs use" } p { code.hash { (subject) } } }
                 }
                 (enforcement(source, &subject)?)
@@ -203,13 +217,41 @@ fn answer(source: &PageSource<'_>, question: Question<'_>) -> Markup {
     html! {
         @match source.authorizer.authorize(question) {
             Ok(answer) => {
-                p.notice.good[answer.is_allowed()].bad[!answer.is_allowed()] #answer data-reason=(answer.reason()) {
+                p #answer data-reason=(answer.reason()) {
+                    (yes_or_no(answer.is_allowed())) " "
                     (escaped(&source.names.plain(&AnswerView::check(source.authorizer, question, &answer).sentence)))
                 }
             }
             Err(unavailable) => {
                 p.notice.bad #answer data-reason=(unavailable.code()) { "This server can't tell, so treat it as not allowed: " (unavailable) "." }
             }
+        }
+    }
+}
+
+fn yes_or_no(is_allowed: bool) -> Markup {
+    match is_allowed {
+        true => parts::badge("good", "yes"),
+        false => parts::badge("bad", "no"),
+    }
+}
+
+/// What the ledger says about the start of a past or future day. Open votes end with the ballots that they have now.
+fn answer_for_day(state: &SettledState<'_>, question: Question<'_>, day: Timestamp) -> Markup {
+    let (_, verdict) = question.in_history(&state.settled(day.max(state.at)), day);
+    let standing = match verdict.reason {
+        CheckReason::Granted => "approved for this",
+        CheckReason::Frozen => "frozen",
+        CheckReason::Revoked => "revoked or replaced",
+        CheckReason::Expired => "past the end of its approval",
+        CheckReason::NoGrant | CheckReason::NotYetValid => "not approved",
+        CheckReason::OutOfScope => "approved only within other limits",
+        CheckReason::ParentNotLive => "acting for an agent that is stopped",
+    };
+    html! {
+        p #answer data-reason=(verdict.reason) {
+            (yes_or_no(verdict.is_allowed())) " At the start of " (words::day(day)) " (UTC), it "
+            @if day < state.at { "was " (standing) "." } @else { "will be " (standing) ", unless someone acts." }
         }
     }
 }

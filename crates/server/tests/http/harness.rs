@@ -183,6 +183,7 @@ fn serve_in_this_process() {
             }
             ("url", url) => config.url = url.parse().unwrap(),
             ("webhook", url) => config.webhook = Some(url.to_owned()),
+            ("notices", _) => more = more.with_webhook_notices(true),
             ("mail", program) => {
                 config.mail = Some(MailSettings {
                     to: vec!["board@clinic.example".parse().unwrap()],

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use althing::authorization::{Fault, Installation};
 use althing::rules::statements::{HostChange, HostElection};
 use althing::testing::actions;
 use althing::values::time::Seconds;
@@ -156,21 +157,84 @@ fn wait_for(path: &Path, text: &str) -> String {
     }
 }
 
+fn expiring() -> Action {
+    Action::AuthorizeModel(GrantTerms {
+        duration_seconds: Some(Seconds::days(20)),
+        ..GrantTerms::unlimited(actions::model("triage"))
+    })
+}
+
+/// Takes requests up to the entry of an operation, and expects each to have an entry.
+fn receive_entries_until(listener: &TcpListener, operation: &str) {
+    loop {
+        let body: Value = serde_json::from_str(&receive(listener, 200).1).unwrap();
+        assert!(body["data"]["entry"].is_object(), "{body}");
+        if body["type"] == operation {
+            return;
+        }
+    }
+}
+
+#[test]
+fn a_webhook_that_did_not_ask_for_notices_gets_only_entries() {
+    let mut group = Group::new();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let options = format!("webhook=http://{}", listener.local_addr().unwrap());
+    let _server = Server::start(&group, &options);
+    wait_for(&group.dir.join("ledger/webhook.json"), "entry");
+    group.pass(expiring());
+    receive_entries_until(&listener, "authorization_granted");
+    for name in ["other", "third"] {
+        group.open(actions::authorize(name));
+        receive_entries_until(&listener, "proposal_created");
+    }
+}
+
+#[test]
+fn notices_wait_while_the_ledger_is_known_to_lack_entries() {
+    let mut group = Group::new();
+    group.pass(expiring());
+    let installation = Installation::at(group.dir.join("ledger"));
+    let mut signed = group.ledger.view().unwrap().tree_head();
+    signed.tree.size += 1;
+    installation.report(Fault::HostBehind, &signed, "");
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let taken = json!({"url": url, "entry": 1, "notices": []});
+    fs::write(group.dir.join("ledger/webhook.json"), taken.to_string()).unwrap();
+    let (program, sent) = (group.dir.join("sendmail"), group.dir.join("sent"));
+    fs::write(&program, format!("#!/bin/sh\ncat >> {}\n", sent.display())).unwrap();
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o700)).unwrap();
+    let options = format!("notices webhook={url} mail={}", program.display());
+    let _server = Server::start(&group, &options);
+
+    receive_entries_until(&listener, "authorization_granted");
+    // The warning about the server's health comes after the first round of notices would have.
+    wait_for(&sent, "Subject");
+    let mailed = group.dir.join("ledger/mail.json");
+    assert!(!mailed.exists());
+    listener.set_nonblocking(true).unwrap();
+    assert!(listener.accept().is_err());
+    listener.set_nonblocking(false).unwrap();
+
+    installation.clear(Fault::HostBehind);
+    group.open(actions::authorize("other"));
+    while !receive(&listener, 200).1.contains("notice.grant_expiring") {}
+    wait_for(&mailed, "ends:");
+}
+
 #[test]
 fn a_webhook_gets_notices_and_refusing_them_holds_up_no_entry() {
     let mut group = Group::new();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let _server = Server::start(
         &group,
-        &format!("webhook=http://{}", listener.local_addr().unwrap()),
+        &format!("notices webhook=http://{}", listener.local_addr().unwrap()),
     );
     let taken = group.dir.join("ledger/webhook.json");
     wait_for(&taken, "\"notices\":[]");
     let next = |status| serde_json::from_str::<Value>(&receive(&listener, status).1).unwrap();
-    let grant = group.pass(Action::AuthorizeModel(GrantTerms {
-        duration_seconds: Some(Seconds::days(20)),
-        ..GrantTerms::unlimited(actions::model("triage"))
-    }));
+    let grant = group.pass(expiring());
     while next(200)["type"] != "authorization_granted" {}
     let refused = next(400);
     assert_eq!(refused["type"], "notice.grant_expiring");
@@ -184,14 +248,14 @@ fn a_webhook_gets_notices_and_refusing_them_holds_up_no_entry() {
 
     group.open(actions::authorize("other"));
     // The refused notice may come once more before the entry does.
-    let mut types = BTreeSet::new();
-    while types.len() < 2 {
-        types.insert(next(200)["type"].as_str().unwrap().to_owned());
+    let mut missing = BTreeSet::from([
+        "notice.grant_expiring",
+        "notice.vote_open",
+        "proposal_created",
+    ]);
+    while !missing.is_empty() {
+        missing.remove(next(200)["type"].as_str().unwrap());
     }
-    assert_eq!(
-        Vec::from_iter(types),
-        ["notice.grant_expiring", "proposal_created"]
-    );
     wait_for(&taken, &format!("ends:{grant}"));
 }
 

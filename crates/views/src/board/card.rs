@@ -3,11 +3,11 @@
 use maud::{Markup, html};
 
 use super::consequences;
-use super::facts::{Citation, FactChange, SystemFacts};
+use super::facts::{Citation, FactChange};
 use super::names::Names;
 use super::outcome::Outcome;
 use super::progress::{self, CANCELLED, OUTGROWN};
-use super::register::approved_facts;
+use super::register::changed_facts;
 use super::words::{self, shortened};
 use crate::SettledState;
 use crate::pages::markdown::markdown;
@@ -55,6 +55,10 @@ impl Reason {
                 shortened(text, 4 * BRIEF_CHARS)
             ),
         }
+    }
+
+    fn single_line(&self) -> String {
+        escaped_lines(&self.line()).join(" ")
     }
 
     fn verb(&self) -> &'static str {
@@ -112,10 +116,6 @@ impl Card {
             if_rejected = Some(names.plain(&consequences::of_rejecting(state, action, state.at)));
             outlook = Some(progress::outlook(state, proposal));
         }
-        let changes = action.grants().map(|(kind, terms)| {
-            let before = approved_facts(state, kind, &terms.subject, Some(proposal.id));
-            before.replaced_by(&SystemFacts::of(&proposal.content.parameters))
-        });
         let (needed, decisive) = progress::thresholds(state, proposal, view.summary.total_weight);
         let is_cancelled = proposal.ended.is_none() && names.is_cancelled(action);
         let mut all_reasons = earlier_rejections(state, names, proposal);
@@ -123,7 +123,7 @@ impl Card {
         Self {
             heading: view.summary.title.clone(),
             effect: words::effect(state, names, proposal, &view.summary.preview.sentence),
-            changes: changes.unwrap_or_default(),
+            changes: changed_facts(state, proposal),
             consequences: consequences.iter().map(|text| names.plain(text)).collect(),
             if_rejected,
             outlook,
@@ -399,24 +399,30 @@ impl Card {
     }
 }
 
-/// A proposal's rejections in words, each with the entry that recorded it.
+/// A proposal's rejections in words, each with its member.
 pub fn objections(
     proposal: &ProposalState,
     name_of: &dyn Fn(NodeId) -> String,
-) -> Vec<(u64, String)> {
-    let all = reasons(name_of, proposal).into_iter();
-    let rejections = all.filter(|reason| reason.decision == Decision::Reject);
-    rejections
-        .map(|reason| (reason.entry, escaped_lines(&reason.line()).join(" ")))
+) -> Vec<(NodeId, String)> {
+    rejections(name_of, proposal)
+        .map(|reason| (reason.member, reason.single_line()))
         .collect()
 }
 
 /// The rejections that were recorded after an entry, in words.
 pub fn objections_after(names: &Names<'_>, proposal: &ProposalState, entry: u64) -> Vec<String> {
-    let all = objections(proposal, &|node| names.person(node)).into_iter();
-    all.filter(|(recorded, _)| *recorded > entry)
-        .map(|(_, text)| text)
+    rejections(&|node| names.person(node), proposal)
+        .filter(|reason| reason.entry > entry)
+        .map(|reason| reason.single_line())
         .collect()
+}
+
+fn rejections(
+    name_of: &dyn Fn(NodeId) -> String,
+    proposal: &ProposalState,
+) -> impl Iterator<Item = Reason> + use<> {
+    let all = reasons(name_of, proposal).into_iter();
+    all.filter(|reason| reason.decision == Decision::Reject)
 }
 
 /// The objections that proposing it again would otherwise hide, in words.
@@ -426,8 +432,7 @@ pub fn earlier_objections(
     proposal: &ProposalState,
 ) -> Vec<String> {
     let all = earlier_rejections(state, names, proposal).into_iter();
-    all.map(|reason| escaped_lines(&reason.line()).join(" "))
-        .collect()
+    all.map(|reason| reason.single_line()).collect()
 }
 
 /// The rejections in earlier votes on the same terms that had too few voters, by members who have not voted since.

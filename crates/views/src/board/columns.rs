@@ -1,22 +1,19 @@
-//! Finds the inventory in someone else's spreadsheet: its sheet, its header and the meaning of its columns.
+//! Finds the inventory in someone else's spreadsheet: its sheet, its rows and what their cells mean.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use super::header::{Header, Heading};
 use super::words::shortened;
 
 /// The rows that have content, each with the number that the spreadsheet shows.
 pub type Rows = Vec<(u64, Vec<String>)>;
 
-/// How many rows may stand above the header.
-const TITLE_ROWS: usize = 20;
-
 /// The cells that a sheet may have when it is turned, since turning fills in the empty ones.
 const MAX_TURNED_CELLS: usize = 1_000_000;
-/// The columns that are searched for a status, and the characters of a heading that count.
+/// The columns that are searched for a status.
 const SEARCHED_COLUMNS: usize = 200;
-const HEADING_CHARS: usize = 2_000;
 
 /// What a formula that was never calculated reads as.
 const UNCALCULATED: &str = "#CALC!";
@@ -55,6 +52,19 @@ impl Field {
 
     pub const fn label(self) -> &'static str {
         self.words().1
+    }
+
+    pub(super) fn usual_headings(self) -> impl Iterator<Item = &'static str> {
+        self.words().2.split(' ')
+    }
+
+    /// Whether a [`plain`] heading is a usual one for this field.
+    pub(super) fn is_usual(self, heading: &str) -> bool {
+        self.usual_headings().any(|usual| usual == heading)
+    }
+
+    pub(super) fn any_is_usual(heading: &str) -> bool {
+        Self::ALL.into_iter().any(|field| field.is_usual(heading))
     }
 
     /// Its name, its label, and the usual headings for it, the best first.
@@ -120,7 +130,7 @@ pub struct Mapping {
 }
 
 /// A heading without case, punctuation or a leading question number.
-fn plain(heading: &str) -> String {
+pub(super) fn plain(heading: &str) -> String {
     let letters = heading
         .to_lowercase()
         .replace(|letter: char| !letter.is_alphanumeric(), "");
@@ -130,58 +140,15 @@ fn plain(heading: &str) -> String {
     }
 }
 
-impl Mapping {
-    fn positions(&self, header: &[String]) -> BTreeMap<Field, usize> {
-        let folded = Vec::from_iter(header.iter().map(|heading| plain(heading)));
-        let position = |wanted: &str| {
-            folded
-                .iter()
-                .position(|heading| heading == wanted && !wanted.is_empty())
-        };
-        let found = Field::ALL.into_iter().filter_map(|field| {
-            let column = match self.columns.get(&field) {
-                Some(chosen) => {
-                    let chosen = chosen.as_ref()?;
-                    header
-                        .iter()
-                        .position(|heading| heading == chosen)
-                        .or_else(|| position(&plain(chosen)))
-                }
-                None => field.words().2.split(' ').find_map(position),
-            };
-            Some((field, column?))
-        });
-        found.collect()
-    }
-
-    /// The index of the likeliest header, and how well it fits.
-    fn header(&self, rows: &Rows) -> Option<(usize, (bool, usize))> {
-        let candidates = rows
-            .iter()
-            .take(TITLE_ROWS)
-            .enumerate()
-            .map(|(index, (_, cells))| {
-                let found = self.positions(cells);
-                let filled = cells.iter().filter(|cell| !cell.is_empty()).count();
-                // Without any known heading, the first row that is more than a title.
-                (
-                    (found.contains_key(&Field::Name), found.len()),
-                    found.is_empty() && filled > 1,
-                    Reverse(index),
-                )
-            });
-        candidates.max().map(|(fit, _, index)| (index.0, fit))
-    }
-}
-
 /// One sheet, with a system in each row.
 #[derive(Debug)]
 pub struct Register {
     pub sheet: String,
     /// The other sheets of the workbook.
     pub other_sheets: Vec<String>,
-    pub header: Vec<String>,
-    pub positions: BTreeMap<Field, usize>,
+    pub header: Header,
+    /// The numbers of the header's rows below its main one. They are reported, in case one was meant as a system.
+    pub(super) lower_header_rows: Vec<u64>,
     pub(super) rows: Rows,
     in_use: Vec<String>,
     /// The spreadsheet has a system in each column.
@@ -200,7 +167,7 @@ impl Register {
         let registers = wanted.filter_map(|(name, rows)| Self::of(name, rows, mapping));
         let found = registers.min_by_key(|register| {
             (
-                !register.positions.contains_key(&Field::Name),
+                !register.header.has(Field::Name),
                 register.is_sheet_out_of_use(),
                 Reverse(register.rows.len()),
             )
@@ -220,32 +187,29 @@ impl Register {
     }
 
     fn of(sheet: String, rows: Rows, mapping: &Mapping) -> Option<Self> {
-        let (index, fit) = mapping.header(&rows)?;
-        let turned = turn(&rows).and_then(|turned| Some((mapping.header(&turned)?, turned)));
-        let (index, mut rows, is_turned) = match turned {
-            Some(((index, better), turned)) if better > fit && better.1 > 2 => {
-                (index, turned, true)
+        let upright = Header::find(&rows, mapping)?;
+        let turned = turn(&rows).and_then(|turned| Some((Header::find(&turned, mapping)?, turned)));
+        let (mut header, mut top, is_turned) = match turned {
+            Some((header, turned)) if header.fit > upright.fit && header.fit.1 > 2 => {
+                (header, turned, true)
             }
-            _ => (index, rows, false),
+            _ => (upright, rows, false),
         };
-        let (_, header) = rows.drain(..=index).next_back()?;
+        let mut rows = top.split_off(header.rows.end);
         // Concatenated files repeat their header.
-        rows.retain(|(_, cells)| *cells != header);
-        let header = Vec::from_iter(
-            header
-                .iter()
-                .map(|heading| shortened(heading, HEADING_CHARS)),
-        );
-        let mut positions = mapping.positions(&header);
-        if !mapping.columns.contains_key(&Field::Status) && !positions.contains_key(&Field::Status)
+        let header_rows = &top[header.rows.clone()];
+        rows.retain(|(_, cells)| header_rows.iter().all(|(_, headings)| cells != headings));
+        if !mapping.columns.contains_key(&Field::Status)
+            && !header.has(Field::Status)
+            && let Some(column) = likely_status(&header, &rows)
         {
-            let column = likely_status(&header, &rows, &positions);
-            positions.extend(column.map(|column| (Field::Status, column)));
+            header.positions.insert(Field::Status, column);
         }
+        let lower_rows = &top[header.main_row + 1..];
         Some(Self {
             sheet,
             other_sheets: Vec::new(),
-            positions,
+            lower_header_rows: lower_rows.iter().map(|(number, _)| *number).collect(),
             header,
             rows,
             in_use: mapping.in_use.clone(),
@@ -254,79 +218,84 @@ impl Register {
     }
 
     /// # Errors
-    /// A message if no column has the names, or a heading that the user chose is not there.
+    /// A message if a heading that the user chose is not there, a field's column is unclear, or no column has the names.
     pub fn check(&self, mapping: &Mapping) -> Result<(), String> {
-        let chosen = mapping
-            .columns
-            .iter()
-            .filter_map(|(field, heading)| Some((*field, heading.as_deref()?)));
-        let mut wanted = chosen.chain([(Field::Name, "name")]);
-        let Some((_, missing)) = wanted.find(|(field, _)| !self.positions.contains_key(field))
-        else {
-            return Ok(());
-        };
-        let found = self.header.iter().filter(|heading| !heading.is_empty());
-        let found = Vec::from_iter(found.map(|heading| shortened(heading, 40))).join(", ");
-        Err(format!(
-            "the column \"{missing}\" is missing: found {found}"
-        ))
+        let headings = &self.header.headings;
+        let lacks_names = !self.header.has(Field::Name);
+        if let Some(missing) = self
+            .header
+            .missing(mapping)
+            .or(lacks_names.then_some("name"))
+        {
+            let found = headings.iter().filter(|heading| !heading.label.is_empty());
+            let found = Vec::from_iter(found.map(|heading| shortened(&heading.label, 80)));
+            return Err(format!(
+                "the column \"{missing}\" is missing: found {}",
+                found.join(", ")
+            ));
+        }
+        let questions = self.header.unclear.iter().map(|(field, columns)| {
+            let labels = columns.iter().take(SEARCHED_COLUMNS);
+            let labels = labels.map(|column| format!("“{}”", headings[*column].label));
+            format!(
+                "{} may be in {}",
+                field.name(),
+                Vec::from_iter(labels).join(" or ")
+            )
+        });
+        match Vec::from_iter(questions).join("; ").as_str() {
+            "" => Ok(()),
+            questions => Err(format!("the columns are unclear: {questions}")),
+        }
     }
 
-    pub fn heading(&self, field: Field) -> Option<&str> {
-        Some(self.header.get(*self.positions.get(&field)?)?)
+    pub(super) fn heading(&self, field: Field) -> Option<&Heading> {
+        self.header
+            .headings
+            .get(*self.header.positions.get(&field)?)
     }
 
     pub(super) fn cell<'a>(&self, cells: &'a [String], field: Field) -> &'a str {
-        let cell = self
-            .positions
-            .get(&field)
-            .and_then(|column| cells.get(*column));
+        let column = self.header.positions.get(&field);
+        let cell = column.and_then(|column| cells.get(*column));
         cell.map_or("", String::as_str)
     }
 
     /// Why a row says nothing reliable about a system, if it does not.
     pub(super) fn doubt(&self, cells: &[String]) -> Option<String> {
         if self.is_header(cells) {
-            return Some("it looks like a second row of headings".to_owned());
+            return Some("it looks like a row of headings".to_owned());
         }
         cells.iter().enumerate().find_map(|(column, cell)| {
-            let heading = self.header.get(column).map_or("", String::as_str);
+            let heading = self.header.headings.get(column);
+            let label = || shortened(heading.map_or("", |heading| &heading.label), 40);
             // Any uncalculated column could have been the one that says "retired".
             if cell == UNCALCULATED {
-                let heading = shortened(heading, 40);
                 return Some(format!(
-                    "the formula under “{heading}” was never calculated; open the file in a spreadsheet program and save it"
+                    "the formula under “{}” was never calculated; open the file in a spreadsheet program and save it",
+                    label()
                 ));
             }
             let matters = || {
-                self.positions.values().any(|read| *read == column) || Stage::is_asked_by(heading)
+                self.header.is_read(column)
+                    || heading.is_some_and(|heading| heading.parts().any(Stage::is_asked_by))
             };
             (FORMULA_ERRORS.contains(&cell.as_str()) && matters())
-                .then(|| format!("the formula under “{}” gives the error {cell}", shortened(heading, 40)))
+                .then(|| format!("the formula under “{}” gives the error {cell}", label()))
         })
     }
 
     /// Whether a row has a heading in place of a name, or headings in several of the columns that are read.
     fn is_header(&self, cells: &[String]) -> bool {
-        let is_usual =
-            |field: Field, cell: &str| field.words().2.split(' ').any(|heading| heading == cell);
         let name = plain(self.cell(cells, Field::Name));
-        if is_usual(Field::Name, &name)
-            || self
-                .heading(Field::Name)
-                .is_some_and(|heading| plain(heading) == name)
-        {
+        let repeats = |heading: &Heading| heading.parts().any(|part| plain(part) == name);
+        if Field::Name.is_usual(&name) || self.heading(Field::Name).is_some_and(repeats) {
             return true;
         }
-        let read = self
-            .positions
-            .keys()
-            .map(|field| plain(self.cell(cells, *field)));
-        let headings =
-            read.filter(|cell| Field::ALL.into_iter().any(|field| is_usual(field, cell)));
+        let read = self.header.positions.keys();
+        let headings = read.filter(|field| Field::any_is_usual(&plain(self.cell(cells, **field))));
         // One alone may be a value, such as the purpose "Summary".
-        let typed = self.cell(cells, Field::Name).to_lowercase();
-        headings.count() >= 2 || typed.ends_with(" name") || typed.starts_with("name of ")
+        headings.count() >= 2
     }
 
     fn is_sheet_out_of_use(&self) -> bool {
@@ -341,14 +310,15 @@ impl Register {
         if stage != Stage::InUse {
             return (stage, status);
         }
-        let columns = self
-            .header
-            .iter()
-            .map(String::as_str)
-            .chain(std::iter::repeat(""));
-        let unread = (columns.zip(cells).enumerate())
-            .filter(|(column, _)| !self.positions.values().any(|read| read == column))
-            .map(|(_, (heading, cell))| (heading, cell.as_str()));
+        let unread = cells.iter().enumerate();
+        let unread = unread
+            .filter(|(column, _)| !self.header.is_read(*column))
+            .flat_map(|(column, cell)| {
+                let parts = self.header.headings.get(column).into_iter();
+                // A cell may also speak for itself, without any heading.
+                let parts = parts.flat_map(Heading::parts).chain([""]);
+                parts.map(|heading| (heading, cell.as_str()))
+            });
         let answered = (unread.clone()).find_map(|(heading, cell)| Stage::answered(heading, cell));
         let mut doubts = unread
             .filter_map(|(heading, cell)| Stage::doubt(heading, cell))
@@ -376,19 +346,20 @@ impl Register {
 }
 
 /// Without a usual heading: the unread column that names the most stages, or else one with "status" in its heading.
-fn likely_status(header: &[String], rows: &Rows, read: &BTreeMap<Field, usize>) -> Option<usize> {
+fn likely_status(header: &Header, rows: &Rows) -> Option<usize> {
     let unread = header
+        .headings
         .iter()
         .enumerate()
         .take(SEARCHED_COLUMNS)
-        .filter(|(column, _)| !read.values().any(|read| read == column));
+        .filter(|(column, _)| !header.is_read(*column));
     let fits = unread.map(|(column, heading)| {
         let cells = rows.iter().filter_map(|(_, cells)| cells.get(column));
         let stages = cells.filter_map(|cell| Stage::named(cell));
         let out_of_use = stages.filter(|stage| *stage != Stage::InUse).count();
         (
             out_of_use,
-            plain(heading).contains("status"),
+            plain(&heading.label).contains("status"),
             Reverse(column),
         )
     });

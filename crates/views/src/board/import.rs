@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::columns::{Field, Register, Stage};
 use super::facts::{FactChange, SystemFacts, parameters};
 use super::inventory::{short_name, system_kind};
+use super::names::appearance;
 use super::outcome::Outcome as VoteOutcome;
 use super::register::{approved_facts, current_grant, same_again};
 use super::review;
@@ -180,7 +181,7 @@ impl ImportPlan {
         register: &Register,
         terms: &ImportTerms,
     ) -> Self {
-        let dates = register.positions.get(&Field::ReviewDate);
+        let dates = register.header.positions.get(&Field::ReviewDate);
         let day_first = input::is_day_first(
             register
                 .rows
@@ -188,12 +189,17 @@ impl ImportPlan {
                 .filter_map(|(_, cells)| cells.get(*dates?)),
         );
         let allowance = daily_allowance(state, member, now);
-        let history = History::of(state, now);
+        let mut history = History::of(state, now);
         let mut seen = BTreeMap::<String, (String, Option<SystemFacts>)>::new();
         let mut plan = Self {
             reading: reading(register),
             ..Self::default()
         };
+        for number in &register.lower_header_rows {
+            let place = register.place(*number);
+            plan.skipped
+                .push(format!("{place}: it is read as part of the header"));
+        }
         let mut rows = Vec::from_iter(
             register
                 .rows
@@ -262,8 +268,16 @@ impl ImportPlan {
                     }
                     continue;
                 }
-                _ => Some(history.update(&row, &terms.scope)),
+                _ => match history.lookalike(&row) {
+                    Some(other) if register.cell(cells, Field::Subject).is_empty() => {
+                        Some(Outcome::Skip(format!(
+                            "its name looks like “{other}”, but has other letters; retype it, or give it a subject"
+                        )))
+                    }
+                    _ => Some(history.update(&row, &terms.scope)),
+                },
             };
+            history.note_name(&row.facts.name);
             seen.insert(row.key(), (place.clone(), Some(row.facts.clone())));
             match outcome.unwrap_or_else(|| {
                 Outcome::Skip(format!(
@@ -341,32 +355,30 @@ impl ImportPlan {
     }
 }
 
+/// Which columns are read for what, and which are not.
 fn reading(register: &Register) -> String {
-    let short = |heading: &str| escaped(&shortened(&one_line(heading), 40));
+    let short = |heading: &str| escaped(&shortened(&one_line(heading), 60));
     let read = Field::ALL.into_iter().filter_map(|field| {
         Some(format!(
             "{} from “{}”",
             field.name(),
-            short(register.heading(field)?)
+            short(&register.heading(field)?.label)
         ))
     });
     let mut text = format!("It reads {}.", Vec::from_iter(read).join(", "));
     if !register.other_sheets.is_empty() {
         text += &format!(" Only the sheet “{}” is read.", short(&register.sheet));
     }
-    let unread = register
-        .header
-        .iter()
-        .enumerate()
-        .filter(|(index, heading)| {
-            !heading.is_empty() && !register.positions.values().any(|column| column == index)
-        });
-    let unread = Vec::from_iter(unread.map(|(_, heading)| short(heading))).join(", ");
+    let header = &register.header;
+    let unread = header.headings.iter().enumerate();
+    let unread =
+        unread.filter(|(column, heading)| !heading.label.is_empty() && !header.is_read(*column));
+    let unread = Vec::from_iter(unread.map(|(_, heading)| short(&heading.label))).join(", ");
     if !unread.is_empty() {
         text += &format!(" These columns are ignored: {}.", shortened(&unread, 200));
     }
     let mut cells = register.rows.iter().flat_map(|(_, cells)| {
-        register
+        header
             .positions
             .values()
             .filter_map(|column| cells.get(*column))
@@ -468,11 +480,19 @@ struct History<'a> {
     spellings: BTreeMap<String, Vec<(GrantKind, &'a Subject)>>,
     /// The latest proposal to grant or revoke. A withdrawn one may be corrected and imported again.
     latest: BTreeMap<&'a Subject, &'a ProposalState>,
+    /// The first name of each [`appearance`], in the ledger or in the rows so far.
+    names: BTreeMap<String, String>,
 }
 
 impl<'a> History<'a> {
     fn of(state: &'a State, now: Timestamp) -> Self {
-        let (mut spellings, mut latest) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
+        let mut history = Self {
+            state,
+            now,
+            spellings: BTreeMap::new(),
+            latest: BTreeMap::new(),
+            names: BTreeMap::new(),
+        };
         for proposal in state
             .proposals
             .iter()
@@ -480,35 +500,39 @@ impl<'a> History<'a> {
         {
             let action = &proposal.content.action;
             if let Some((_, terms)) = action.revokes() {
-                latest.insert(&terms.subject, proposal);
+                history.latest.insert(&terms.subject, proposal);
             }
             if let Some((kind, terms)) = action.grants() {
-                latest.insert(&terms.subject, proposal);
+                history.latest.insert(&terms.subject, proposal);
                 let id = terms.subject.as_str().to_lowercase();
                 let local = id.splitn(3, ':').last().unwrap_or_default().to_owned();
-                for name in [
-                    id,
-                    local,
-                    slug(&SystemFacts::of(&proposal.content.parameters).name),
-                ] {
-                    spellings
-                        .entry(name)
-                        .or_default()
-                        .push((kind, &terms.subject));
+                let name = SystemFacts::of(&proposal.content.parameters).name;
+                history.note_name(if name.is_empty() { &local } else { &name });
+                for spelling in [id, local, slug(&name)] {
+                    let subjects = history.spellings.entry(spelling).or_default();
+                    subjects.push((kind, &terms.subject));
                 }
             }
         }
-        Self {
-            state,
-            now,
-            spellings,
-            latest,
-        }
+        history
+    }
+
+    fn note_name(&mut self, name: &str) {
+        let looks = appearance(name).replace(' ', "-");
+        self.names.entry(looks).or_insert_with(|| name.to_owned());
+    }
+
+    /// The name that a new system could pass for, such as `Scribe` for the same word with a Cyrillic letter.
+    fn lookalike(&self, row: &Row) -> Option<&str> {
+        let name = &row.facts.name;
+        let other = self.names.get(&appearance(name).replace(' ', "-"))?;
+        let is_new = !self.latest.contains_key(&row.subject);
+        (is_new && slug(other) != slug(name)).then_some(other)
     }
 
     /// Gives a row the subject under which the group knows it, if it does.
     fn identify(&self, register: &Register, mut row: Row) -> Row {
-        let has = |field| register.positions.contains_key(&field);
+        let has = |field| register.header.positions.contains_key(&field);
         let names = [
             Some(row.key()),
             (!has(Field::Subject)).then(|| slug(&row.facts.name)),

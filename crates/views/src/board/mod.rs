@@ -4,6 +4,8 @@ pub mod card;
 pub mod columns;
 pub mod consequences;
 pub mod facts;
+mod figure;
+pub mod header;
 pub mod import;
 pub mod integrity;
 pub mod inventory;

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::str::FromStr;
 use std::sync::OnceLock;
 
+use percent_encoding::percent_decode_str;
 use unicode_normalization::UnicodeNormalization as _;
-use unicode_normalization::char::is_combining_mark;
 
 use super::facts::{member_name, system_name};
 use super::inventory::short_name;
@@ -61,8 +61,8 @@ impl PersonName {
 
     /// Whether someone who is shown as `other` is this person, rather than a namesake without the accents.
     pub fn is_shown_as(&self, other: &str) -> bool {
-        let folded = |name: &str| name.to_lowercase().replace(' ', "-");
-        folded(self.shown()) == folded(other)
+        let [own, other] = [self.shown(), other].map(|name| name.replace(' ', "-"));
+        own.to_lowercase() == other.to_lowercase() || appearance(&own) == appearance(&other)
     }
 
     /// The same person under a member name of their own, for when someone else has the usual one.
@@ -86,10 +86,24 @@ impl PersonName {
 }
 
 fn ascii_letters(text: &str) -> String {
-    let letters = text.nfd().filter(|letter| !is_combining_mark(*letter));
-    letters
-        .filter(|letter| letter.is_ascii_alphanumeric() || " .-".contains(*letter))
-        .collect()
+    let mut ascii = String::new();
+    for letter in text.nfd().flat_map(char::to_lowercase) {
+        // Unicode does not decompose these into a letter and an accent.
+        match letter {
+            'æ' => ascii += "ae",
+            'œ' => ascii += "oe",
+            'ß' => ascii += "ss",
+            'þ' => ascii += "th",
+            'ð' | 'đ' => ascii.push('d'),
+            'ħ' => ascii.push('h'),
+            'ı' => ascii.push('i'),
+            'ł' => ascii.push('l'),
+            'ø' => ascii.push('o'),
+            'a'..='z' | '0'..='9' | ' ' | '.' | '-' => ascii.push(letter),
+            _ => {}
+        }
+    }
+    ascii
 }
 
 fn with_hash(ascii: &str, shown: &Name) -> Result<Slug, String> {
@@ -113,7 +127,7 @@ pub struct Names<'a> {
 
 struct Systems<'a> {
     names: HashMap<&'a str, &'a str>,
-    /// How many systems have each name, in lower case.
+    /// How many systems have a name of each [`appearance`].
     namesakes: HashMap<Cow<'a, str>, usize>,
 }
 
@@ -140,18 +154,49 @@ impl<'a> Systems<'a> {
             if name.is_empty() {
                 *name = short_name(id);
             }
-            *namesakes.entry(lower_case(name)).or_default() += 1;
+            *namesakes.entry(appearance(name)).or_default() += 1;
         }
         Self { names, namesakes }
     }
 }
 
-/// Most names are in lower case already, and a page that names one system compares all.
-fn lower_case(name: &str) -> Cow<'_, str> {
-    match name.is_ascii() && !name.bytes().any(|byte| byte.is_ascii_uppercase()) {
-        true => name.into(),
-        false => name.to_lowercase().into(),
+/// What a name looks like, in lower case: `chen` also if its first letter is Cyrillic (Unicode TS 39).
+///
+/// ASCII letters stand for themselves, which keeps this fast for a page that compares all names.
+pub(super) fn appearance(name: &str) -> Cow<'_, str> {
+    if name.is_ascii() {
+        return match name.bytes().any(|byte| byte.is_ascii_uppercase()) {
+            true => name.to_ascii_lowercase().into(),
+            false => name.into(),
+        };
     }
+    let mut shapes = String::new();
+    for letter in name.nfd() {
+        if letter.is_ascii() {
+            shapes.push(letter);
+            continue;
+        }
+        for shape in unicode_security::skeleton(letter.encode_utf8(&mut [0; 4])) {
+            // The standard files every capital I under the small L.
+            let is_capital_i = shape == 'l' && letter.is_uppercase();
+            shapes.push(if is_capital_i { 'i' } else { shape });
+        }
+    }
+    shapes.to_lowercase().into()
+}
+
+/// A text that keeps its identifiers, each followed by its letters if it is percent-encoded.
+pub fn spelled_out(text: &str) -> String {
+    let words = text.split(' ').map(|word| {
+        let id = word.trim_end_matches([',', '.', ':', ';']);
+        match percent_decode_str(short_name(id)).decode_utf8() {
+            Ok(name) if id.is_ascii() && short_name(id) != id && !name.is_ascii() => {
+                format!("{id} ({name}){}", &word[id.len()..])
+            }
+            _ => word.to_owned(),
+        }
+    });
+    Vec::from_iter(words).join(" ")
 }
 
 impl<'a> Names<'a> {
@@ -206,34 +251,41 @@ impl<'a> Names<'a> {
         let mut systems = systems.unwrap_or_else(|| Systems::of(self.state));
         if !name.is_empty() && !systems.names.contains_key(id) {
             systems.names.insert(id, name);
-            *systems.namesakes.entry(lower_case(name)).or_default() += 1;
+            *systems.namesakes.entry(appearance(name)).or_default() += 1;
         }
         self.systems = systems.into();
     }
 
-    /// A member's display name. If another member goes by it too, the unique name follows.
+    /// A member's display name. If another member's looks the same, the unique name follows.
     pub fn person(&self, node: NodeId) -> String {
         let unique = self.state.members.name_of(node);
         let Some(name) = self.people.get(&node) else {
             return unique;
         };
-        if self.is_taken(name, node) || mixes_alphabets(name) {
+        if self.namesake(name, node).is_some() {
             format!("{name} ({unique})")
         } else {
             name.clone()
         }
     }
 
-    /// Whether a member other than `node` goes by this name.
-    pub fn is_taken(&self, name: &str, node: NodeId) -> bool {
-        let name = lower_case(name);
-        self.state.members.iter().any(|(other, member)| {
+    /// A member other than `node` whose name looks like this one.
+    pub fn namesake(&self, name: &str, node: NodeId) -> Option<NodeId> {
+        let name = appearance(name);
+        let mut members = self.state.members.iter();
+        let found = members.find(|(other, member)| {
             let shown = self
                 .people
-                .get(&other)
+                .get(other)
                 .map_or(member.name.as_str(), String::as_str);
-            other != node && lower_case(shown) == name
-        })
+            *other != node && appearance(shown) == name
+        });
+        found.map(|(other, _)| other)
+    }
+
+    /// Whether several systems have a name that looks like this one.
+    pub fn is_shared(&self, name: &str) -> bool {
+        self.systems().namesakes.get(&*appearance(name)) > Some(&1)
     }
 
     /// The members' display names, to build other [`Names`] from.
@@ -261,7 +313,7 @@ impl<'a> Names<'a> {
         let Some(name) = self.systems().names.get(id) else {
             return short.to_owned();
         };
-        let is_shared = self.systems().namesakes.get(&*lower_case(name)) > Some(&1);
+        let is_shared = self.is_shared(name);
         let kind = if id.starts_with("urn:agent:") {
             GrantKind::Agent
         } else {
@@ -307,12 +359,4 @@ impl<'a> Names<'a> {
         });
         Vec::from_iter(reworded).join(" ")
     }
-}
-
-/// Whether a word has both Latin and Greek or Cyrillic letters, with which one name can pass for another.
-fn mixes_alphabets(name: &str) -> bool {
-    let is_greek_or_cyrillic = |letter: char| ('\u{370}'..='\u{52f}').contains(&letter);
-    name.split(|c: char| !c.is_alphabetic()).any(|word| {
-        word.chars().any(|letter| letter.is_ascii()) && word.chars().any(is_greek_or_cyrillic)
-    })
 }

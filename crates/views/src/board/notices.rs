@@ -1,20 +1,21 @@
 //! What people should hear about now: the timeline's events, each from the time when it needs their attention.
 //!
 //! *Today*, `status`, the feed, mail and webhooks all show these notices. Their text has identifiers, which
-//! [`Names::plain`](super::names::Names::plain) replaces for people.
+//! [`Notice::worded`] replaces for people.
 
 use std::collections::BTreeSet;
 
 use serde::{Serialize, Serializer};
 
 use super::card::objections;
-use super::consequences::covers;
+use super::consequences::{self, covers};
+use super::names::Names;
 use super::outcome::Outcome;
 use super::progress::{self, OUTGROWN, awaited};
 use super::register::{approved_facts, keeps_terms};
 use super::review::{self, is_limit, is_review};
 use super::timeline::{Event, EventKind, Standing, Timeline, system_of};
-use super::words::{listed, moment};
+use super::words::{self, listed, moment};
 use crate::SettledState;
 use crate::authorizations::GrantView;
 use crate::forms::ProposalForm;
@@ -23,7 +24,7 @@ use crate::status::{StatusItem, StatusSection, StatusSubject};
 use althing::rules::action::{FreezeTarget, Matter};
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{Action, Grant, GrantId, NodeId, ProposalId, Subject, Timestamp};
+use althing::{Action, Grant, GrantId, NodeId, ProposalId, State, Subject, Timestamp};
 
 /// The longest gap between two monthly meetings.
 const MEETING: Seconds = Seconds::days(35);
@@ -33,6 +34,8 @@ const LAST_CALL: Seconds = Seconds::days(3);
 const NEWS: Seconds = Seconds::days(7);
 /// How long a decision counts as recent.
 const RECENT: Seconds = Seconds::days(30);
+/// How the key of an objection begins. Its proposal and its member follow.
+const OBJECTION: &str = "objection:";
 
 /// What a notice is about, the most urgent first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -174,6 +177,28 @@ impl Notice {
         }
     }
 
+    /// The notice for text that stands alone: with names, and for a vote with the effect and warnings of its card.
+    #[must_use]
+    pub fn worded(&self, state: &State, names: &Names<'_>, now: Timestamp) -> Self {
+        let mut worded = self.clone();
+        worded.detail = names.plain(&self.detail);
+        let is_about_vote = matches!(
+            self.topic,
+            Topic::Objection | Topic::Reminder | Topic::Vote | Topic::ProposeAgain
+        );
+        match state.proposals.get(self.proposal_id) {
+            Some(proposal) if is_about_vote => {
+                let effect = words::headline(state, names, proposal, &self.headline);
+                worded.headline = format!("Proposed: {effect}");
+                for warning in consequences::of_passing(state, &proposal.content.action, now) {
+                    worded.detail += &format!(" {}", names.plain(&warning));
+                }
+            }
+            _ => worded.headline = names.plain(&self.headline),
+        }
+        worded
+    }
+
     pub fn item(&self) -> StatusItem {
         StatusItem {
             sentence: self.headline.clone(),
@@ -209,6 +234,26 @@ pub fn unsent<'a>(notices: &[&'a Notice], sent: Option<&BTreeSet<String>>) -> Ve
     new
 }
 
+/// The keys to remember once `notices` have been sent.
+///
+/// An objection is remembered until its vote ends, so that withdrawing and repeating it tells nobody twice.
+pub fn known(
+    state: &State,
+    notices: &[&Notice],
+    sent: Option<&BTreeSet<String>>,
+) -> BTreeSet<String> {
+    let objects_to_open_vote = |key: &&String| {
+        let vote = key.strip_prefix(OBJECTION).and_then(|rest| {
+            let (id, _member) = rest.split_once(' ')?;
+            state.proposals.get(id.parse().ok()?)
+        });
+        vote.is_some_and(|vote| vote.ended.is_none())
+    };
+    let objections = sent.into_iter().flatten().filter(objects_to_open_vote);
+    let current = notices.iter().map(|notice| &notice.key);
+    current.chain(objections).cloned().collect()
+}
+
 impl<'a> Timeline<'a> {
     /// Everything that needs attention, the most urgent first.
     pub fn notices(&self) -> Vec<Notice> {
@@ -231,6 +276,14 @@ impl<'a> Timeline<'a> {
         // The sort is stable, so notices of equal rank stay in the order of their events.
         notices.sort_by_cached_key(|notice| (notice.topic, self.rank(notice)));
         notices
+    }
+
+    /// The [notices](Self::notices), [worded](Notice::worded) for people.
+    pub fn worded_notices(&self, names: &Names<'_>) -> Vec<Notice> {
+        let notices = self.notices().into_iter();
+        notices
+            .map(|notice| notice.worded(self.state, names, self.now))
+            .collect()
     }
 
     /// The votes that ended in the last 30 days, the latest first.
@@ -310,10 +363,10 @@ impl<'a> Timeline<'a> {
                 ..vote.clone()
             });
         }
-        for (entry, objection) in objections(proposal, &name_of) {
+        for (member, objection) in objections(proposal, &name_of) {
             notices.push(Notice {
                 topic: Topic::Objection,
-                key: format!("objection:{} {entry}", proposal.id),
+                key: format!("{OBJECTION}{} {member}", proposal.id),
                 detail: objection,
                 audience: Some(state.tally(proposal).approving),
                 ..vote.clone()

@@ -1,8 +1,9 @@
 //! The facts on record about approved systems, and changing them.
 
-use super::facts::SystemFacts;
+use super::facts::{FactChange, SystemFacts};
 pub use althing::guards::same_again;
 use althing::rules::grants::CheckReason;
+use althing::rules::state::ProposalState;
 use althing::{Action, Grant, GrantId, GrantKind, ProposalId, State, Subject, Timestamp};
 
 /// The facts that the group has approved, in the decisions before `before` if that is one of them.
@@ -22,6 +23,15 @@ pub fn approved_facts(
         facts.update(SystemFacts::of(&proposal.content.parameters));
     }
     facts
+}
+
+/// The approved facts that a proposal changes.
+pub(super) fn changed_facts(state: &State, proposal: &ProposalState) -> Vec<FactChange> {
+    let Some((kind, terms)) = proposal.content.action.grants() else {
+        return Vec::new();
+    };
+    let before = approved_facts(state, kind, &terms.subject, Some(proposal.id));
+    before.replaced_by(&SystemFacts::of(&proposal.content.parameters))
 }
 
 /// A system's newest grant that has not ended.

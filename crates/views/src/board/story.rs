@@ -3,6 +3,8 @@
 use maud::{Markup, html};
 
 use super::card::Card;
+use super::figure::{Change, figure};
+use super::inventory::system_kind;
 use super::names::Names;
 use super::outcome::Outcome;
 use super::timeline::{Event, EventKind, Standing, Timeline, system_of};
@@ -10,14 +12,11 @@ use super::words::{self, shortened};
 use crate::SettledState;
 use crate::pages::{LinkStyle, links, parts};
 use crate::text::{distance, escaped};
-use althing::{Action, Subject, Timestamp};
+use althing::records::{UseCounts, UsedName};
+use althing::{Action, GrantKind, Subject, Timestamp};
 
 /// The events in each list. The search finds the earlier decisions.
 const MOST: usize = 25;
-/// The width of the strip, in the units of its drawing.
-const WIDTH: u128 = 1_000;
-/// The end of the strip that shows the present, so that a system that has just stopped does not look allowed.
-const PRESENT: u128 = 30;
 
 /// An event in a few words, which stay true after it has happened.
 pub fn caption(timeline: &Timeline<'_>, names: &Names<'_>, event: &Event<'_>) -> String {
@@ -100,18 +99,28 @@ impl<'a> Story<'a> {
         }
     }
 
-    fn cause(&self, event: &Event<'_>) -> String {
-        let day = words::day(event.at);
+    /// What an event that changes the standing does to the system.
+    fn verb(&self, event: &Event<'_>) -> &'static str {
         let action = &event.proposal.content.action;
-        let verb = match (event.kind, action) {
-            (EventKind::GrantStarts, _) => return format!("Its approval began on {day}."),
-            (EventKind::GrantExpires, _) => return format!("Its approval ran out on {day}."),
-            (EventKind::FreezeEnds, _) => return format!("A freeze ran out on {day}."),
+        match (event.kind, action) {
+            (EventKind::GrantStarts, _) => "Started",
+            (EventKind::GrantExpires, _) => "Expired",
+            (EventKind::FreezeEnds, _) | (_, Action::LiftFreeze { .. }) => "Unfrozen",
             (_, Action::EmergencyFreeze { .. }) => "Frozen",
-            (_, Action::LiftFreeze { .. }) => "Unfrozen",
             _ if action.revokes().is_some() => "Revoked",
             _ if self.standing(event.at) == Standing::NotAllowed => "Replaced",
             _ => "Approved",
+        }
+    }
+
+    fn cause(&self, event: &Event<'_>) -> String {
+        let day = words::day(event.at);
+        let action = &event.proposal.content.action;
+        let verb = match event.kind {
+            EventKind::GrantStarts => return format!("Its approval began on {day}."),
+            EventKind::GrantExpires => return format!("Its approval ran out on {day}."),
+            EventKind::FreezeEnds => return format!("A freeze ran out on {day}."),
+            _ => self.verb(event),
         };
         let card = Card::of(self.state, self.names, event.proposal);
         let summary = &card.view.summary;
@@ -127,43 +136,22 @@ impl<'a> Story<'a> {
         }
     }
 
-    /// When it was allowed and frozen, from its first approval until now.
-    pub fn strip(&self) -> Markup {
+    /// When it was allowed and frozen, below its use by day if this installation has recorded any.
+    pub fn figure(&self, kind: GrantKind, uses: Option<&UseCounts>) -> Markup {
         let past = self.events.iter().filter(|event| event.is_past);
-        let changes =
-            Vec::from_iter(past.filter_map(|event| Some((event.at, self.change(event)?))));
-        let Some((first, _)) = changes.first().copied() else {
-            return html! {};
+        let changes = past.filter_map(|event| {
+            Some(Change {
+                at: event.at,
+                standing: self.change(event)?,
+                label: self.verb(event),
+            })
+        });
+        let name = UsedName {
+            kind: system_kind(kind),
+            name: self.subject.to_string(),
         };
-        let now = self.timeline.now;
-        let length = u128::from(now.as_micros().saturating_sub(first.as_micros()).max(1));
-        let x = |at: Timestamp| {
-            u128::from(at.as_micros().saturating_sub(first.as_micros())) * (WIDTH - PRESENT)
-                / length
-        };
-        let ends = changes.iter().skip(1).map(|(at, _)| x(*at)).chain([WIDTH]);
-        let spans = changes
-            .iter()
-            .zip(ends)
-            .skip(changes.len().saturating_sub(8 * MOST));
-        html! {
-            figure.uses {
-                p.label { "When it was allowed" }
-                svg.strip viewBox={ "0 0 " (WIDTH) " 10" } preserveAspectRatio="none" aria-hidden="true" {
-                    rect.all width=(WIDTH) height="10" {}
-                    @for ((at, standing), end) in spans {
-                        @let width = end.saturating_sub(x(*at)).max(4);
-                        @match standing {
-                            Standing::Allowed => rect.good x=(x(*at)) width=(width) height="10" {},
-                            Standing::Frozen => rect.bad x=(x(*at)) width=(width) height="10" {},
-                            Standing::NotAllowed => {},
-                        }
-                    }
-                }
-                p.days { span { "approved " (words::day(first)) } span { "today" } }
-                figcaption { "Green while it was allowed, red while it was frozen, grey without an approval." }
-            }
-        }
+        let uses = uses.and_then(|uses| uses.names.get_key_value(&name));
+        figure(self.state, &Vec::from_iter(changes), uses)
     }
 
     /// What will happen unless someone acts, the next event first.

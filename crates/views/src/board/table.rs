@@ -109,7 +109,7 @@ fn row(names: &Names<'_>, system: &System<'_>, has_links: bool) -> Markup {
                 } @else { (text(system.name())) }
                 small {
                     (system_kind(system.kind))
-                    @if !subject_for(system.name(), system.kind).is_ok_and(|subject| subject.as_str() == system.id) { " " (said(short_name(system.id))) }
+                    @if names.is_shared(system.name()) || !subject_for(system.name(), system.kind).is_ok_and(|subject| subject.as_str() == system.id) { " " (said(short_name(system.id))) }
                 }
             }
             (fact("Owner", |facts| &facts.owner))

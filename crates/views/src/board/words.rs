@@ -7,13 +7,13 @@ use serde_json::{Map, Value};
 use super::facts::member_name;
 use super::inventory::short_name;
 use super::names::{Names, PersonName};
-use super::register::keeps_terms;
+use super::register::{changed_facts, keeps_terms};
 use crate::text::time;
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::preview::duration;
 use althing::rules::state::ProposalState;
 use althing::values::scope::{Scope, ScopeDimension};
-use althing::{Action, GrantKind, GrantTerms, State, Timestamp};
+use althing::{Action, GrantKind, GrantTerms, NodeId, State, Timestamp};
 
 /// The scope key of a model's weights.
 pub(crate) const ARTIFACT: &str = "artifact";
@@ -41,6 +41,13 @@ pub fn day(at: Timestamp) -> String {
     format!("{day} {} {year}", MONTHS[(month + 11) % 12])
 }
 
+/// "31 Mar", where the year is plain.
+pub(super) fn short_day(at: Timestamp) -> String {
+    let day = day(at);
+    let (number, month) = day.split_once(' ').unwrap_or_default();
+    format!("{number} {month:.3}")
+}
+
 /// The day, and the time unless it is midnight.
 pub fn moment(at: Timestamp) -> String {
     match time(at).get(11..16) {
@@ -57,11 +64,11 @@ pub fn shortened(text: &str, most: usize) -> String {
     }
 }
 
-/// "a, b and c", or "a, b, c and 4 others"; `None` for nobody.
+/// "a, b and c". Of more than twelve names, ten are followed by "and 4 others". `None` for nobody.
 pub fn listed(names: impl Iterator<Item = String>) -> Option<String> {
     let mut names = Vec::from_iter(names);
-    if names.len() > 4 {
-        let others = names.split_off(3).len();
+    if names.len() > 12 {
+        let others = names.split_off(10).len();
         names.push(format!("{others} others"));
     }
     let last = names.pop()?;
@@ -82,6 +89,20 @@ pub fn effect(state: &State, names: &Names<'_>, proposal: &ProposalState, signed
         keeps,
         signed,
     )
+}
+
+/// The [`effect`] and the facts that change, for one line without a card. It has no title, which could mislead.
+pub fn headline(
+    state: &State,
+    names: &Names<'_>,
+    proposal: &ProposalState,
+    signed: &str,
+) -> String {
+    let mut line = effect(state, names, proposal, signed);
+    for change in changed_facts(state, proposal) {
+        line += &format!(" {change}.");
+    }
+    line
 }
 
 /// As [`effect`], for a draft.
@@ -136,17 +157,22 @@ fn described(
         (Action::AddNode(new), Some(name)) => {
             // A display name must not disguise the name in the ledger, or pass for a member's.
             let is_plain = PersonName::spells(name, &new.name)
-                && !names.is_taken(name.as_str(), new.keys.node);
+                && names.namesake(name.as_str(), new.keys.node).is_none();
             let shown = match is_plain {
                 true => name.to_string(),
                 false => format!("{name} ({})", new.name),
             };
-            return signed.replacen(new.name.as_str(), &shown, 1);
+            let admission = signed.replacen(new.name.as_str(), &shown, 1);
+            return admission + &namesake_warning(state, names, name.as_str(), new.keys.node);
         }
         (Action::AddNode(_), None) => return signed.to_owned(),
         (Action::ChangeNode(change), Some(name)) => {
             let member = names.person(change.node);
-            return format!("{} {member} is shown as “{name}”.", names.plain(signed));
+            let warning = namesake_warning(state, names, name.as_str(), change.node);
+            return format!(
+                "{} {member} is shown as “{name}”.{warning}",
+                names.plain(signed)
+            );
         }
         (Action::ChangeNode(change), None) => change.node,
         (Action::RemoveNode { node }, _) => *node,
@@ -166,6 +192,16 @@ fn described(
         }
     }
     signed.to_owned()
+}
+
+fn namesake_warning(state: &State, names: &Names<'_>, name: &str, node: NodeId) -> String {
+    match names.namesake(name, node) {
+        Some(other) => format!(
+            " That name looks like the name of another member, {}.",
+            state.members.name_of(other)
+        ),
+        None => String::new(),
+    }
 }
 
 fn granted(names: &Names<'_>, kind: GrantKind, terms: &GrantTerms) -> String {

@@ -64,21 +64,27 @@ pub fn question(why: Option<&WhyView>, given: &[String]) -> Markup {
             }
         } }
     };
-    question_form(&subject, why, given)
+    question_form(&subject, why, given, &html! {})
 }
 
-/// As [`question`], on the page of the subject itself.
+/// As [`question`], on the page of the subject itself, and for a day.
 #[doc(hidden)]
 #[must_use]
-pub fn question_about(why: &WhyView, given: &[String]) -> Markup {
+pub fn question_about(why: &WhyView, given: &[String], day: &str) -> Markup {
     let subject = html! {
         input type="hidden" name="subject" value=(why.check.subject);
         input type="hidden" name="kind" value=(why.check.kind);
     };
-    question_form(&subject, Some(why), given)
+    let day = html! { label { "On " input type="date" name="on" value=(day); } };
+    question_form(&subject, Some(why), given, &day)
 }
 
-fn question_form(subject: &Markup, why: Option<&WhyView>, given: &[String]) -> Markup {
+fn question_form(
+    subject: &Markup,
+    why: Option<&WhyView>,
+    given: &[String],
+    more: &Markup,
+) -> Markup {
     let action = LinkStyle::Paths.place(NavItem::Authorizations);
     let choices = why.map(choices).unwrap_or_default();
     let is_choice = |pair: &&String| choices.values().any(|pairs| pairs.contains(*pair));
@@ -99,6 +105,7 @@ fn question_form(subject: &Markup, why: Option<&WhyView>, given: &[String]) -> M
                 label { "Where " input type="text" name="context" autocomplete="off" spellcheck="false"
                     pattern="[^=]+=.+" title="KEY=VALUE, such as environment=prod" placeholder="environment=prod" value=[(!pair.is_empty()).then_some(pair)]; }
             }
+            (more)
             span.do { button type="submit" { "May it run?" } }
         }
     }

@@ -104,7 +104,7 @@ pub(crate) fn set_aside(uses: &UseCounts) -> Markup {
     } }
 }
 
-fn summary(kind: GrantKind, uses: &DailyUses) -> String {
+pub(crate) fn summary(kind: GrantKind, uses: &DailyUses) -> String {
     let all = sum(uses.days.values());
     let denied = denied_of(&all);
     let made = plural_uses(kind, all.values().sum());

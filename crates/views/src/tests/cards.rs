@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 
 use super::{approve, settled};
 use crate::board::card::Card;
-use crate::board::names::{Names, PersonName};
+use crate::board::names::{Names, PersonName, spelled_out};
 use crate::board::progress::can_be_proposed_again;
 use crate::board::register::same_again;
 use crate::board::today::Today;
@@ -139,6 +139,29 @@ fn a_name_can_not_hide_the_subject() {
     assert_eq!(shown(&group, "gpt-4o"), "Spell checker (gpt-4o)");
     named(&mut group, "other", "Bed Planner");
     assert_eq!(shown(&group, "other"), "Bed Planner (model other)");
+    named(&mut group, "Ace", "Ace");
+    assert_eq!(shown(&group, "Ace"), "Ace");
+    named(&mut group, "%d0%b0%d1%81%d0%b5", "\u{410}\u{441}\u{435}");
+    assert_eq!(shown(&group, "Ace"), "Ace (model Ace)");
+}
+
+#[test]
+fn names_are_the_same_if_they_look_the_same() {
+    for (one, other, expected) in [
+        ("\u{412}en", "ben", true),
+        ("\u{410}\u{406}", "AI", true),
+        ("Ольга", "ольга", true),
+        ("Åsa", "Asa", false),
+        ("分诊", "分診", false),
+        ("Ell", "Eli", false),
+    ] {
+        let person: PersonName = one.parse().unwrap();
+        assert_eq!(person.is_shown_as(other), expected, "{one}");
+    }
+    assert_eq!(
+        spelled_out("urn:model:%e5%88%86, urn:model:a%20b and 100%e5%88%86"),
+        "urn:model:%e5%88%86 (分), urn:model:a%20b and 100%e5%88%86"
+    );
 }
 
 #[test]
@@ -146,6 +169,8 @@ fn people_get_display_names_that_can_not_pass_for_another_member() {
     for (typed, name, shown) in [
         ("Åsa  Lind", "asa-lind", Some("Åsa Lind")),
         ("ethics", "ethics", None),
+        ("Søren Læsø", "soren-laeso", Some("Søren Læsø")),
+        ("Łukasz Weiß", "lukasz-weiss", Some("Łukasz Weiß")),
     ] {
         let person: PersonName = typed.parse().unwrap();
         assert_eq!(
@@ -182,6 +207,8 @@ fn people_get_display_names_that_can_not_pass_for_another_member() {
             .unwrap();
         let id = propose(&mut group, draft.action, json!(draft.parameters));
         assert_ne!(Names::of(&group.state).person(group.id(1)), expected);
+        let is_warned = card(&group, id).effect.contains("another member, member-0");
+        assert_eq!(is_warned, shown != expected, "{shown}");
         approve(&mut group, &[0, 1], id);
         assert_eq!(Names::of(&group.state).person(group.id(1)), expected);
     }

@@ -4,6 +4,7 @@ mod authorizations;
 mod board;
 mod cards;
 mod forms;
+mod headers;
 mod history;
 mod pages;
 mod proposals;

@@ -10,6 +10,7 @@ use althing::values::time::Seconds;
 use althing::{Action, GrantKind, GrantTerms};
 
 use super::{approve, contradict, propose_as, settled};
+use crate::board::names::Names;
 use crate::feeds::{atom, calendar};
 use crate::nodes::NodeList;
 use crate::pages::{LinkStyle, today};
@@ -40,11 +41,11 @@ fn a_member_sees_what_waits_for_its_vote() {
     );
     assert_eq!(
         votes[0].waiting(),
-        "Waiting for member-0, member-1, member-2 and 3 others."
+        "Waiting for member-0, member-1, member-2, member-3, member-4 and member-5."
     );
     assert_eq!(
         votes[1].waiting(),
-        "Waiting for member-1, member-2, member-3 and 2 others."
+        "Waiting for member-1, member-2, member-3, member-4 and member-5."
     );
     approve(&mut group, &[1], slow);
     let votes = StatusView::of(&settled(&group), None, None).votes;
@@ -262,7 +263,7 @@ fn an_open_freeze_says_that_it_is_not_in_force() {
     approve(&mut group, &[0], freeze);
     let state = settled(&group);
     let status = StatusView::of(&state, None, None);
-    let sections = status.sections_in(&state);
+    let sections = status.sections_in(&state, &Names::of(&group.state));
     let line = "Not frozen yet: 1 more approval needed, from member-1 or member-2.";
     assert_eq!(sections[0].items[0].remark, line);
     let page = today::page_with(&status, &sections, LinkStyle::Paths).into_string();
@@ -298,7 +299,7 @@ fn every_front_says_the_same_of_the_same_things() {
         },
     );
     let status = StatusView::of(&state, Some(group.id(0)), None).with_uses(&state, Ok(&uses));
-    let sections = status.sections_in(&state);
+    let sections = status.sections_in(&state, &Names::of(&group.state));
     let titles: Vec<_> = sections.iter().map(|it| it.title).collect();
     let expected = [
         "Frozen",

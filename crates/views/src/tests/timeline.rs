@@ -19,12 +19,13 @@ use super::cards::{card, propose, today, vote};
 use super::{approve, settled};
 use crate::board::consequences;
 use crate::board::names::Names;
-use crate::board::notices::{Notice, Topic, unsent};
+use crate::board::notices::{Notice, Topic, known, unsent};
 use crate::board::outcome::Outcome;
 use crate::board::register::same_again;
 use crate::board::review::Conclusion;
 use crate::board::story::Story;
 use crate::board::timeline::{Standing, Timeline};
+use crate::status::StatusView;
 use crate::uses::date;
 
 const HOUR: u64 = 3_600;
@@ -70,7 +71,7 @@ impl Inbox {
                 .filter(|notice| notice.concerns(group.id(self.member))),
         );
         let new = unsent(&own, self.sent.as_ref());
-        self.sent = Some(own.iter().map(|notice| notice.key.clone()).collect());
+        self.sent = Some(known(&group.state, &own, self.sent.as_ref()));
         new.iter().map(|notice| notice.topic).collect()
     }
 }
@@ -102,9 +103,12 @@ fn a_freeze_warns_says_when_it_has_ended_and_keeps_its_reason() {
         Timeline::of(&group.state, group.now),
         actions::model("sepsis"),
     );
-    let history = Story::new(&state, &names, &timeline, &subject)
-        .history()
-        .into_string();
+    let story = Story::new(&state, &names, &timeline, &subject);
+    let figure = story.figure(GrantKind::Model, None).into_string();
+    for label in [">Approved, ", ">Frozen, ", ">Unfrozen, "] {
+        assert!(figure.contains(label), "{figure}");
+    }
+    let history = story.history().into_string();
     assert!(
         history.contains("Misses infants.") && history.contains("Freeze ends: sepsis"),
         "{history}"
@@ -160,6 +164,61 @@ fn reminders_reach_the_silent_and_objections_those_who_approved() {
         page.contains("It stays open because the members who have not approved"),
         "{page}"
     );
+}
+
+#[test]
+fn an_objection_that_is_withdrawn_and_repeated_is_told_once() {
+    let mut group = TestGroup::of(&[1; 5]);
+    let id = group.propose(0, actions::authorize("sepsis"));
+    approve(&mut group, &[0], id);
+    let mut inbox = Inbox::of(0);
+    for (member, decision, expected) in [
+        (4, Decision::Reject, 1),
+        (4, Decision::Abstain, 0),
+        (4, Decision::Reject, 0),
+        (3, Decision::Reject, 1),
+    ] {
+        vote(&mut group, member, id, decision, "Untested.");
+        assert_eq!(inbox.receive(&group), vec![Topic::Objection; expected]);
+    }
+}
+
+#[test]
+fn a_reminder_has_the_names_the_effect_and_the_warnings_of_the_card() {
+    let mut group = TestGroup::of(&[1; 5]);
+    let terms = |weights| scoped("%e5%88%86%e8%a8%ba", &[("artifact", weights)]);
+    let facts = json!({"system": {"name": "分診", "review_date": "2030-01-01"}});
+    let running = propose(&mut group, Action::AuthorizeModel(terms("one")), facts);
+    approve(&mut group, &[0, 1, 2, 3], running);
+    let upgrade = Action::AuthorizeModel(GrantTerms {
+        replaces: [running].into(),
+        ..terms("two")
+    });
+    propose(
+        &mut group,
+        upgrade,
+        json!({"system": {"review_date": "2031-01-01"}}),
+    );
+    group.wait_days(4);
+    let (state, names) = (settled(&group), Names::of(&group.state));
+    let worded = Timeline::of(&state, state.at).worded_notices(&names);
+    assert_eq!(worded[0].topic, Topic::Reminder);
+    let status = StatusView::of(&state, None, None).sections_in(&state, &names);
+    let item = &status[0].items[0];
+    for text in [
+        format!("{} {}", worded[0].headline, worded[0].detail),
+        format!("{} {}", item.sentence, item.remark),
+    ] {
+        for expected in [
+            "The model 分診 may run",
+            "2031-01-01",
+            "member-2, member-3 and member-4",
+            "The running version of 分診 stops at the deciding vote",
+        ] {
+            assert!(text.contains(expected) && !text.contains('%'), "{text}");
+        }
+    }
+    assert!(status[1].items[0].sentence.starts_with("The model 分診 "));
 }
 
 #[test]

@@ -1,0 +1,104 @@
+//! Which column of a spreadsheet each field is read from.
+
+use crate::board::columns::{Field, Mapping, Register};
+
+/// "field=column" for each field, or the question that is asked instead.
+fn read(sheet: &str, chosen: &[(Field, &str)]) -> String {
+    let rows = sheet
+        .lines()
+        .map(|line| Vec::from_iter(line.split(',').map(str::to_owned)));
+    let columns = chosen
+        .iter()
+        .map(|(field, label)| (*field, (!label.is_empty()).then(|| (*label).to_owned())));
+    let mapping = Mapping {
+        columns: columns.collect(),
+        ..Mapping::default()
+    };
+    let sheets = vec![(String::new(), (1..).zip(rows).collect())];
+    let register = Register::find(sheets, &mapping).unwrap();
+    if let Err(question) = register.check(&mapping) {
+        return question;
+    }
+    let positions = register.header.positions.iter();
+    let found = positions.map(|(field, column)| format!("{}={column}", field.name()));
+    Vec::from_iter(found).join(" ")
+}
+
+#[test]
+fn a_header_of_several_rows_is_read_as_a_whole() {
+    for (sheet, expected) in [
+        (
+            "Name,Details,,\n,Owner,Status,Risk\nAlpha,o,in use,low",
+            "name=0 owner=1 risk=3 status=2",
+        ),
+        (
+            "Vendor,,System,\nName,Status,Name,Status\nAcme,active,Alpha,retired",
+            "name=2 status=3",
+        ),
+        (
+            "Name,Owner,Purpose\nName of the AI system,Who,What it does\nAlpha,o,p",
+            "name=0 owner=1 purpose=2",
+        ),
+        (
+            ",,Review,\nName,Owner,Date,By\nAlpha,o,2027-05-01,Bo",
+            "name=0 owner=1 review-date=2",
+        ),
+        ("Review\nName,Notes\nAlpha,n", "name=0"),
+        (
+            "Inventory,,March\nName,Owner,Risk\nAlpha,o,low",
+            "name=0 owner=1 risk=2",
+        ),
+    ] {
+        assert_eq!(read(sheet, &[]), expected, "{sheet}");
+    }
+}
+
+#[test]
+fn an_unclear_column_is_asked_for_and_the_answer_works() {
+    let owners = "Name,Owner,,Lifecycle,\nName,Team,Person,Status,Review date\nAlpha,ICU,Bo,in use,2027-05-01";
+    for (sheet, question, answer, expected) in [
+        (
+            owners,
+            "owner may be in “Owner / Team” or “Owner / Person”",
+            (Field::Owner, "Owner / Person"),
+            "name=0 owner=2 status=3 review-date=4",
+        ),
+        (
+            owners,
+            "owner",
+            (Field::Owner, "team"),
+            "name=0 owner=1 status=3 review-date=4",
+        ),
+        (
+            owners,
+            "owner",
+            (Field::Owner, ""),
+            "name=0 status=3 review-date=4",
+        ),
+        (
+            "Vendor,,Product,\nName,Country,Tool,Status\nAcme,US,Alpha,in use",
+            "name may be in “Vendor / Name”",
+            (Field::Name, "Product / Tool"),
+            "name=2 status=3",
+        ),
+        (
+            "General,,Review,\nName,Owner,Last,Next\nAlpha,o,2026-05-01,2027-05-01",
+            "review-date may be in “Review / Last” or “Review / Next”",
+            (Field::ReviewDate, "Next"),
+            "name=0 owner=1 review-date=3",
+        ),
+        (
+            "Name,Country,Name\nAcme,US,Alpha",
+            "name may be in “Name (1)” or “Name (2)”",
+            (Field::Name, "Name (2)"),
+            "name=2",
+        ),
+    ] {
+        let asked = read(sheet, &[]);
+        assert!(
+            asked.starts_with("the columns are unclear: ") && asked.contains(question),
+            "{asked}"
+        );
+        assert_eq!(read(sheet, &[answer]), expected, "{sheet}");
+    }
+}
