@@ -36,7 +36,7 @@ pub(crate) struct Endpoint {
 const ZEROS: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
 /// Parameters by their names, which mean the same everywhere: an example, and what each is for.
-const PARAMETERS: [(&str, &str, &str); 48] = [
+const PARAMETERS: [(&str, &str, &str); 49] = [
     (
         "about",
         "about",
@@ -118,6 +118,11 @@ const PARAMETERS: [(&str, &str, &str); 48] = [
         "erasable",
         "true",
         "Encrypt each person's content so that it can be erased",
+    ),
+    (
+        "lapsed",
+        "true",
+        "Say `lapsed` in place of `rejected` for a vote that ran out",
     ),
     (
         "lenient",

@@ -69,13 +69,17 @@ pub(crate) async fn grants(
 }
 
 /// Returns the inventory as CSV.
-pub(crate) async fn inventory(asker: Asker, parameters: Parameters) -> Result<Response, HttpError> {
+pub(crate) async fn inventory(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Response, HttpError> {
+    let tells_lapsed = parameters.take("lapsed")?.unwrap_or(false);
     parameters.end()?;
     let (authorizer, reader) = (asker.service.authorizer().await?, asker.clone());
     let table = asker.read(move || {
         let uses = reader.uses().transpose()?;
         let systems = inventory::systems(&authorizer, uses.as_deref(), authorizer.now(), None);
-        Ok(inventory::csv(authorizer.state(), &systems))
+        Ok(inventory::csv(authorizer.state(), &systems, tells_lapsed))
     });
     Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())
 }

@@ -150,7 +150,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
             a href="/propose?kind=authorize-model" { "Propose a model" }
             a href="/propose?kind=authorize-agent" { "Propose an agent" }
             a href="/inventory/import" { "Import a spreadsheet" }
-            a href="/inventory.csv" { "Download as CSV" }
+            a href="/inventory.csv?lapsed=true" { "Download as CSV" }
         }
         (form)
         div.card {

@@ -283,8 +283,8 @@ pub fn systems<'a>(
     systems.into_values().collect()
 }
 
-/// The inventory as CSV. Proposed facts have their own columns.
-pub fn csv(state: &State, systems: &[System<'_>]) -> String {
+/// The inventory as CSV. Proposed facts have their own columns. Unless it `tells_lapsed`, a lapsed vote is rejected.
+pub fn csv(state: &State, systems: &[System<'_>], tells_lapsed: bool) -> String {
     const COLUMNS: &str = "name owner purpose risk review_date kind subject status approvers last_use \
         proposed_owner proposed_purpose proposed_risk proposed_review_date";
     // Excel assumes a legacy encoding unless the file starts with a byte order mark.
@@ -293,6 +293,10 @@ pub fn csv(state: &State, systems: &[System<'_>]) -> String {
         let System {
             approved, proposed, ..
         } = system;
+        let status = match tells_lapsed {
+            true => system.status,
+            false => system.status.for_programs(),
+        };
         text += &csv_line([
             system.name(),
             &approved.owner,
@@ -301,7 +305,7 @@ pub fn csv(state: &State, systems: &[System<'_>]) -> String {
             &approved.review_date,
             system_kind(system.kind).name(),
             system.id,
-            system.status.for_programs().name(),
+            status.name(),
             &system.approvers(state).join(", "),
             &system.last_use.map(date).unwrap_or_default(),
             &proposed.owner,

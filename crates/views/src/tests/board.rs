@@ -164,7 +164,7 @@ fn a_job_title_is_one_role() {
 }
 
 #[test]
-fn the_inventory_file_calls_a_lapsed_vote_rejected_as_programs_expect() {
+fn the_inventory_file_calls_a_lapsed_vote_rejected_unless_asked() {
     let system = System {
         id: "urn:model:triage",
         kind: GrantKind::Model,
@@ -175,6 +175,9 @@ fn the_inventory_file_calls_a_lapsed_vote_rejected_as_programs_expect() {
         decision: None,
         last_use: None,
     };
-    let file = csv(&TestGroup::default().state, &[system]);
-    assert!(file.contains(",urn:model:triage,rejected,"), "{file}");
+    let (group, systems) = (TestGroup::default(), [system]);
+    for (tells_lapsed, expected) in [(false, ",rejected,"), (true, ",lapsed,")] {
+        let file = csv(&group.state, &systems, tells_lapsed);
+        assert!(file.contains(expected), "{file}");
+    }
 }
