@@ -79,7 +79,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let names = source.local_names();
     let timeline = Timeline::of(state, state.at);
     let story = Story::new(state, &names, &timeline, &subject);
-    let mut alarms = timeline.notices();
+    let mut alarms = timeline.notices_from(&timeline.of_system(&subject));
     alarms.retain(|notice| {
         notice.topic.is_alarm()
             && notice

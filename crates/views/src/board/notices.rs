@@ -257,8 +257,13 @@ pub fn known(
 impl<'a> Timeline<'a> {
     /// Everything that needs attention, the most urgent first.
     pub fn notices(&self) -> Vec<Notice> {
+        self.notices_from(self.events())
+    }
+
+    /// The notices that follow from some of the events, such as one system's.
+    pub fn notices_from(&self, events: &[Event<'a>]) -> Vec<Notice> {
         let mut notices = Vec::new();
-        for event in self.events() {
+        for event in events {
             match event.kind {
                 EventKind::VoteEnds(outcome) => {
                     notices.extend(self.failed_review(event, outcome));
