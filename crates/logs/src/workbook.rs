@@ -18,6 +18,7 @@ type Row = (u64, Vec<String>);
 
 const MAX_UNPACKED_BYTES: u64 = 64 << 20;
 const MAX_CELLS: usize = 1_000_000;
+const UNCALCULATED: &str = "#CALC!";
 
 type Rows = Vec<(u64, Vec<String>)>;
 
@@ -113,6 +114,22 @@ impl Budget {
         }
     }
 
+    /// An array formula that was never calculated may be saved in its first cell only, so the empty cells below an
+    /// unknown one are unknown too.
+    fn spill_unknown(&mut self, rows: &mut Rows) -> Result {
+        let mut unknown = Vec::new();
+        for (_, cells) in rows {
+            for column in unknown {
+                if cells.get(column).is_none_or(String::is_empty) {
+                    self.set(cells, column, UNCALCULATED)?;
+                }
+            }
+            unknown =
+                Vec::from_iter((0..cells.len()).filter(|column| cells[*column] == UNCALCULATED));
+        }
+        Ok(())
+    }
+
     fn set(&mut self, cells: &mut Vec<String>, column: usize, text: &str) -> Result {
         self.cells += (column + 1).saturating_sub(cells.len()).max(1);
         self.bytes += text.len() as u64;
@@ -183,13 +200,16 @@ fn read_xlsx(bytes: &[u8]) -> Result<Vec<(String, Rows)>> {
                 (None, _) => false,
             };
             let text = match is_unknown {
-                true => "#CALC!".to_owned(),
+                true => UNCALCULATED.to_owned(),
                 false => text_of(&cell.value),
             };
             let (row, column) = cell.pos;
             budget.put(&mut rows, (u64::from(row) + 1, column as usize), &text)?;
         }
         drop(reader);
+        if survey.has_array_formula {
+            budget.spill_unknown(&mut rows)?;
+        }
         for merged in workbook
             .merge_cells_by_sheet_name(&sheet.name)
             .map_err(unreadable)?

@@ -247,6 +247,7 @@ def a_phone_is_lost(board):
     new = board.invite("sam", MEMBERS["wang"], "replace")
     board.site.inspect(board.phones["sam"], "new-key")
     replacement = board.sign_draft("emil", "draft-new-key")
+    says(board.open("asa"), "(key checked by the secretary)")
     board.vote(["asa", "ben", "olga"], replacement)
     says(new, "王芳", ".reader")
     board.phones["wang"] = new
@@ -286,6 +287,7 @@ def report_on_the_quarter(board):
     says(board.open("sam"), "GMT+9")
     board.open("sam", f"/report?since={board.date(0)}")
     says(sam, "1 lapsed", "#summary")
+    says(sam, "1: Sepsis warning", "#summary")
     says(sam, "Dr. Ольга Иванова", "[aria-label=Members]")
     sam.emulate_media(media="print")
     check(not sam.is_visible("[type=search]"), "the printed report has no search box")

@@ -480,6 +480,12 @@ fn headings_and_unknown_cells_neither_approve_nor_revoke() {
             "Name\nTri\u{430}ge\nscribe\ns\u{441}ribe",
             "new scribe, skipped row 2, skipped row 4",
         ),
+        ("Name,Retired\nTriage,yes", "skipped row 2"),
+        ("Name,Old version\nTriage,retired", "skipped row 2"),
+        (
+            "Name,Predecessor,\n,Version,Status\nTriage,1.0,retired",
+            "skipped row 2, skipped row 3",
+        ),
         (
             "Name,In use?\nscribe,#N/A\nporter,yes",
             "new porter, skipped row 2",
@@ -496,6 +502,17 @@ fn headings_and_unknown_cells_neither_approve_nor_revoke() {
         place.file("list.csv", sheet);
         assert_eq!(imported(&place, "list.csv --dry-run"), expected, "{sheet}");
     }
+    place.file("list.csv", "Name,Phase\nTriage,retired");
+    assert_eq!(
+        imported(&place, "list.csv --dry-run --column status=Phase"),
+        "retired Triage"
+    );
+    // As openpyxl saves it: the formula for rows 3 and 4 is in row 3 only.
+    place.file("list.xlsx", include_bytes!("array-formula.xlsx"));
+    assert_eq!(
+        imported(&place, "list.xlsx --dry-run"),
+        "new porter, skipped row 3, skipped row 4"
+    );
     // As XlsxWriter saves it: "In use?" is a formula whose saved value is the placeholder 0.
     place.file("list.xlsx", include_bytes!("uncalculated.xlsx"));
     for sheet in ["Plain", "Array"] {

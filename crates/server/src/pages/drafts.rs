@@ -11,7 +11,7 @@ use crate::drafts::{Draft, Drafts};
 use crate::error::HttpError;
 use crate::group::Answer;
 use crate::invitations::Invitations;
-use crate::parameters::{Parameters, Posted};
+use crate::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
 use crate::submit::VoteRequest;
 use althing::NodeId;
@@ -175,9 +175,18 @@ fn facts_in_brief(proposal: &ProposalDraft) -> String {
 pub(super) async fn hand_over(
     asker: &Asker,
     title: String,
-    proposals: Vec<ProposalDraft>,
+    mut proposals: Vec<ProposalDraft>,
 ) -> Result<Response, HttpError> {
     let prepared_by = asker.require_secretary()?;
+    // Voters see only the member who signs, and would assume that this member has checked the fingerprint.
+    for proposal in &mut proposals {
+        if offered_key(&proposal.action).is_some() {
+            let start = shortened(proposal.title.as_str(), 50);
+            proposal.title = format!("{start} (key checked by the secretary)")
+                .parse()
+                .map_err(|problem| bad("title", problem))?;
+        }
+    }
     let authorizer = asker.service.authorizer().await?;
     let dir = asker.service.dir.clone();
     let add = move || {

@@ -87,7 +87,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
                 }
                 p { button type="submit" { "Create invitation link" } }
             }
-        } @else { p.quiet { "This server's own members, its secretary and its operators can invite people here." } }
+        } @else { p.quiet { "Members who joined by a link from this server, its secretary and its operators can invite people here. If you run this server, log in with an operator token." } }
         @if source.asker.service.node.is_host() && source.asker.service.machine.is_some() { p { a href="/hosting" { "Hand hosting over to another member" } } }
         (pages::nodes::page(&members, LinkStyle::Paths))
         @for secretary in all.iter().filter(|invitation| invitation.is_secretary()) {

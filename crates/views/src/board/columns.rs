@@ -151,6 +151,8 @@ pub struct Register {
     pub(super) lower_header_rows: Vec<u64>,
     pub(super) rows: Rows,
     in_use: Vec<String>,
+    /// The user chose the status column, or its heading is a usual one and has no other above it.
+    is_status_certain: bool,
     /// The spreadsheet has a system in each column.
     is_turned: bool,
 }
@@ -199,6 +201,9 @@ impl Register {
         // Concatenated files repeat their header.
         let header_rows = &top[header.rows.clone()];
         rows.retain(|(_, cells)| header_rows.iter().all(|(_, headings)| cells != headings));
+        let status = header.positions.get(&Field::Status);
+        let is_status_certain = mapping.columns.contains_key(&Field::Status)
+            || status.is_some_and(|column| header.headings[*column].parts().count() == 1);
         if !mapping.columns.contains_key(&Field::Status)
             && !header.has(Field::Status)
             && let Some(column) = likely_status(&header, &rows)
@@ -213,6 +218,7 @@ impl Register {
             header,
             rows,
             in_use: mapping.in_use.clone(),
+            is_status_certain,
             is_turned,
         })
     }
@@ -296,6 +302,12 @@ impl Register {
         let headings = read.filter(|field| Field::any_is_usual(&plain(self.cell(cells, **field))));
         // One alone may be a value, such as the purpose "Summary".
         headings.count() >= 2
+    }
+
+    /// Whether a row is retired beyond doubt. A guess may leave a row out, but never revokes a system.
+    pub(super) fn revokes(&self, cells: &[String]) -> bool {
+        self.is_status_certain
+            && Stage::of(self.cell(cells, Field::Status), &self.in_use) == Stage::Retired
     }
 
     fn is_sheet_out_of_use(&self) -> bool {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::outcome::Outcome;
 use super::register::current_grant;
+use super::review;
 use super::words::{self, ARTIFACT, moment};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
@@ -33,6 +34,17 @@ pub fn of_passing(state: &State, action: &Action, now: Timestamp) -> Vec<String>
         return Vec::new();
     };
     let mut found = revoked_weights(state, terms);
+    if let Some(review) = review::last_failure(state, &terms.subject)
+        && let Some(end) = &review.ended
+        && approval(state, action, now).is_some()
+    {
+        found.push(format!(
+            "{} failed its review on {}, in decision {}. A new review date or new terms end the warning about that.",
+            terms.subject,
+            words::day(end.at),
+            review.id.short()
+        ));
+    }
     let replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
     for old in replaced.filter(|old| old.state(now) == CheckReason::Granted) {
         found.extend(stopped_by_replacement(old, terms, now));

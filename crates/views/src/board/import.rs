@@ -257,7 +257,13 @@ impl ImportPlan {
                         Some(first) => Some(Outcome::Skip(format!(
                             "its status is “{status}”, but {first} has the same name"
                         ))),
-                        None => history.retire(&row),
+                        None if register.revokes(cells) => history.retire(&row),
+                        None => history.retire(&row).map(|_| {
+                            Outcome::Skip(format!(
+                                "a column suggests “{status}”, but it stays approved; only a status column that is \
+                                 certain revokes, so choose that column, or propose the revocation yourself"
+                            ))
+                        }),
                     }
                 }
                 (Some((first, Some(facts))), _) => {

@@ -13,7 +13,7 @@ use super::names::Names;
 use super::outcome::Outcome;
 use super::progress::{self, OUTGROWN, awaited};
 use super::register::{approved_facts, keeps_terms};
-use super::review::{self, is_limit, is_review};
+use super::review::{self, is_review, would_continue};
 use super::timeline::{Event, EventKind, Standing, Timeline, system_of};
 use super::words::{self, listed, moment};
 use crate::SettledState;
@@ -508,10 +508,7 @@ impl<'a> Timeline<'a> {
     /// Rejecting a review ends no grant, so the notice stays until the group has decided what to do instead.
     fn failed_review(&self, event: &Event<'_>, outcome: Outcome) -> Option<Notice> {
         let (state, proposal) = (self.state, event.proposal);
-        // Members may reject a limit because the system is fine as it is.
-        let would_continue =
-            |vote: &ProposalState| is_review(state, vote) && !is_limit(state, vote);
-        if outcome != Outcome::Rejected || !would_continue(proposal) {
+        if outcome != Outcome::Rejected || !would_continue(state, proposal) {
             return None;
         }
         if !event.is_past && !progress::is_defeated(state, proposal) {
@@ -523,7 +520,7 @@ impl<'a> Timeline<'a> {
         // The group has refused to revoke it, or a later failure has its own notice.
         let is_settled = |(later, outcome): (&ProposalState, Outcome)| {
             outcome == Outcome::Rejected
-                && (later.content.action.revokes().is_some() || would_continue(later))
+                && (later.content.action.revokes().is_some() || would_continue(state, later))
         };
         if self.votes_after(event).any(is_settled) {
             return None;
@@ -540,6 +537,9 @@ impl<'a> Timeline<'a> {
         self.offer_revocation(&mut notice, &terms.subject);
         if event.is_past {
             notice.offer("Review it again", review::link(grant));
+        } else {
+            notice.detail +=
+                " Until this vote closes, it can be frozen or revoked, but not limited.";
         }
         Some(notice)
     }

@@ -9,6 +9,7 @@ use super::integrity::Integrity;
 use super::inventory::{System, systems};
 use super::names::Names;
 use super::outcome::Outcome;
+use super::review::would_continue;
 use super::table::{COLUMNS, sort, table};
 use crate::SettledState;
 use crate::pages::parts::{self, said};
@@ -170,11 +171,19 @@ impl Report<'_> {
             let review = &system.approved.review_date;
             !system.grants.is_empty() && !review.is_empty() && *review < date(last)
         };
+        let failed = decided.iter().filter_map(|(_, proposal)| {
+            let (_, terms) = proposal.content.action.grants()?;
+            let has_failed = Outcome::of(proposal) == Outcome::Rejected
+                && would_continue(self.authorizer.state(), proposal);
+            has_failed.then(|| self.names.system(terms.subject.as_str()))
+        });
+        let failed = Vec::from_iter(failed);
         html! {
             dl.facts #summary {
                 dt { "Systems" } dd { (counted(statuses)) }
                 dt { "Decisions" } dd { (counted(outcomes)) }
                 dt { "Stops" } dd { (counted(stops)) }
+                dt { "Reviews failed" } dd { (failed.len()) @if !failed.is_empty() { ": " (parts::said(&failed.join(", "))) } }
                 dt { "Reviews overdue" } dd { (systems.iter().filter(is_overdue).count()) }
             }
         }

@@ -7,6 +7,7 @@ use maud::{Markup, html};
 use super::consequences::covers;
 use super::facts::SystemFacts;
 use super::names::Names;
+use super::outcome::Outcome;
 use super::register::{approved_facts, current_grant};
 use super::words::shortened;
 use crate::forms::{NARROWS, ProposalForm};
@@ -128,12 +129,36 @@ pub fn is_review(state: &State, proposal: &ProposalState) -> bool {
 }
 
 /// Whether a proposal replaces a grant by one with narrower limits.
-pub(super) fn is_limit(state: &State, proposal: &ProposalState) -> bool {
+fn is_limit(state: &State, proposal: &ProposalState) -> bool {
     let Some((_, terms)) = proposal.content.action.grants() else {
         return false;
     };
     let mut replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
     replaced.any(|old| !covers(&terms.scope, &old.terms.scope))
+}
+
+/// Whether a proposal is a review that would let a system go on as it is. Members may reject a limit because the
+/// system is fine, so only the rejection of this kind is a failed review.
+pub(super) fn would_continue(state: &State, proposal: &ProposalState) -> bool {
+    is_review(state, proposal) && !is_limit(state, proposal)
+}
+
+/// The review that a system has failed, unless it has passed another or been approved afresh since.
+pub(super) fn last_failure<'a>(state: &'a State, subject: &Subject) -> Option<&'a ProposalState> {
+    for proposal in state.proposals.iter().rev() {
+        let granted = proposal.content.action.grants();
+        let Some((_, terms)) = granted.filter(|(_, terms)| terms.subject == *subject) else {
+            continue;
+        };
+        match Outcome::of(proposal) {
+            Outcome::Rejected if would_continue(state, proposal) => return Some(proposal),
+            Outcome::Passed if terms.replaces.is_empty() || is_review(state, proposal) => {
+                return None;
+            }
+            _ => {}
+        }
+    }
+    None
 }
 
 /// The form that revokes a system, if it has a grant.

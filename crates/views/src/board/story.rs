@@ -79,6 +79,15 @@ impl<'a> Story<'a> {
         (can_change && self.standing(before) != after).then_some(after)
     }
 
+    /// As [`change`](Self::change), if the system starts or stops. An approval that begins during a freeze does neither.
+    fn start_or_stop(&self, event: &Event<'_>) -> Option<Standing> {
+        let before = Timestamp::from_micros(event.at.as_micros().checked_sub(1)?)?;
+        let after = self.change(event)?;
+        [self.standing(before), after]
+            .contains(&Standing::Allowed)
+            .then_some(after)
+    }
+
     /// How it came to stand as it does, and when that will change.
     pub fn lead(&self) -> Markup {
         let mut changes = self
@@ -86,7 +95,7 @@ impl<'a> Story<'a> {
             .iter()
             .filter(|event| self.change(event).is_some());
         let last = changes.clone().rfind(|event| event.is_past);
-        let next = changes.find(|event| !event.is_past);
+        let next = changes.find(|event| !event.is_past && self.start_or_stop(event).is_some());
         html! {
             @if let Some(event) = last { (escaped(&self.cause(event))) " " }
             @if let Some(event) = next {
@@ -191,7 +200,7 @@ impl<'a> Story<'a> {
                     } @else {
                         p {
                             a href=(link) { (escaped(&caption(self.timeline, self.names, event))) }
-                            @match self.change(event) {
+                            @match self.start_or_stop(event) {
                                 Some(Standing::Allowed) if event.is_past => " — it could run from then",
                                 Some(Standing::Allowed) => " — it may run from then",
                                 Some(_) if event.is_past => " — it stopped",

@@ -222,6 +222,48 @@ fn a_reminder_has_the_names_the_effect_and_the_warnings_of_the_card() {
 }
 
 #[test]
+fn ballots_tell_of_a_failed_review_until_another_passes() {
+    let mut group = TestGroup::of(&[1; 3]);
+    let grant = group.pass(&[0, 1], actions::authorize("sepsis"));
+    let again = same_again(grant, group.state.grants.get(grant).unwrap());
+    let is_told = |group: &TestGroup| {
+        let told = consequences::of_passing(&group.state, &actions::authorize("sepsis"), group.now);
+        told.iter()
+            .any(|text| text.contains("failed its review on"))
+    };
+    let review = |date| json!({"system": {"review_date": date}});
+    let failed = propose(&mut group, again.clone(), review("2030-01-01"));
+    for member in [1, 2] {
+        group.vote(member, failed, Decision::Reject).unwrap();
+    }
+    group.wait_days(8);
+    let next = propose(&mut group, again, review("2031-01-01"));
+    assert!(is_told(&group));
+    approve(&mut group, &[0, 1], next);
+    assert!(!is_told(&group));
+}
+
+#[test]
+fn an_approval_that_begins_during_a_freeze_stops_nothing() {
+    let mut group = TestGroup::of(&[1; 3]);
+    let terms = GrantTerms {
+        not_before: Some(group.now.saturating_add(Seconds::days(2))),
+        ..scoped("sepsis", &[])
+    };
+    group.pass(&[0, 1], Action::AuthorizeModel(terms));
+    group.pass(&[0, 1], actions::freeze("sepsis", 3));
+    let (state, names) = (settled(&group), Names::of(&group.state));
+    let timeline = Timeline::of(&group.state, group.now);
+    let subject = actions::model("sepsis");
+    let story = Story::new(&state, &names, &timeline, &subject);
+    let text = story.lead().into_string() + &story.future().into_string();
+    assert!(
+        text.contains("may run from") && !text.contains("stops"),
+        "{text}"
+    );
+}
+
+#[test]
 fn stops_and_contested_votes_come_first() {
     let mut group = TestGroup::of(&[1; 5]);
     let plain = group.propose(0, actions::authorize("plain"));
