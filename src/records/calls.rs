@@ -7,6 +7,7 @@ use std::rc::Rc;
 use super::layout::{Layout, Shape};
 use super::log_line::{LoggedMember, fields_of, unquoted};
 use super::mapping::rules::{CallRule, List};
+use super::obstacles::{Text, is_blocked, is_serialized};
 use super::paths::{children, first, list_of, select, split};
 use super::presets::{CALL, DISTINCT};
 use super::report::Problem;
@@ -16,6 +17,9 @@ use crate::values::time::Timestamp;
 
 /// The most bytes that the calls of one row may have together, since each repeats the rest of the row.
 const MAX_SPLIT_BYTES: usize = 16 << 20;
+
+/// A preset only tries its paths, so unreadable text there matters only if it has one of these.
+const CALL_WORDS: [&str; 3] = ["tool_call", "tool_use", "function_call"];
 
 /// What the calls of one row have in common.
 pub(super) struct RowType<'a> {
@@ -35,6 +39,8 @@ pub(super) struct Call {
     pub(super) tool: Option<String>,
     pub(super) arguments: Vec<String>,
     id: Option<String>,
+    /// This stands for the calls that may be behind a value of the wrong shape, at this path.
+    hidden_at: Option<String>,
 }
 
 impl Call {
@@ -82,7 +88,11 @@ impl<'a> CallReader<'a> {
         let fields = parsed.as_deref().unwrap_or_default();
         let row_type = self.type_of(fields);
         let rules = &row_type.layout.rules;
+        // The fields that a filter asks for may have been cut off.
+        let is_cut_off =
+            parsed.is_none() && line.starts_with("{\"") && self.options.mapping.is_some();
         let found = match row_type.kind {
+            _ if is_cut_off => Ok(None),
             RecordKind::Action => self.tool_calls(line, fields, &row_type),
             RecordKind::Prediction => self.model_calls(line, fields, &row_type),
             _ => Ok(None),
@@ -92,12 +102,16 @@ impl<'a> CallReader<'a> {
         let mut show = |call: &Call| {
             let copy = call.copy.as_deref().and_then(fields_of);
             let fields = copy.as_deref().unwrap_or(fields);
-            if !rules.filter.all_hold(fields) || rules.skip.find(fields).is_some() {
+            let is_wanted = rules.filter.all_hold(fields) && rules.skip.find(fields).is_none();
+            if !is_wanted && !is_cut_off {
                 return Ok(());
             }
             let text = call.copy.as_deref().unwrap_or(line);
             let mut row = Row::new(self.options, &row_type, call, text, fields, self.now);
             row.read(parsed.is_some(), report);
+            if let Some(path) = &call.hidden_at {
+                row.doubt_shape(path, report);
+            }
             if is_too_many {
                 let why = "the row holds too many calls to judge";
                 row.doubt(
@@ -198,6 +212,7 @@ impl<'a> CallReader<'a> {
         row_type: &RowType<'_>,
     ) -> Result<Option<Vec<Call>>, TooMany> {
         let (mut calls, mut budget) = (Vec::<Call>::new(), MAX_SPLIT_BYTES);
+        let mut hidden_at = None;
         // A program that states its tool reports one call, whatever that returned.
         let has_result = self.options.is_tool_given() && !self.options.is_imported;
         for (rule, lists) in row_type
@@ -211,6 +226,9 @@ impl<'a> CallReader<'a> {
             for list in lists.iter().map(|hit| &hit.path) {
                 if !(has_result && list.starts_with("output.")) {
                     found.extend(listed_calls(rule, list, line, fields, &mut budget)?);
+                    if hidden_at.is_none() && self.are_calls_hidden(rule, list, fields) {
+                        hidden_at = Some(list.clone());
+                    }
                 }
             }
             if let Some(own) = rule
@@ -242,7 +260,39 @@ impl<'a> CallReader<'a> {
                 }
             }
         }
+        if hidden_at.is_some() {
+            // The row's own call without a name would only repeat this one.
+            calls.retain(|call| call.tool.is_some() || !call.list.is_empty());
+            calls.push(Call {
+                hidden_at,
+                ..Call::default()
+            });
+        }
         Ok(Some(calls))
+    }
+
+    /// Returns whether a value on the way to the names of a list's calls has the wrong shape.
+    fn are_calls_hidden(&self, rule: &CallRule, list: &str, fields: &[LoggedMember<'_>]) -> bool {
+        let is_expected = self.options.mapping.is_some() || !self.options.flags.calls.is_empty();
+        // A list with other items than calls, such as a message's content, may also be plain text.
+        let is_mixed = !rule.filter.0.is_empty();
+        let counts = |found: Text<'_>| {
+            let is_list = found.rest.starts_with('*');
+            if !is_serialized(found.text) || is_list && is_mixed && !found.text.starts_with('[') {
+                return false;
+            }
+            let has_word = CALL_WORDS.iter().any(|word| found.text.contains(word));
+            is_expected || has_word || is_list && !is_mixed
+        };
+        let paths = if is_mixed {
+            Vec::from_iter(rule.filter.0.keys())
+        } else {
+            Vec::from_iter(rule.name.iter())
+        };
+        paths.into_iter().any(|path| match path.as_str() {
+            "." => is_blocked(fields, list, &counts),
+            _ => is_blocked(fields, &format!("{list}.{path}"), &counts),
+        })
     }
 }
 

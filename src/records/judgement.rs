@@ -133,16 +133,30 @@ impl<Q, A> RecentAnswers<Q, A> {
         at: Timestamp,
         ask: impl FnOnce() -> (Q, (A, Range<Timestamp>)),
     ) -> &A {
+        let index = self.index_of(is_question, at, ask);
+        self.get(index)
+    }
+
+    /// As [`answer`](Self::answer), but returns an index that is valid until the next question.
+    pub(super) fn index_of(
+        &mut self,
+        is_question: impl Fn(&Q) -> bool,
+        at: Timestamp,
+        ask: impl FnOnce() -> (Q, (A, Range<Timestamp>)),
+    ) -> usize {
         let mut known = self.0.iter();
         let known = known.rposition(|(it, _, period)| period.contains(&at) && is_question(it));
-        let place = known.unwrap_or_else(|| {
+        known.unwrap_or_else(|| {
             if self.0.len() == Self::MOST {
                 self.0.clear();
             }
             let (question, (answer, period)) = ask();
             self.0.push((question, answer, period));
             self.0.len() - 1
-        });
-        &self.0[place].1
+        })
+    }
+
+    pub(super) fn get(&self, index: usize) -> &A {
+        &self.0[index].1
     }
 }

@@ -9,7 +9,8 @@ use std::rc::Rc;
 use super::log_line::LoggedMember;
 use super::mapping::rules::{List, Rules};
 use super::paths::{is_named, select, step};
-use super::{LogMember, LogOptions, Preset};
+use super::unmapped_names::is_suspect;
+use super::{LogMember, LogOptions, Preset, RecordKind};
 
 /// The number of lists of field names that are remembered.
 const MAX_SHAPES: usize = 16;
@@ -25,6 +26,7 @@ pub(super) struct Layout {
     pub(super) preset: Preset,
     /// The paths that options name.
     named: Vec<String>,
+    kind: RecordKind,
     shapes: RefCell<Vec<Rc<Shape>>>,
 }
 
@@ -74,6 +76,16 @@ pub(super) struct Shape {
     pub(super) lists: Vec<Vec<Hit>>,
     /// The fields that look like an input, and that the mapping does not hash or drop.
     pub(super) readable: Vec<usize>,
+    /// The fields that are not mapped, although their names suggest a model or agent.
+    pub(super) suspects: Vec<usize>,
+}
+
+impl Shape {
+    /// Returns the number of paths of models and agents that start at a field.
+    pub(super) fn names_in(&self, field: usize) -> usize {
+        let hits = self.model.iter().chain(&self.agent);
+        hits.filter(|hit| hit.field == field).count()
+    }
 }
 
 impl Layout {
@@ -87,6 +99,7 @@ impl Layout {
         Self {
             rules: base.with(&options.flags),
             preset,
+            kind: options.form.kind,
             named: named.map(|(_, path)| path.clone()).collect(),
             shapes: RefCell::default(),
         }
@@ -121,7 +134,17 @@ impl Layout {
             let name = &fields[*index].name;
             is_named(name, &INPUT_NAMES) && !self.claims().any(|path| step(path, name).is_some())
         };
+        let (names, aliases) = match self.kind {
+            RecordKind::Action => (&rules.agent, &rules.agent_aliases),
+            _ => (&rules.model, &rules.model_aliases),
+        };
+        let is_suspect = |index: &usize| {
+            let name = &fields[*index].name;
+            let mapped = [names, aliases, &rules.model_version];
+            is_suspect(name, self.kind) && !mapped.iter().any(|paths| is_named(name, paths))
+        };
         Shape {
+            suspects: (0..fields.len()).filter(is_suspect).collect(),
             names: fields.iter().map(|field| field.name.to_string()).collect(),
             may_be_preset: fields.iter().any(|field| Preset::is_trigger(&field.name)),
             time: hits(&rules.time),

@@ -75,7 +75,36 @@ impl<'a> Judge<'a> {
         }
     }
 
-    fn judge(&mut self, row: &Row<'_>, question: &Question) -> &Judged {
+    fn judge(&mut self, row: &mut Row<'_>, question: &Question, report: &mut LogReport) -> &Judged {
+        let index = self.answer(row, question);
+        let Some(cause) = self.answers.get(index).unavailable.clone() else {
+            return self.answers.get(index);
+        };
+        let now = self.authorizer.now();
+        // An outage of today says nothing about a call of last week.
+        if row.time.is_some_and(|time| is_late(time, now)) {
+            let why = format!("authorization is unavailable here: {cause}");
+            row.doubt(
+                Doubt::Subject,
+                Problem::Unavailable,
+                &why,
+                cause.hint(),
+                report,
+            );
+        } else {
+            report.note(Problem::Unavailable, "", || {
+                format!(
+                    "authorization was unavailable, which counts as frozen: {cause}; {}",
+                    cause.hint()
+                )
+            });
+        }
+        let index = self.answer(row, question);
+        self.answers.get(index)
+    }
+
+    /// Returns the index of a call's verdict among the recent answers.
+    fn answer(&mut self, row: &Row<'_>, question: &Question) -> usize {
         let subject = question.keys.subject.as_ref().map(Subject::as_str);
         let actor = [row.get(Model), row.get(Version), row.get(Tool), subject];
         let facts = (
@@ -83,7 +112,7 @@ impl<'a> Judge<'a> {
             row.kind,
             row.doubt.as_ref().map(|(doubt, _)| *doubt),
         );
-        self.answers.answer(
+        self.answers.index_of(
             |(known_actor, known_values, known_facts)| {
                 *known_facts == facts
                     && known_actor.each_ref().map(Option::as_deref) == actor
@@ -114,12 +143,13 @@ impl<'a> Judge<'a> {
     pub(super) fn explain(
         &mut self,
         kind: RecordKind,
-        row: &Row<'_>,
+        row: &mut Row<'_>,
         question: &Question,
+        report: &mut LogReport,
     ) -> CallGroup {
         let (keys, given) = (&question.keys, &self.options.form.context);
         let at = row.time.unwrap_or(self.authorizer.now());
-        let judged = self.judge(row, question);
+        let judged = self.judge(row, question, report);
         let (reason, why) = match (judged.reason, &row.doubt) {
             (None, _) => (
                 "denied-attempt",
@@ -274,7 +304,7 @@ impl<'a> LogReader<'a> {
         row.marks = row.marks.with(RecordMark::Erasable, key.is_some());
         let (at, judged) = (
             row.time.unwrap_or(now),
-            submission.judge.judge(row, &question),
+            submission.judge.judge(row, &question, report),
         );
         let (about, request) = (row.get(About).map(name), row.get(Request).map(name));
         let mut draft = RecordDraft {
@@ -304,11 +334,6 @@ impl<'a> LogReader<'a> {
         {
             report.counts.denied += 1;
             *report.counts.reasons.entry(reason).or_default() += 1;
-        }
-        if let Some(cause) = &judged.unavailable {
-            report.note(Problem::Unavailable, "", || {
-                format!("authorization was unavailable, which counts as frozen: {cause}")
-            });
         }
         report.counts.late += u64::from(is_late(at, now));
         report.counts.cut += u64::from(!is_kept);

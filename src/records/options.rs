@@ -261,7 +261,7 @@ impl LogOptions {
             let question = contexts.read(row, report)?;
             self.count_unwritten(row, report);
             if kind.is_judged() {
-                let group = judge.explain(kind, row, &question);
+                let group = judge.explain(kind, row, &question, report);
                 report.unjudged += u64::from(group.reason == "unjudged");
                 *report.totals.entry(group).or_default() += 1;
             }

@@ -149,9 +149,8 @@ impl Survey {
             .collect()
     }
 
-    /// Describes the names that seem to go unjudged. A wrong grant is permanent, so an import warns of these too.
-    #[must_use]
-    pub fn name_hints(&self, options: &LogOptions, state: &State) -> Vec<String> {
+    /// Describes the names that seem to go unjudged.
+    fn name_hints(&self, options: &LogOptions, state: &State) -> Vec<String> {
         let (rules, kind) = (self.layout(options).rules, options.form.kind);
         // A span's names are read through the paths that start with `althing.`.
         if self.get(CALL).is_some() {

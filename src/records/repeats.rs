@@ -19,11 +19,14 @@ use super::book::{RecordBook, records_dir};
 use super::log_form::short;
 use super::log_line::unquoted;
 use super::persons::{PersonKey, PersonKeys};
+use super::retraction::is_retracted;
 use super::row::Row;
 use super::row_context::Question;
 use super::sealing::slot_of;
 use super::subject_keys::{INVALID, RowValues};
-use super::{OpenedRecord, RecordKind, RecordMark, RecordsError, StoredRecord};
+use super::{
+    OpenedRecord, RecordKind, RecordLog, RecordMark, RecordsError, Retraction, StoredRecord,
+};
 use crate::chain::lines::ReadLineError;
 use crate::ledger::Ledger;
 use crate::storage::LedgerFiles;
@@ -130,6 +133,8 @@ pub(super) struct Repeats {
     ledger: PathBuf,
     last: u64,
     is_rewritten: bool,
+    /// The records that they cover excuse no call.
+    retractions: Vec<Retraction>,
     hasher: RandomState,
     /// Each is sorted by hash: the records up to `last`, and the previous and current generation of later ones.
     known: [Vec<Known>; 3],
@@ -152,6 +157,7 @@ impl Repeats {
             ledger: ledger.dir().to_owned(),
             last,
             is_rewritten,
+            retractions: RecordLog::at(ledger.dir()).retractions()?,
             hasher: RandomState::new(),
             known: Default::default(),
             seen: last,
@@ -235,6 +241,7 @@ impl Repeats {
         for line in files.range(first, last).map_err(ReadLineError::Io)? {
             if let Some(record) = StoredRecord::unhashed(&line.map_err(ReadLineError::Io)?)
                 && micros.contains(&record.happened_at.as_micros())
+                && !is_retracted(&record, &self.retractions)
                 && let Some(known) = self.summarize(&record, keys, &erased_slots)?
             {
                 self.known[list].push(known);

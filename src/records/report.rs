@@ -16,6 +16,8 @@ const MAX_WARNINGS: usize = 64;
 pub(super) enum Problem {
     Malformed,
     TooDeep,
+    /// A mapped path leads into a value that it can't enter.
+    Shape,
     MissingField,
     /// Like a missing field, but normal unless every row lacks it.
     UnusedOption,
@@ -46,7 +48,7 @@ pub(super) enum Problem {
 impl Problem {
     const fn code(self) -> &'static str {
         match self {
-            Self::Malformed => "record.malformed",
+            Self::Malformed | Self::Shape => "record.malformed",
             Self::TooDeep => "record.too-deep",
             Self::MissingField | Self::UnusedOption | Self::NoAmount => "record.missing-field",
             Self::Stray => "record.stray-row",
@@ -232,11 +234,13 @@ impl LogReport {
         let found = self.problems().find(|(problem, warning)| match problem {
             Problem::Malformed
             | Problem::TooDeep
+            | Problem::Shape
             | Problem::Time
             | Problem::Conflict
             | Problem::Amount
             | Problem::Orphan
             | Problem::Unjudged
+            | Problem::Unavailable
             | Problem::NoSubject => true,
             Problem::Stray => self.counts.undated < self.counts.recorded,
             Problem::MissingField | Problem::UnusedOption | Problem::NoPerson => {
@@ -246,7 +250,6 @@ impl LogReport {
             | Problem::NoAmount
             | Problem::Name
             | Problem::Forgotten
-            | Problem::Unavailable
             | Problem::OtherSubject
             | Problem::OtherKind => false,
         });

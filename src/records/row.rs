@@ -7,10 +7,11 @@ use std::borrow::Cow;
 
 use super::LogMember::{self, About, Input, Model, Person, Request, Time, Tool, Version};
 use super::calls::{Call, RowType};
-use super::layout::Hit;
+use super::layout::{Hit, Shape};
 use super::log_line::{LoggedMember, is_nested_deeper};
 use super::mapping::rules::Rules;
 use super::marks::Marks;
+use super::obstacles::{Text, is_blocked, is_serialized};
 use super::paths::{self, Filter, first, is_named, list_of, select, write_object};
 use super::presets::{ORPHAN, SPAN_FIELDS};
 use super::report::{Problem, excerpt};
@@ -156,13 +157,25 @@ impl<'a> Row<'a> {
         &self.row_type.layout.rules
     }
 
+    pub(super) fn shape(&self) -> &'a Shape {
+        &self.row_type.shape
+    }
+
+    /// Returns `false` if a platform's preset, a trace or an option says where all names are.
+    pub(super) fn may_have_unmapped_names(&self) -> bool {
+        self.kind.is_judged()
+            && self.row_type.layout.preset == Preset::None
+            && !self.is_span()
+            && !self.is_option(Model)
+    }
+
     /// Takes the values at the mapped paths, and notes any problems.
     pub(super) fn read(&mut self, is_object: bool, report: &mut LogReport) {
         self.check_syntax(is_object, report);
         let shape = &*self.row_type.shape;
         self.readable =
             (shape.readable.iter().copied()).rfind(|index| self.fields[*index].value != "null");
-        self.read_names();
+        self.read_names(report);
         self.take(Time, &shape.time);
         self.take(Request, &shape.request);
         self.take(About, &shape.about);
@@ -308,7 +321,7 @@ impl<'a> Row<'a> {
     }
 
     /// Collects every name of the call's model or agent.
-    fn read_names(&mut self) {
+    fn read_names(&mut self, report: &mut LogReport) {
         let shape = &*self.row_type.shape;
         let (names, aliases) = match self.kind {
             RecordKind::Action => (&shape.agent, &shape.agent_aliases),
@@ -322,11 +335,45 @@ impl<'a> Row<'a> {
                 {
                     continue;
                 }
+                let mut is_found = false;
                 for value in hit.values(self.fields) {
+                    is_found = true;
                     self.add_name(value, hit, is_alias);
+                }
+                let may_be_hidden = hit.is_nested && (!is_found || hit.path.contains('*'));
+                if may_be_hidden && !is_alias && self.is_name_hidden(hit) {
+                    self.doubt_shape(&hit.path, report);
                 }
             }
         }
+    }
+
+    fn is_name_hidden(&self, hit: &Hit) -> bool {
+        // A preset only tries its paths, and in many logs `response` is the text of the answer. So may any span's output be.
+        let is_expected =
+            self.options.mapping.is_some() && !self.is_span() || self.is_option(Model);
+        let counts = |found: Text<'_>| {
+            let name = found.rest.rsplit('.').next().unwrap_or_default();
+            is_expected || is_serialized(found.text) && found.text.contains(name)
+        };
+        is_blocked(&self.fields[hit.field..=hit.field], &hit.path, &counts)
+    }
+
+    /// Keeps the call from being granted, because a mapped path can't be followed.
+    pub(super) fn doubt_shape(&mut self, path: &str, report: &mut LogReport) {
+        let why = format!(
+            "{} can't be read, because a value on the way has another shape",
+            excerpt(path)
+        );
+        let advice = "log that value as JSON, correct the path (`*` enters a list), or leave such rows out with `skip` in a mapping";
+        // The hidden value may be the tool, without which the call is outside a grant that names tools.
+        let lacks_tool = self.kind == RecordKind::Action && self.call.tool.is_none();
+        let doubt = if lacks_tool {
+            Doubt::Scope
+        } else {
+            Doubt::Grant
+        };
+        self.doubt(doubt, Problem::Shape, &why, advice, report);
     }
 
     fn add_name(&mut self, name: Cow<'a, str>, hit: &'a Hit, is_alias: bool) {

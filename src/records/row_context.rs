@@ -12,6 +12,7 @@ use super::report::{Problem, excerpt};
 use super::row::{Doubt, Row};
 use super::subject_keys::{RowValues, SubjectKeys};
 use super::subjects::{Names, Standing, name_of};
+use super::unmapped_names::{self, UnmappedName};
 use super::{EventKind, LogMember, LogOptions, LogReport, RecordEvent, RecordKind};
 use crate::authorization::Authorizer;
 use crate::rules::grants::CheckReason;
@@ -38,6 +39,16 @@ struct Known {
 pub(super) struct Question {
     pub(super) keys: Rc<SubjectKeys>,
     pub(super) values: RowValues,
+}
+
+/// The outcomes of a call's names, the worst first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Severity {
+    MayNotRun,
+    OutOfScope,
+    Unavailable,
+    Unjudged,
+    Granted,
 }
 
 pub(super) struct ContextReader<'a> {
@@ -119,6 +130,68 @@ impl<'a> ContextReader<'a> {
 
     /// Returns the question that a call is judged by, or `None` if this import leaves the call out.
     pub(super) fn read(&mut self, row: &mut Row<'_>, report: &mut LogReport) -> Option<Question> {
+        if !row.may_have_unmapped_names() {
+            return self.question(row, report);
+        }
+        let unmapped = unmapped_names::find(row);
+        let question = self.question(row, report)?;
+        if !row.is_event() {
+            self.check_unmapped(row, &unmapped, &question.keys, report);
+        }
+        Some(question)
+    }
+
+    /// Warns of names that are not judged. Without a mapping file, nobody has said that they don't count,
+    /// so one that could make the verdict worse leaves the call unjudged.
+    fn check_unmapped(
+        &mut self,
+        row: &mut Row<'_>,
+        unmapped: &[UnmappedName],
+        judged: &Rc<SubjectKeys>,
+        report: &mut LogReport,
+    ) {
+        let is_open = self.options.mapping.is_none();
+        let is_stand_in = is_open && Rc::ptr_eq(judged, &self.known(row).default);
+        if is_stand_in && unmapped_names::has_assignment(row) {
+            report.note(Problem::Name, "", || {
+                "text in this row may name its model or agent, but only fields are read, so --subject stands for it; \
+                 convert the log to JSON or CSV to judge each row by its own name".to_owned()
+            });
+        }
+        for found in unmapped {
+            let name = self.name(row, &found.json);
+            let other = match &name.standing {
+                Standing::Listed(subject) => subject.as_ref(),
+                Standing::Snapshot(subject)
+                | Standing::Similar(subject)
+                | Standing::Mistyped(subject) => Some(subject),
+                Standing::Unknown => None,
+            };
+            if other.is_some() && other == judged.subject.as_ref() {
+                continue;
+            }
+            let path = &found.path;
+            let may_run = name.keys.has_grant_at(row.time.unwrap_or(self.now));
+            if let Some(other) = other
+                && is_open
+                && (is_stand_in || !may_run)
+            {
+                let why = format!("the field {} names {other}, and is not read", excerpt(path));
+                let advice = "pass it to --model if that was called, or else to --drop, or draft a mapping with --mapping FILE --dry-run";
+                row.doubt(Doubt::Grant, Problem::Conflict, &why, advice, report);
+            } else if !may_run && (other.is_some() || found.is_likely && self.options.is_imported) {
+                report.note(Problem::Name, path, || {
+                    format!(
+                        "the field {} may name a model or agent, {}, and is not judged; add it to a mapping, or list it under `drop`",
+                        excerpt(path),
+                        excerpt(&name.text)
+                    )
+                });
+            }
+        }
+    }
+
+    fn question(&mut self, row: &mut Row<'_>, report: &mut LogReport) -> Option<Question> {
         let mut first = row.get(LogMember::Model).map(|json| self.name(row, json));
         let mut others = Vec::new();
         if !row.other_names.is_empty() || !row.aliases.is_empty() {
@@ -151,6 +224,9 @@ impl<'a> ContextReader<'a> {
                     .is_none_or(|(doubt, _)| *doubt < Doubt::Subject)
             {
                 let advice = match self.options.mapping {
+                    Some(_) if row.fields.is_empty() => {
+                        "it is not a JSON object; remove it if it is a comment, or set default_model or default_agent for a log of text"
+                    }
                     Some(_) => {
                         "add the path of its name to the mapping, set default_model or default_agent, or leave such rows out with `where`"
                     }
@@ -262,7 +338,7 @@ impl<'a> ContextReader<'a> {
             if let Some(keys) = self.subject_for(row, name, index == 0, has_listed, report) {
                 let question = self.ask(row, keys, report);
                 answers.push((
-                    self.rank(row, &question),
+                    self.severity(row, &question),
                     question,
                     name,
                     row.marks,
@@ -280,29 +356,21 @@ impl<'a> ContextReader<'a> {
         Some(question)
     }
 
-    /// Orders verdicts from the worst: a subject that may not run, a call outside its scope, an unjudged call, a granted one.
-    fn rank(&self, row: &Row<'_>, Question { keys, values }: &Question) -> u8 {
+    fn severity(&self, row: &Row<'_>, Question { keys, values }: &Question) -> Severity {
         let (context, _) = keys.merge(&self.options.form.context, values, false);
-        let reason =
-            self.authorizer
-                .zip(keys.subject.as_ref())
-                .and_then(|(authorizer, subject)| {
-                    let asked = question(row.kind, subject, &context);
-                    let answer = authorizer.authorize_at(asked, row.time.unwrap_or(self.now));
-                    Some(answer.ok()?.verdict().reason)
-                });
-        let reason = reason.unwrap_or(CheckReason::NoGrant);
-        match reason {
-            _ if row
-                .doubt
-                .as_ref()
-                .is_some_and(|(doubt, _)| doubt.reaches(reason)) =>
-            {
-                2
+        let mut reason = CheckReason::NoGrant;
+        if let (Some(authorizer), Some(subject)) = (self.authorizer, &keys.subject) {
+            let asked = question(row.kind, subject, &context);
+            match authorizer.authorize_at(asked, row.time.unwrap_or(self.now)) {
+                Ok(answer) => reason = answer.verdict().reason,
+                Err(_) => return Severity::Unavailable,
             }
-            CheckReason::Granted => 3,
-            CheckReason::OutOfScope => 1,
-            _ => 0,
+        }
+        match (reason, &row.doubt) {
+            (_, Some((doubt, _))) if doubt.reaches(reason) => Severity::Unjudged,
+            (CheckReason::Granted, _) => Severity::Granted,
+            (CheckReason::OutOfScope, _) => Severity::OutOfScope,
+            _ => Severity::MayNotRun,
         }
     }
 

@@ -7,7 +7,8 @@ use super::amounts;
 use super::judgement::grant_kinds;
 use super::log_line::unquoted;
 use super::mapping::rules::{ContextPaths, List};
-use super::paths::{children, select, select_in};
+use super::obstacles::{Text, is_blocked, is_blocked_in, is_serialized};
+use super::paths::{select, select_in};
 use super::report::{Problem, excerpt};
 use super::row::{Doubt, Row};
 use super::{LogMember, LogOptions, LogReport, RecordKind, RecordMark};
@@ -48,6 +49,10 @@ struct Source {
 /// Returns what a key is about: `amount` for both `amount` and `max_amount`.
 pub(super) fn bare_name(key: &ScopeKey) -> &str {
     key.as_str().strip_prefix("max_").unwrap_or(key.as_str())
+}
+
+fn is_live(grant: &Grant, at: Timestamp) -> bool {
+    grant.granted_at <= at && grant.state(at) == CheckReason::Granted
 }
 
 fn paths_for<'a>(table: &'a ContextPaths, key: &ScopeKey) -> Option<&'a List> {
@@ -150,12 +155,9 @@ fn read_amount(
         Some(_) if !is_given => add_tool_amounts(key, row, &mut values).err(),
         _ => None,
     };
-    let is_broken = |json: &String| {
-        let text = unquoted(json);
-        text.trim().starts_with('{') && children(text.trim()).is_none()
-    };
-    if options.mapping.is_none() && !is_given && row.call.arguments.iter().any(is_broken) {
-        let why = format!("the arguments are cut off or are not JSON, so the {name} is unknown");
+    if !is_given && is_amount_hidden(key, options, row) {
+        let why =
+            format!("the arguments are cut off or are not a JSON object, so the {name} is unknown");
         doubt = Some((why, "log them whole, and hide them with --input".to_owned()));
     }
     let mut largest: Option<(f64, String)> = None;
@@ -203,6 +205,38 @@ fn read_amount(
         });
     }
     largest
+}
+
+/// Returns whether a value on the way to a limited key has the wrong shape.
+fn is_amount_hidden(key: &ScopeKey, options: &LogOptions, row: &Row<'_>) -> bool {
+    let is_closed = options.mapping.is_some();
+    let name = bare_name(key);
+    let counts = |found: Text<'_>| {
+        is_closed
+            || found.text.starts_with('{')
+            || is_serialized(found.text) && found.text.contains(name)
+    };
+    let is_in_arguments = |path: &str| {
+        let mut arguments = row.call.arguments.iter();
+        path != "." && arguments.any(|json| is_blocked_in(json, path, &counts))
+    };
+    let rules = row.rules();
+    if let Some(paths) = paths_for(&rules.context, key)
+        && paths
+            .iter()
+            .any(|path| is_blocked(row.fields, path, &counts))
+    {
+        return true;
+    }
+    if !is_closed {
+        return is_in_arguments(name);
+    }
+    let tool = unquoted(row.get(LogMember::Tool).unwrap_or_default());
+    let paths = rules
+        .tools
+        .get(&*tool)
+        .and_then(|entry| paths_for(entry, key));
+    paths.is_some_and(|paths| paths.iter().any(|path| is_in_arguments(path)))
 }
 
 /// Adds the amounts that a mapping file gives for a call's tool. An error says what the file leaves open, and how to settle it.
@@ -427,10 +461,12 @@ impl SubjectKeys {
         context: &'a Context,
         at: Timestamp,
     ) -> impl Iterator<Item = Vec<&'a ScopeKey>> {
-        let is_live =
-            move |grant: &&Grant| grant.granted_at <= at && grant.state(at) == CheckReason::Granted;
-        let live = self.grants.iter().filter(is_live);
+        let live = self.grants.iter().filter(move |grant| is_live(grant, at));
         live.map(|grant| grant.terms.scope.keys_outside(context).collect())
+    }
+
+    pub(super) fn has_grant_at(&self, at: Timestamp) -> bool {
+        self.grants.iter().any(|grant| is_live(grant, at))
     }
 
     /// Returns whether a record written at `at` must have the row's value for a key, because a grant named the key by then.

@@ -20,6 +20,7 @@ use aws_lc_rs::digest::{SHA256, digest};
 use super::book::records_dir;
 use super::deletion::start_of_rest;
 use super::judgement::{RecentAnswers, grant_kinds};
+use super::retraction::each_record;
 use super::search::reader;
 use super::{RecordLog, RecordMark, RecordsError, Retraction, StoredRecord, VerifyLogError};
 use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
@@ -142,12 +143,11 @@ fn count_retracted(
 ) -> Result<Tally, RecordsError> {
     let mut tally = Tally::default();
     for (index, retraction) in retractions.iter().enumerate() {
-        let read = retraction.each_record(ledger, |record| {
+        each_record(ledger, retraction.records(), |record| {
             if retractions.iter().position(|first| first.covers(record)) == Some(index) {
                 tally.count(record, || was_allowed(record, state).0);
             }
-        });
-        read.map_err(ReadLineError::Io)?;
+        })?;
     }
     Ok(tally)
 }

@@ -18,7 +18,7 @@ use super::book::RecordBook;
 use super::follow_ups::RequestIndex;
 use super::log_reader::LogReader;
 use super::{
-    LogForm, LogOptions, LogReport, PositionLock, Positions, RecordEvent, RecordedLog,
+    LogForm, LogOptions, LogReport, PositionLock, Positions, RecordEvent, RecordLog, RecordedLog,
     RecordsError, positions,
 };
 use crate::chain::line::{EncodedBatch, Head};
@@ -41,6 +41,9 @@ pub type RecordResult = Result<RecordedLog, Arc<RecordsError>>;
 
 type Outcome = Result<LogReport, Arc<RecordsError>>;
 type Answer = Box<dyn FnOnce(Outcome) + Send>;
+
+/// Returns the new value of a position, given the report with the numbers of the records.
+type PositionValue = Box<dyn FnOnce(&LogReport) -> String + Send>;
 
 /// One member's records of what its models and agents did, each judged by a ledger.
 ///
@@ -80,7 +83,7 @@ impl Drop for WriterThread {
 
 struct LogSubmission {
     content: Content,
-    position: Option<(PathBuf, String)>,
+    position: Option<(PathBuf, PositionValue)>,
     answer: Answer,
 }
 
@@ -169,9 +172,25 @@ impl Records {
         position: Option<(&PositionLock, String)>,
         answer: impl FnOnce(Result<LogReport, Arc<RecordsError>>) + Send + 'static,
     ) {
+        let position = position.map(|(lock, value)| (lock, move |_: &LogReport| value));
+        self.append_at_then(options, lines, position, answer);
+    }
+
+    /// As [`append_with_then`](Self::append_with_then), for a position that depends on the numbers of the records.
+    #[doc(hidden)]
+    pub fn append_at_then(
+        &self,
+        options: impl Into<Arc<LogOptions>>,
+        lines: impl Into<Vec<u8>>,
+        position: Option<(
+            &PositionLock,
+            impl FnOnce(&LogReport) -> String + Send + 'static,
+        )>,
+        answer: impl FnOnce(Result<LogReport, Arc<RecordsError>>) + Send + 'static,
+    ) {
         let _ = self.queue.send(LogSubmission {
             content: Content::Lines(options.into(), lines.into()),
-            position: position.map(|(lock, value)| (lock.path(), value)),
+            position: position.map(|(lock, value)| (lock.path(), Box::new(value) as PositionValue)),
             answer: Box::new(answer),
         });
     }
@@ -197,6 +216,12 @@ impl Records {
             position: None,
             answer: Box::new(|outcome| answer(outcome.map(|report| report.counts))),
         });
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn log(&self) -> RecordLog {
+        RecordLog::at(&*self.dir)
     }
 
     /// Opens the read positions that make imports exactly-once.
@@ -318,7 +343,7 @@ impl WriterTurn<'_> {
         let now = authorizer
             .as_ref()
             .map_or_else(|_| ledger.now(), |authorizer| authorizer.now());
-        let mut positions = BTreeMap::new();
+        let mut asked_positions = Vec::new();
         let (mut next, mut answers) = (Some(first), Vec::<(Answer, Outcome)>::new());
         self.reader.drafts.truncate(0);
         while let Some(it) = next.take() {
@@ -339,7 +364,7 @@ impl WriterTurn<'_> {
                 }
                 (_, Err(error)) => Err(RecordsError::Ledger(error.clone().into())),
             };
-            positions.extend(it.position.filter(|_| report.is_ok()));
+            asked_positions.push(it.position);
             // A failure ends the batch, so that it is told before anything behind it is written.
             if report.is_ok() && self.reader.drafts.bytes() < FULL_BYTES {
                 next = self.writer.waiting.pop_front();
@@ -361,6 +386,12 @@ impl WriterTurn<'_> {
                     seq: entry.seq,
                     hash: entry.hash,
                 });
+            }
+        }
+        let mut positions = BTreeMap::new();
+        for (position, (_, outcome)) in asked_positions.into_iter().zip(&answers) {
+            if let (Some((path, value)), Ok(report)) = (position, outcome) {
+                positions.insert(path, value(report));
             }
         }
         RecordBatch {

@@ -59,6 +59,13 @@ impl Checker {
     pub(crate) fn new(importer: &Importer) -> Result<Self> {
         let (options, now) = (Arc::clone(&importer.options), importer.ledger.now());
         let state = importer.ledger.state().map_err(RecordsError::Ledger)?;
+        // A file can wait until its calls can be judged. Only judging them shows whether they are affected.
+        if let Ok(authorizer) = importer.ledger.authorizer_or_last()
+            && authorizer.health().problem().is_some()
+        {
+            let judge = move |lines: &[u8]| options.dry_run(lines, &authorizer);
+            return Ok(Self::with(Arc::new(judge), false));
+        }
         Ok(Self::with(
             Arc::new(move |lines| options.inspect(lines, &state, now)),
             false,

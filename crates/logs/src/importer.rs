@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::File;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -48,6 +49,9 @@ pub struct ImportReport {
     /// Its hash.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_hash: Option<Digest>,
+    /// The numbers of the records that the previous import of the last file wrote. It may have been interrupted before it could say so.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub previous_records: Option<RangeInclusive<u64>>,
     #[serde(skip)]
     has_skipped: bool,
     /// Problems in the recorded rows.
@@ -164,7 +168,8 @@ impl Importer {
         self
     }
 
-    /// Makes [`import`](Self::import) record all rows, even those that were imported before.
+    /// Makes [`import`](Self::import) record all rows, even those that were imported before. After a retraction
+    /// or an interruption, it records only the rows that are missing.
     #[must_use]
     pub const fn again(mut self, is_repeated: bool) -> Self {
         self.is_repeated = is_repeated;
@@ -294,8 +299,6 @@ impl Importer {
         }
         let checker = self.is_strict().then(|| Checker::new(self)).transpose()?;
         let (report, _, length) = self.read_through(path, checker)?;
-        // This is only advice, and must not stop an import that works without it.
-        let _ = self.warn_of_unmapped_names(path);
         let counts = report.counts();
         let is_identified = counts.recorded > 0 && counts.undated + counts.without_request == 0;
         Ok(Some(Checked {
@@ -345,6 +348,8 @@ impl Importer {
         };
         let (skipped, first) = (source.recorded_before(), source.first_row());
         let left_out = source.left_out();
+        let already_recorded = source.already_recorded();
+        report.previous_records = source.previous_records();
         // An export that grows at the top, or that covers a sliding period, repeats old rows.
         if let Some(edges) = earlier.filter(|_| {
             skipped == 0 && source.is_distinctive && !is_identified && !self.is_repeated
@@ -376,11 +381,7 @@ impl Importer {
         queue.finish().and(read)?;
         queue.save_position()?;
         self.warn_of_unreadable(reader.decoder.notes());
-        report.add(
-            &queue.report,
-            reader.decoder.notes(),
-            skipped.saturating_sub(left_out.rows),
-        );
+        report.add(&queue.report, reader.decoder.notes(), already_recorded);
         report.ignored += left_out.rows;
         if left_out.has_other_kind {
             (self.warn)(match self.options.form().kind {

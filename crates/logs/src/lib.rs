@@ -18,6 +18,7 @@ mod documents;
 mod error;
 mod file;
 mod follow;
+mod history;
 mod importer;
 mod lines;
 mod preview;

@@ -1,16 +1,13 @@
 //! Looks at all paths of a log, to draft a mapping or to say what one leaves out.
 
 use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use althing::records::{MappingDraft, RecordsError, Survey};
 use serde::Serialize;
 
 use crate::file::{FileReader, LogFile};
 use crate::{Importer, LogError, Result};
-
-/// The rows at the start of a file in which an import looks for unmapped names.
-const SAMPLED_ROWS: usize = 200;
 
 /// What an import would not read.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -47,29 +44,6 @@ impl Importer {
             paths: survey.unmapped(&self.options, &state),
             hints: survey.hints(&self.options, &state),
         })
-    }
-
-    /// Warns if the first rows of a file seem to have names at unmapped paths.
-    pub(crate) fn warn_of_unmapped_names(&self, path: &Path) -> Result {
-        let state = self.ledger.state().map_err(RecordsError::Ledger)?;
-        let file = &File::open(path)?;
-        let mut reader = FileReader::new(LogFile::whole(file, path)?, self);
-        let (mut survey, mut rows, mut has_more) = (Survey::default(), 0, true);
-        while has_more && rows < SAMPLED_ROWS {
-            has_more = reader.advance(&mut |_, row| {
-                if rows < SAMPLED_ROWS {
-                    survey.add(row);
-                }
-                rows += 1;
-                Ok(())
-            })?;
-        }
-        for hint in survey.name_hints(&self.options, &state).iter().take(5) {
-            (self.warn)(&format!(
-                "{hint}; to judge it, add it to a mapping (see --mapping)"
-            ));
-        }
-        Ok(())
     }
 
     fn survey(&self, paths: &[PathBuf]) -> Result<Survey> {

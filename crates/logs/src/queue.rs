@@ -61,7 +61,8 @@ impl<'a> Queue<'a> {
         if let Some(source) = &mut self.source
             && !source.admit(row)?
         {
-            if source.recorded_ahead() < RECALLED_ROWS {
+            if self.options.is_none() && source.first_wanted() < source.rows_read() + RECALLED_ROWS
+            {
                 if self.recorded.len() > WAITING_BYTES {
                     self.recorded.clear();
                 }
@@ -87,8 +88,8 @@ impl<'a> Queue<'a> {
             let position = self
                 .source
                 .as_ref()
-                .map(|source| (&source.lock, source.value()));
-            records.append_with_then(options, self.lines.as_slice(), position, move |outcome| {
+                .map(|source| (&source.lock, source.next_position()));
+            records.append_at_then(options, self.lines.as_slice(), position, move |outcome| {
                 // Later rows must not be recorded after a gap.
                 if outcome.is_err() {
                     close();
@@ -118,7 +119,7 @@ impl<'a> Queue<'a> {
             ..
         } = self.importer;
         // A followed file that is under way must not stop at a row without a subject.
-        if (self.source.as_ref()).is_none_or(|source| source.recorded_before() == 0) {
+        if (self.source.as_ref()).is_none_or(|source| source.first_wanted() == 0) {
             let state = ledger.state().map_err(RecordsError::Ledger)?;
             require_subject(options, &self.lines, &state, ledger.now())?;
         }
@@ -137,14 +138,11 @@ impl<'a> Queue<'a> {
         Ok(Arc::clone(self.options.insert(options)))
     }
 
-    /// Saves the position if the last rows may have had no record. The writer does that only along with one.
+    /// Ends the import of a file whose rows are all durable.
     pub(crate) fn save_position(&self) -> Result {
-        let (recorded, repeated) = (self.report.counts().recorded, self.report.repeated());
         match &self.source {
-            Some(source) if repeated > 0 || recorded > 0 && self.report.skipped() > 0 => {
-                Ok(source.lock.set(source.value())?)
-            }
-            _ => Ok(()),
+            Some(source) => source.finish(&self.report),
+            None => Ok(()),
         }
     }
 
@@ -163,9 +161,6 @@ impl<'a> Queue<'a> {
             };
             match next.answer.recv_timeout(timeout) {
                 Ok(Ok(report)) => {
-                    if let Some(source) = &mut self.source {
-                        source.leave_out(&report);
-                    }
                     self.report.add(report);
                     self.importer.warn_of(&self.report);
                     self.durable += next.rows;

@@ -3,13 +3,17 @@
 //! Names and inodes change when logs are rotated, copied or compressed. So a position is a count
 //! of rows with their hash, filed under the hash of the first row.
 
+use std::ops::RangeInclusive;
+use std::sync::{Arc, Mutex, PoisonError};
+
 use althing::Digest;
-use althing::records::{LogReport, PositionLock, Positions};
+use althing::records::{LogReport, PositionLock, Positions, Retraction};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::file::{FileReader, LogFile};
+use crate::history::{History, Import};
 use crate::importer::OTHER_KIND;
 use crate::spans::traces::own_part;
 use crate::{Importer, LogError, Result};
@@ -28,6 +32,8 @@ struct Position {
     hash: Option<Digest>,
     /// The hashes after 1, 2, 4, ... rows, to recognize a shorter version.
     ladder: Vec<Digest>,
+    #[serde(default)]
+    history: History,
 }
 
 /// The rows before a position that were skipped, and so have no record.
@@ -38,8 +44,15 @@ pub(crate) struct LeftOut {
     pub(crate) has_other_kind: bool,
 }
 
-/// The rows read so far.
+/// What the writer has made of a file's rows in this run.
 #[derive(Default)]
+struct Written {
+    import: Import,
+    has_other_kind: bool,
+}
+
+/// The rows read so far.
+#[derive(Clone, Default)]
 struct Progress {
     rows: u64,
     hasher: Sha256,
@@ -68,6 +81,21 @@ impl Progress {
             ..start.clone()
         }
     }
+
+    /// Returns the position after these rows have been written.
+    fn position_after(&self, start: &Position, written: &Written) -> Position {
+        // Recording reopened rows does not move the position back.
+        let mut position = if self.rows < start.rows {
+            start.clone()
+        } else {
+            self.position(start)
+        };
+        position.left_out.rows += written.import.skipped;
+        position.left_out.has_other_kind |= written.has_other_kind;
+        let import = written.import.clone();
+        position.history.add(import, start.rows, self.rows);
+        position
+    }
 }
 
 /// How a file is being read.
@@ -87,6 +115,8 @@ pub(crate) struct Source {
     first_row: Digest,
     start: Position,
     progress: Progress,
+    /// The writer's thread updates this, because only it knows the numbers of the records in time.
+    written: Arc<Mutex<Written>>,
 }
 
 impl Source {
@@ -99,29 +129,35 @@ impl Source {
         {
             return Err(LogError::truncated());
         }
-        Ok(rows > self.start.rows)
+        Ok(rows > self.start.rows || self.start.history.reopened.contains(rows - 1))
     }
 
     pub(crate) const fn recorded_before(&self) -> u64 {
         self.start.rows
     }
 
-    /// Returns the number of recorded rows that are still to be admitted.
-    pub(crate) const fn recorded_ahead(&self) -> u64 {
-        self.start.rows.saturating_sub(self.progress.rows)
+    /// Returns the number of rows that will not be recorded, because earlier imports have.
+    pub(crate) fn already_recorded(&self) -> u64 {
+        let others = self.start.history.reopened.count() + self.start.left_out.rows;
+        self.start.rows.saturating_sub(others)
+    }
+
+    pub(crate) fn previous_records(&self) -> Option<RangeInclusive<u64>> {
+        self.start.history.latest_records()
+    }
+
+    /// Returns the number of rows before the first one that has to be recorded.
+    pub(crate) fn first_wanted(&self) -> u64 {
+        let reopened = self.start.history.reopened.first();
+        reopened.unwrap_or(self.start.rows)
+    }
+
+    pub(crate) const fn rows_read(&self) -> u64 {
+        self.progress.rows
     }
 
     pub(crate) const fn left_out(&self) -> LeftOut {
         self.start.left_out
-    }
-
-    /// Counts the rows that a write has skipped. They are saved with the next position.
-    pub(crate) fn leave_out(&mut self, written: &LogReport) {
-        let left_out = &mut self.start.left_out;
-        left_out.rows += written.skipped();
-        left_out.has_other_kind |= written
-            .warnings()
-            .any(|warning| warning.code() == OTHER_KIND);
     }
 
     pub(crate) const fn is_rewritten(&self) -> bool {
@@ -137,9 +173,33 @@ impl Source {
         self.first_row
     }
 
-    /// Returns the position after the rows admitted so far.
-    pub(crate) fn value(&self) -> String {
-        serde_json::json!(self.progress.position(&self.start)).to_string()
+    /// Returns a function that the writer calls with its report on the rows admitted since the last one.
+    /// That returns the position after them.
+    pub(crate) fn next_position(&self) -> impl FnOnce(&LogReport) -> String + Send + use<> {
+        let start = self.start.clone();
+        let progress = self.progress.clone();
+        let written = Arc::clone(&self.written);
+        move |report| {
+            let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
+            written.import.add(report);
+            written.has_other_kind |= report.warnings().any(|it| it.code() == OTHER_KIND);
+            serde_json::json!(progress.position_after(&start, &written)).to_string()
+        }
+    }
+
+    /// Saves the position at the end of an import. The writer does that only along with a record.
+    pub(crate) fn finish(&self, report: &LogReport) -> Result {
+        let recorded = report.counts().recorded;
+        let may_lag = report.repeated() > 0 || recorded > 0 && report.skipped() > 0;
+        let history = &self.start.history;
+        let ends_repetition = history.is_repeating && (recorded > 0 || report.skipped() == 0);
+        if !may_lag && !ends_repetition {
+            return Ok(());
+        }
+        let written = self.written.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut position = self.progress.position_after(&self.start, &written);
+        position.history.is_repeating = false;
+        Ok(self.lock.set(serde_json::json!(position).to_string())?)
     }
 }
 
@@ -148,6 +208,8 @@ pub(crate) struct Sources<'a> {
     importer: &'a Importer,
     positions: &'a Positions,
     path: String,
+    /// A follower keeps its mapping, so it must not record rows anew that are retracted while it runs.
+    retractions: Vec<Retraction>,
     /// Positions that other files of the same rotation set have matched.
     pub(crate) claimed: Vec<String>,
     /// Every call has a time and a request id, so a changed file repeats no record.
@@ -169,6 +231,7 @@ impl<'a> Sources<'a> {
             importer,
             positions,
             path,
+            retractions: importer.records.log().retractions()?,
             claimed: Vec::new(),
             is_identified: false,
         })
@@ -231,8 +294,7 @@ impl<'a> Sources<'a> {
             let is_related = is_distinctive || position.path == self.path;
             let is_retired = role == Role::Followed && position.is_rotated && !is_distinctive;
             let is_claimed = self.claimed.contains(&name_of(count)) && !is_distinctive;
-            let is_ignored = role == Role::Import && self.importer.is_repeated;
-            if is_related && !is_retired && !is_claimed && !is_ignored {
+            if is_related && !is_retired && !is_claimed {
                 candidates.push((name_of(count), position));
             }
             count += 1;
@@ -246,8 +308,15 @@ impl<'a> Sources<'a> {
             return Err(busy());
         }
         (start.path, start.is_rotated) = (self.path.clone(), role == Role::Rotated);
+        self.reopen_retracted(&mut start, role)?;
         if saved.as_ref() != Some(&start) {
             lock.set(serde_json::json!(start).to_string())?;
+        }
+        // This is saved only along with records, so an import that fails before them leaves no trace.
+        if self.is_repeated(role) {
+            self.repeat(&mut start);
+        } else if start.history.reopened.count() == 0 {
+            start.history.is_repeating = false;
         }
         self.claimed.push(name.clone());
         Ok(Some(Source {
@@ -257,7 +326,59 @@ impl<'a> Sources<'a> {
             first_row,
             start,
             progress: Progress::default(),
+            written: Arc::default(),
         }))
+    }
+
+    fn is_repeated(&self, role: Role) -> bool {
+        role == Role::Import && self.importer.is_repeated
+    }
+
+    /// Reopens the rows of retracted imports, and says so if a retraction leaves that in doubt.
+    fn reopen_retracted(&self, start: &mut Position, role: Role) -> Result {
+        let log = self.importer.records.log();
+        let reopening = start.history.apply(&self.retractions, &log, start.rows)?;
+        start.left_out.rows = start.left_out.rows.saturating_sub(reopening.skipped);
+        let warn = &self.importer.warn;
+        if let Some(records) = reopening.partly_retracted {
+            let (first, last) = records.into_inner();
+            let message = format!(
+                "an import of this file wrote the records {first}-{last}, and only some of them are retracted; \
+                 to record any of its rows anew, first run `althing records retract {first}-{last}`"
+            );
+            if self.is_repeated(role) {
+                return Err(LogError::new("record.retracted", message));
+            }
+            warn(&message);
+        }
+        if reopening.is_uncertain && !self.is_repeated(role) {
+            warn(
+                "some rows of this file were recorded from another file, by an earlier release or many imports ago; \
+                 if you have retracted those records, record the file anew with --again",
+            );
+        }
+        let reopened = start.history.reopened.count();
+        if reopened > 0 && !start.history.is_repeating {
+            warn(&format!(
+                "rows that are read anew, because their import was retracted: {reopened}"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Reopens all rows for `--again`, unless it follows a retraction or continues an interrupted run.
+    fn repeat(&self, start: &mut Position) {
+        if !start.history.is_repeating && start.history.reopened.count() == 0 {
+            start.history.reopen_all(start.rows);
+            start.left_out = LeftOut::default();
+            if start.rows > 0 {
+                let rows = start.rows;
+                (self.importer.warn)(&format!(
+                    "rows that were imported before, and are recorded again: {rows}"
+                ));
+            }
+        }
+        start.history.is_repeating = true;
     }
 
     /// Returns the candidate that the file continues: its name, its saved value and where to start.
@@ -294,7 +415,7 @@ impl<'a> Sources<'a> {
         {
             return Ok(Some((name.clone(), position.clone(), position.clone())));
         }
-        if role == Role::Import && !self.is_identified {
+        if role == Role::Import && !self.is_identified && !self.is_repeated(role) {
             return Err(changed());
         }
         // A copy made just before a truncation may lack the last rows that were recorded.

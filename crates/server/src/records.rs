@@ -285,7 +285,7 @@ async fn options(
 
 /// Reads a mapping for each request, so that an edit takes effect without a restart.
 fn load_mapping(ledger: &std::path::Path, name: &Slug) -> Result<Mapping, HttpError> {
-    let file = format!("mappings/{name}.toml");
+    let file = format!("mappings/{}.toml", name.as_str().trim_end_matches(".toml"));
     let invalid = |problem: &dyn std::fmt::Display| {
         // Exporters drop their spans without showing the response.
         tracing::warn!(file, %problem, "a mapping can't be used");

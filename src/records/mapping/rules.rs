@@ -351,9 +351,12 @@ impl Conditions {
     }
 }
 
-/// Returns `403` for `403.0`, which pandas writes once a column has a missing value.
-fn whole_number(text: &str) -> Option<&str> {
-    let digits = text.strip_suffix(".0")?;
+/// Returns `403` for `403 Forbidden`, and for `403.0`, which pandas writes once a column has a missing value.
+pub(in crate::records) fn whole_number(text: &str) -> Option<&str> {
+    let digits = match text.split_once(' ') {
+        Some((status, _)) if status.len() == 3 => status,
+        _ => text.strip_suffix(".0").unwrap_or(text),
+    };
     digits.parse::<i64>().is_ok().then_some(digits)
 }
 

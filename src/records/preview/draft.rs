@@ -140,8 +140,12 @@ impl<'a> MappingDraft<'a> {
                 arguments: present(&rule.arguments),
                 id: present(&rule.id),
                 filter: rule.filter.clone(),
+                skip: if at.is_empty() {
+                    Default::default()
+                } else {
+                    rule.skip.clone()
+                },
                 at: at.clone(),
-                ..CallRule::default()
             };
             (!pruned.name.is_empty()).then_some(pruned)
         });

@@ -5,7 +5,7 @@ use crate::records::RecordKind;
 use crate::records::amounts;
 use crate::records::layout::INPUT_NAMES;
 use crate::records::log_line::unquoted;
-use crate::records::mapping::rules::{CallRule, Conditions, List, Rules};
+use crate::records::mapping::rules::{CallRule, Conditions, List, Rules, whole_number};
 use crate::records::options::ARGUMENTS;
 use crate::records::subjects::{Names, Standing};
 use crate::records::times::{Doubt, TimeReader};
@@ -202,8 +202,8 @@ pub(super) fn calls(survey: &Survey, rules: &Rules, kind: RecordKind) -> Vec<Cal
         let more = ["tool_input", "tool_args", "action_input", "kwargs"];
         let arguments = ARGUMENTS.iter().chain(&more).find_map(child);
         // A list of `tools` with `parameters` defines them.
-        let is_definition =
-            has_step(key, &["tools", "functions"]) && child(&"description").is_some();
+        let is_definition = has_step(key, &["tools", "functions"])
+            && (child(&"description").is_some() || child(&"parameters").is_some());
         let is_call = arguments.is_some()
             || at.is_empty() && normal(&name.path) != "name"
             || key.ends_with("calls.*");
@@ -258,7 +258,7 @@ pub(super) fn refusals(survey: &Survey, rules: &Rules) -> Conditions {
         return found;
     }
     let has_statuses = |(key, field): &(&str, &Field)| {
-        let is_status = |value: &String| match unquoted(value).trim_end_matches(".0") {
+        let is_status = |value: &String| match whole_number(&unquoted(value)).unwrap_or_default() {
             "401" | "403" => key.ends_with("status") || key.ends_with("code"),
             "200" => key.ends_with("status") || key.ends_with("statuscode"),
             _ => false,

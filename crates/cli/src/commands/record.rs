@@ -86,7 +86,7 @@ pub struct RecordedLogArgs {
     /// Record doubtful rows with marks, and calls that can't be judged as unjudged, instead of refusing the log.
     #[arg(long)]
     lenient: bool,
-    /// Record all rows, even those that were imported before.
+    /// Record all rows, even those that were imported before. Rows of a retracted import are recorded anew without this.
     #[arg(long)]
     again: bool,
     /// Preview: show how the first five calls are read, total the verdicts and list the unmapped paths, without recording anything.
@@ -121,6 +121,10 @@ impl CommandReport for ImportReport {
         lines.extend(reasons);
         if let (Some(first), Some(last)) = (self.first_record, self.last_record) {
             lines.push(("record numbers", format!("{first}-{last}")));
+        }
+        if let Some(records) = &self.previous_records {
+            let (first, last) = (records.start(), records.end());
+            lines.push(("previous import", format!("records {first}-{last}")));
         }
         lines.extend(self.mapping.clone().map(|id| ("mapping", id)));
         fields(&lines)

@@ -9,7 +9,7 @@ use crate::error::CliError;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::plural;
-use althing::records::{RecordLog, Retraction};
+use althing::records::{RecordLog, Retraction, RetractionError};
 
 /// Arguments of `records retract`.
 #[derive(Debug, Args)]
@@ -47,8 +47,7 @@ impl CommandReport for RetractReport {
     fn text(&self) -> String {
         let records = plural(self.0.count() as usize, "record");
         format!(
-            "retracted: {records}\nTo record the log anew, import it with --again. \
-            That records all of its rows, so first retract any other import of the same file.\n"
+            "retracted: {records}\nThe next import of the log records these rows anew, so correct its mapping first.\n"
         )
     }
 }
@@ -61,15 +60,12 @@ pub fn run(asked: &RetractArgs, session: &CliSession, output: &CliOutput) -> Res
         &asked.reason,
         session.wait(),
         session.now(),
-    )?;
-    let Some(retraction) = planned else {
-        let (first, last) = asked.records.clone().into_inner();
-        let message = format!(
-            "the records {first}-{last} are not all there, or record {first} is already retracted or was not imported"
-        );
-        return Err(CliError::usage("records.range", message)
-            .hint("`althing records find` shows each record's number and mapping"));
-    };
+    );
+    let retraction = planned.map_err(|error| match error {
+        RetractionError::Records(error) => error.into(),
+        other => CliError::usage("records.range", other.to_string())
+            .hint("`althing records find` shows each record's number and mapping"),
+    })?;
     let records = plural(retraction.count() as usize, "record");
     session.confirm_loss(&format!("Permanently mark {records} as mistaken?"))?;
     log.retract(&retraction, session.wait())?;

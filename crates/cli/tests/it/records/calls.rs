@@ -463,6 +463,15 @@ fn every_call_at_a_default_path_is_judged_once() {
             large,
         ),
         (json!({"content": [{"toolUse": refill}]}), RUN[1]),
+        (
+            json!({"output": [{"type": "web_search_call"}]}),
+            "agent:booker web_search_call out-of-scope",
+        ),
+        (json!({"tool": "refill", "output": "[{'id': 1}]"}), RUN[1]),
+        (
+            json!({"tool": "refill", "args": "Refill(amount=9000)"}),
+            "refused",
+        ),
         (json!({"kwargs": {"tool_calls": [refill]}}), RUN[1]),
         (
             json!({"toolCalls": [pay("2", 5)], "steps": steps}),

@@ -129,20 +129,163 @@ fn an_import_warns_of_unmapped_names_and_reads_a_status_with_a_decimal_point() {
     let place = place();
     place.file(
         "log.csv",
-        "model,Served Model,status\nsmall,large,200.0\nlarge,,403.0\n",
+        "model,Served Model,status\nsmall,large,200.0\nlarge,,403.0\nlarge,,403 Forbidden\n",
     );
     place.file(
         "m.toml",
         "version = 1\nmodel = 'model'\ndenied = { status = 403 }",
     );
     place.ok("record prediction log.csv --mapping m.toml");
-    assert_eq!(take_verdicts(&place), [RUN[0], "model:large"]);
-    place.file("other.csv", "model,Served Model\nsmall,shadow\n");
+    assert_eq!(
+        take_verdicts(&place),
+        [RUN[0], "model:large", "model:large"]
+    );
+    let late = "model,Served Model\n".to_owned() + &"small,small\n".repeat(300) + "small,shadow\n";
+    place.file("other.csv", late);
     for options in ["--mapping m.toml", "--subject small"] {
         let told = place.ok(&format!("record prediction other.csv {options}"));
-        assert!(told.stderr.contains("Served Model may name"), "{told:?}");
-        assert_eq!(take_verdicts(&place), [RUN[0]]);
+        assert!(
+            told.stderr
+                .contains("row 301: the field \"Served Model\" may name"),
+            "{told:?}"
+        );
+        assert_eq!(take_verdicts(&place), [RUN[0]; 301]);
     }
+}
+
+#[test]
+fn without_a_mapping_another_subject_in_a_field_that_is_not_read_is_never_granted() {
+    let place = place();
+    place.pass("authorize-model spare");
+    let doubtful = [
+        json!({"Requested Model": "spare"}),
+        json!({"model": "small", "fallback_engine": "large"}),
+        json!({"model": "small", "route": {"upstream": {"model": "large:v2"}}}),
+        json!({"model": "small", "response": {"model": "small", "base_model": "large"}}),
+        json!({"level_0": "large"}),
+    ];
+    for (options, expected) in [("", "refused"), ("--lenient", "model:small unjudged")] {
+        let cases = doubtful.clone().map(|row| (row, expected));
+        assert_judged(
+            &place,
+            &format!("prediction --subject small {options}"),
+            &cases,
+        );
+    }
+    let cases = [
+        (json!({"model": "small", "baseline_model": "spare"}), RUN[0]),
+        (json!({"model": "small", "judge_model": "large"}), RUN[0]),
+        (
+            json!({"model": "small", "result": {"best_model": "large"}}),
+            RUN[0],
+        ),
+    ];
+    assert_judged(
+        &place,
+        "prediction --drop judge_model",
+        &cases.map(|(mut row, verdict)| {
+            row["judge_model"] = "large".into();
+            (row, verdict)
+        }),
+    );
+    let told = place.run_with("record prediction --subject small", b"INFO model=large ok");
+    assert!(told.stderr.contains("only fields are read"), "{told:?}");
+}
+
+#[test]
+fn a_value_of_the_wrong_shape_at_a_mapped_path_is_never_granted() {
+    let place = place();
+    let mapping = "version = 1\nmodel = ['model', 'response.model']\ndefault_agent = 'booker'\n\
+        where = { event = 'call' }\ncontext = { amount = 'order.total' }\n\
+        [[calls]]\nat = 'response.tool_calls.*'\nname = 'name'\narguments = 'args'\n\
+        [tools]\nrefill = { amount = ['sum', 'items.*.sum'] }\n";
+    place.file("m.toml", mapping);
+    let row = |response: Value| json!({"event": "call", "model": "small", "response": response});
+    let answer = json!({"model": "large", "tool_calls": [{"name": "wire"}]});
+    let wrong = [
+        json!(format!("data: {answer}\n\ndata: [DONE]\n\n")),
+        json!(answer.to_string().replace('"', "'")),
+        json!("Completion(model='large', tool_calls=[Call(name='wire')])"),
+        json!(answer.to_string()[..34]),
+        json!(json!(answer.to_string()).to_string()),
+        json!([answer, answer]),
+    ];
+    for (options, expected) in [
+        ("prediction --mapping m.toml", "refused"),
+        (
+            "prediction --mapping m.toml --lenient",
+            "model:small unjudged",
+        ),
+        ("prediction --lenient", "model:small unjudged"),
+        ("action --mapping m.toml --lenient", "agent:booker unjudged"),
+    ] {
+        assert_judged(
+            &place,
+            options,
+            &wrong.clone().map(|value| (row(value), expected)),
+        );
+    }
+    let prose = [
+        (row(json!("Try the model large.")), RUN[0]),
+        (row(json!([0.1, 0.9])), RUN[0]),
+    ];
+    assert_judged(&place, "prediction", &prose);
+
+    let refill = |args: Value| row(json!({"tool_calls": [{"name": "refill", "args": args}]}));
+    let mut ordered = refill(json!({"sum": 5}));
+    ordered["order"] = "{'total': 9000}".into();
+    let cases = [
+        (refill(json!({"sum": 5})), RUN[1]),
+        (
+            refill(json!({"sum": 5, "items": "[{'sum': 9000}]"})),
+            "agent:booker refill unjudged",
+        ),
+        (
+            refill(json!({"sum": 5, "items": {"sum": 9000}})),
+            "agent:booker refill unjudged",
+        ),
+        (ordered, "agent:booker refill unjudged"),
+        (
+            row(json!({"tool_calls": {"name": "wire"}})),
+            "agent:booker unjudged",
+        ),
+        (
+            row(json!({"tool_calls": ["Call(name='wire')"]})),
+            "agent:booker unjudged",
+        ),
+    ];
+    assert_judged(&place, "action --mapping m.toml --lenient", &cases);
+    place.file("cut", r#"{"event":"call","response":{"tool_ca"#);
+    place.ok("record action cut --mapping m.toml --lenient --format jsonl");
+    assert_eq!(take_verdicts(&place), ["agent:booker unjudged"]);
+}
+
+#[test]
+fn an_outage_refuses_a_file_and_accuses_no_earlier_call() {
+    let place = place();
+    let rows = [
+        json!({"at": place.now(), "model": "small"}),
+        json!({"at": place.now(), "model": "small", "response": {"model": "large"}}),
+    ];
+    place.file("log", lines(&rows));
+    place.wait_days(7);
+    let (ledger, backup) = (place.path("althing-ledger"), place.path("backup"));
+    copy_dir(&ledger, &backup);
+    place.pass("authorize-model spare");
+    fs::remove_dir_all(&ledger).unwrap();
+    fs::rename(&backup, &ledger).unwrap();
+
+    let told = place.run("record prediction log").exits(1);
+    assert!(told.stderr.contains("record.unavailable"), "{told:?}");
+    assert!(!place.path("althing-ledger/records").exists());
+    let live = lines(&rows) + &lines(&[json!({"at": place.now(), "model": "small"})]);
+    place
+        .run_with("record prediction", live.as_bytes())
+        .exits(0);
+    assert_eq!(
+        take_verdicts(&place),
+        ["model:small unjudged", RUN[2], "model:small frozen"]
+    );
 }
 
 #[test]
