@@ -6,7 +6,8 @@ use std::rc::Rc;
 
 use super::layout::{Layout, Shape};
 use super::log_line::{LoggedMember, fields_of, unquoted};
-use super::mapping::rules::{CallRule, List};
+use super::mapping::rules::CallRule;
+use super::mapping::values::List;
 use super::obstacles::{Text, is_blocked, is_serialized};
 use super::paths::{children, first, list_of, select, split};
 use super::presets::{CALL, DISTINCT};
@@ -102,7 +103,7 @@ impl<'a> CallReader<'a> {
         let mut show = |call: &Call| {
             let copy = call.copy.as_deref().and_then(fields_of);
             let fields = copy.as_deref().unwrap_or(fields);
-            let is_wanted = rules.filter.all_hold(fields) && rules.skip.find(fields).is_none();
+            let is_wanted = rules.filter.all_hold(fields) && !rules.skip.any_holds(fields);
             if !is_wanted && !is_cut_off {
                 return Ok(());
             }
@@ -240,7 +241,7 @@ impl<'a> CallReader<'a> {
                 match &own.tool {
                     Some(tools) if tools.starts_with('[') => {
                         let each = CallRule {
-                            name: List::from_iter(["."]),
+                            name: List::of("."),
                             ..CallRule::default()
                         };
                         for list in rule.name.iter().map(|name| format!("{name}.*")) {
@@ -345,7 +346,7 @@ fn read_call(rule: &CallRule, json: &str, fields: &[LoggedMember<'_>]) -> Option
             .collect()
     };
     let tool = values(&rule.name).into_iter().next();
-    if tool.is_none() && rule.skip.find(fields).is_some() {
+    if tool.is_none() && rule.skip.any_holds(fields) {
         return None;
     }
     Some(Call {

@@ -7,7 +7,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use super::log_line::LoggedMember;
-use super::mapping::rules::{List, Rules};
+use super::mapping::rules::Rules;
+use super::mapping::values::List;
 use super::paths::{is_named, select, step};
 use super::unmapped_names::is_suspect;
 use super::{LogMember, LogOptions, Preset, RecordKind};
@@ -126,21 +127,18 @@ impl Layout {
     fn new_shape(&self, fields: &[LoggedMember<'_>]) -> Shape {
         let rules = &self.rules;
         let hits = |paths: &List| self.hits(fields, paths);
-        let own_tools = rules
-            .calls
-            .iter()
-            .filter(|rule| rule.at.is_empty() && rule.filter.0.is_empty());
+        let own_tools = rules.calls.iter().filter(|rule| rule.is_for_every_row());
         let is_readable = |index: &usize| {
             let name = &fields[*index].name;
             is_named(name, &INPUT_NAMES) && !self.claims().any(|path| step(path, name).is_some())
         };
-        let (names, aliases) = match self.kind {
-            RecordKind::Action => (&rules.agent, &rules.agent_aliases),
-            _ => (&rules.model, &rules.model_aliases),
-        };
         let is_suspect = |index: &usize| {
             let name = &fields[*index].name;
-            let mapped = [names, aliases, &rules.model_version];
+            let mapped = [
+                rules.names_of(self.kind),
+                rules.aliases_of(self.kind),
+                &rules.model_version,
+            ];
             is_suspect(name, self.kind) && !mapped.iter().any(|paths| is_named(name, paths))
         };
         Shape {

@@ -1,6 +1,9 @@
 //! A mapping says where a log keeps each field, and what its names mean.
 
+pub(super) mod flags;
 pub(super) mod rules;
+pub(super) mod text;
+pub(super) mod values;
 
 use std::io;
 use std::path::Path;
@@ -86,22 +89,18 @@ impl Mapping {
 
 /// Refuses an entry that was added at the end of a file, where TOML makes it a name or a constant.
 fn check_placement(text: &str, rules: &Rules) -> Result<(), MappingError> {
-    let lists = rules.lists().map(|(key, _)| key);
-    let others = [
-        "default_model",
-        "default_agent",
-        "timezone",
-        "time_format",
-        "erasable",
-    ];
-    let (mut offset, mut is_in_table) = (0, false);
+    let mut keys = vec!["erasable"];
+    keys.extend(rules.lists().map(|(key, _)| key));
+    keys.extend(rules.settings().map(|(key, _)| key));
+    let mut offset = 0;
+    let mut is_in_table = false;
     for line in text.split_inclusive('\n') {
         let start = line.trim_start();
         if start.starts_with('[') {
             is_in_table = start.starts_with("[names]") || start.starts_with("[constants]");
         }
         let key = start.split('=').next().unwrap_or_default().trim_end();
-        if is_in_table && (lists.contains(&key) || others.contains(&key)) {
+        if is_in_table && keys.contains(&key) {
             let message = format!(
                 "move `{key}` above the first heading; if it is meant as a name or constant, put it in quotes"
             );

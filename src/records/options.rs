@@ -11,23 +11,20 @@ use super::calls::CallReader;
 use super::layout::INPUT_NAMES;
 use super::log_line::{lines_of, unquoted};
 use super::log_reader::Judge;
-use super::mapping::rules::{CallRule, Constant, List, Rules, Target};
-use super::paths::{is_named, list_of, step};
+use super::mapping::rules::Rules;
+use super::mapping::values::{Constant, List};
+use super::paths::{is_named, step};
 use super::persons::PersonKeys;
 use super::repeats::Repeats;
 use super::row::Row;
 use super::row_context::ContextReader;
-use super::subjects::{name_of, subject_of};
 use super::times::{Offsets, TimeReader};
-use super::{LogForm, LogMember, LogReport, Mapping, Preset, RecordKind, RecordsError};
+use super::{LogForm, LogMember, LogReport, Mapping, Preset, RecordsError};
 use crate::authorization::Authorizer;
 use crate::ledger::Ledger;
 use crate::rules::state::State;
 use crate::values::scope::ScopeKey;
 use crate::values::time::Timestamp;
-
-/// The fields beside a tool's name that usually hold its arguments.
-pub(super) const ARGUMENTS: [&str; 5] = ["arguments", "args", "input", "parameters", "params"];
 
 /// A [`LogForm`] with options for privacy, times and context.
 ///
@@ -73,7 +70,7 @@ impl LogOptions {
     pub fn new(form: impl Into<Arc<LogForm>>) -> Self {
         let form: Arc<LogForm> = form.into();
         Self {
-            flags: rules_of(&form),
+            flags: Rules::of_form(&form),
             form,
             mapping: None,
             preset: Preset::Auto,
@@ -88,12 +85,8 @@ impl LogOptions {
     #[must_use]
     pub fn mapping(mut self, mapping: Mapping) -> Self {
         let (rules, form) = (&mapping.rules, Arc::make_mut(&mut self.form));
-        let default = match form.kind {
-            RecordKind::Action => &rules.default_agent,
-            _ => &rules.default_model,
-        };
         if form.subject.is_none() {
-            form.subject = default.as_ref().map(|name| subject_of(name, form.kind));
+            form.subject = rules.default_subject(form.kind);
         }
         for (key, Constant(value)) in &rules.constants {
             // This fails for a key that the options have set, and they take precedence.
@@ -396,54 +389,6 @@ impl LogOptions {
             repeats: Some(Arc::new(Mutex::new(repeats))),
             ..self.clone()
         })
-    }
-}
-
-/// Returns the entries of a mapping that a form stands for.
-fn rules_of(form: &LogForm) -> Rules {
-    let (mut rules, is_action) = (Rules::default(), form.kind == RecordKind::Action);
-    let subject = form
-        .subject
-        .as_ref()
-        .and_then(|subject| name_of(subject, form.kind));
-    match is_action {
-        true => rules.default_agent = subject,
-        false => rules.default_model = subject,
-    }
-    for (name, subject) in &form.subjects {
-        rules
-            .names
-            .insert(name.clone(), Target(name_of(subject, form.kind)));
-    }
-    for (role, path) in &form.members {
-        match rules.paths_mut(*role, is_action) {
-            Some(paths) => paths.push(path.clone()),
-            None => rules.calls = [call_rule(path)].into(),
-        }
-    }
-    rules
-}
-
-/// Returns the rule for the calls whose names are at a path.
-fn call_rule(path: &str) -> CallRule {
-    let list = list_of(path).unwrap_or_default();
-    let name = path[list.len()..].trim_start_matches('.');
-    let parent = name.rfind('.').map_or("", |dot| &name[..=dot]);
-    let mut arguments = List::from_iter(ARGUMENTS.map(|field| format!("{parent}{field}")));
-    // A listed call may have its arguments beside its name. A span has them in a field of its own.
-    arguments.push(
-        if list.is_empty() {
-            "althing.input"
-        } else {
-            "."
-        }
-        .to_owned(),
-    );
-    CallRule {
-        at: List::from_iter((!list.is_empty()).then_some(list)),
-        name: List::from_iter([if name.is_empty() { "." } else { name }]),
-        arguments,
-        ..CallRule::default()
     }
 }
 

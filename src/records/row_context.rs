@@ -7,7 +7,7 @@ use indexmap::IndexMap;
 
 use super::judgement::question;
 use super::log_line::unquoted;
-use super::mapping::rules::{UNAPPROVED, quoted};
+use super::mapping::values::{UNAPPROVED, quoted};
 use super::report::{Problem, excerpt};
 use super::row::{Doubt, Row};
 use super::subject_keys::{RowValues, SubjectKeys};
@@ -203,7 +203,7 @@ impl<'a> ContextReader<'a> {
             return None;
         }
         let default = Rc::clone(&self.known(row).default);
-        let is_denied = row.kind.is_judged() && row.rules().denied.find(row.fields).is_some();
+        let is_denied = row.kind.is_judged() && row.rules().denied.any_holds(row.fields);
         if is_denied || !row.kind.is_judged() {
             let is_own = |name: &Rc<Name>| {
                 is_denied && name.keys.subject.is_some() || default.subject.is_none()

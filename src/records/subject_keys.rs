@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use super::amounts;
 use super::judgement::grant_kinds;
 use super::log_line::unquoted;
-use super::mapping::rules::{ContextPaths, List};
+use super::mapping::rules::ContextPaths;
+use super::mapping::values::List;
 use super::obstacles::{Text, is_blocked, is_blocked_in, is_serialized};
 use super::paths::{select, select_in};
 use super::report::{Problem, excerpt};
@@ -55,7 +56,7 @@ fn is_live(grant: &Grant, at: Timestamp) -> bool {
     grant.granted_at <= at && grant.state(at) == CheckReason::Granted
 }
 
-fn paths_for<'a>(table: &'a ContextPaths, key: &ScopeKey) -> Option<&'a List> {
+pub(super) fn paths_for<'a>(table: &'a ContextPaths, key: &ScopeKey) -> Option<&'a List> {
     let found = table
         .iter()
         .find(|(other, _)| bare_name(other) == bare_name(key));

@@ -4,7 +4,8 @@ use std::cmp::Reverse;
 
 use super::RecordKind;
 use super::judgement::grant_kinds;
-use super::mapping::rules::{Rules, Target};
+use super::mapping::rules::Rules;
+use super::mapping::values::Target;
 use crate::names::{SubjectName, logged_model};
 use crate::rules::kind::GrantKind;
 use crate::rules::state::State;
@@ -86,14 +87,20 @@ pub(super) struct Names<'a> {
     pub(super) is_closed: bool,
 }
 
-impl Names<'_> {
+impl<'a> Names<'a> {
+    /// Returns the names as a draft sees them: none is mistyped yet.
+    pub(super) const fn open(rules: &'a Rules, state: &'a State, kind: RecordKind) -> Self {
+        Self {
+            rules,
+            state,
+            kind,
+            is_closed: false,
+        }
+    }
+
     /// Returns the subject of calls that name none.
     pub(super) fn default(&self) -> Option<Subject> {
-        let name = match self.kind {
-            RecordKind::Action => &self.rules.default_agent,
-            _ => &self.rules.default_model,
-        };
-        name.as_ref().map(|name| subject_of(name, self.kind))
+        self.rules.default_subject(self.kind)
     }
 
     fn listed(&self, name: &str) -> Option<Subject> {

@@ -79,7 +79,25 @@ pub(super) struct TimeReader {
     pub(super) zone: Option<Offsets>,
 }
 
+/// Returns whether a field's name, in lower case and without separators, suggests a time.
+pub(super) fn is_time_name(name: &str) -> bool {
+    let words = ["time", "date", "datum", "created", "start"];
+    words.iter().any(|word| name.contains(word))
+        || name.ends_with("at")
+        || name.ends_with("ts")
+        || matches!(name, "day" | "t" | "epoch")
+}
+
 impl TimeReader {
+    /// Returns whether an unmapped field looks like the time of a call.
+    pub(super) fn may_be_time(&self, name: &str, json: &str, now: Timestamp) -> bool {
+        if name.contains("birth") || !is_time_name(name) && !json.contains(':') {
+            return false;
+        }
+        let read = self.read(json, name == "date", now);
+        !matches!(read, Err(Doubt::Unreadable | Doubt::Year))
+    }
+
     /// Reads a JSON value. `allows_serial` accepts a spreadsheet's day number, which could
     /// otherwise be a duration.
     pub(super) fn read(

@@ -1,60 +1,67 @@
-//! Guesses what the unmapped paths of a log hold, by their names and values.
+//! Guesses what the unmapped paths of a log hold, by their names and values. The lists of words are in normal form.
 
 use super::{Field, Survey, is_within, joined, normal};
 use crate::records::RecordKind;
 use crate::records::amounts;
 use crate::records::layout::INPUT_NAMES;
 use crate::records::log_line::unquoted;
-use crate::records::mapping::rules::{CallRule, Conditions, List, Rules, whole_number};
-use crate::records::options::ARGUMENTS;
+use crate::records::mapping::flags::ARGUMENTS;
+use crate::records::mapping::rules::{CallRule, Rules};
+use crate::records::mapping::values::{Conditions, List, whole_number};
 use crate::records::subjects::{Names, Standing};
-use crate::records::times::{Doubt, TimeReader};
+use crate::records::times::{TimeReader, is_time_name};
 use crate::rules::state::State;
 use crate::values::time::Timestamp;
+
+pub(super) const REQUESTS: &str = "requestid reqid callid id uuid eventid runid traceid";
+pub(super) const PERSONS: &str =
+    "userid user patientid customerid enduser useremail email username";
+const MORE_INPUTS: [&str; 4] = ["system", "systemprompt", "contents", "usermessage"];
+const TOOL_NAMES: &str = "name tool toolname functionname function action recipientname";
+const MORE_ARGUMENTS: [&str; 4] = ["toolinput", "toolargs", "actioninput", "kwargs"];
+const AMOUNTS: [&str; 5] = ["total", "sum", "price", "value", "cost"];
 
 /// What a call returned may have any name or amount.
 const RESULTS: [&str; 4] = ["output", "result", "response", "toolresponse"];
 
-/// Returns the last step of a normal path that is not `*`.
-fn last_name(key: &str) -> &str {
-    key.rsplit('.').find(|name| *name != "*").unwrap_or(key)
-}
+/// These hold a conversation's earlier turns.
+const HISTORIES: [&str; 6] = [
+    "messages", "history", "contents", "request", "input", "inputs",
+];
 
 fn has_step(key: &str, names: &[&str]) -> bool {
-    key.split('.').any(|name| names.contains(&name))
+    key.split('.').any(|step| names.contains(&step))
 }
 
-impl Survey {
-    /// Returns the fields with single values outside any input, the shallowest first.
-    fn leaves(&self, rules: &Rules) -> Vec<(&str, &Field)> {
-        let hidden = Vec::from_iter(
-            rules
-                .input
-                .iter()
-                .chain(rules.drop.iter())
-                .map(|path| normal(path)),
-        );
-        let all = self.paths.iter().map(|(key, field)| (key.as_str(), field));
-        let mut leaves = Vec::from_iter(all.filter(|(key, field)| {
-            field.is_leaf && !hidden.iter().any(|path| is_within(key, path))
-        }));
-        leaves.sort_by_key(|(key, _)| key.matches('.').count());
-        leaves
+fn ends_with_any(text: &str, endings: &[&str]) -> bool {
+    endings.iter().any(|ending| text.ends_with(ending))
+}
+
+/// Returns the fields with single values outside any input, the shallowest first.
+fn leaves<'a>(survey: &'a Survey, rules: &Rules) -> Vec<&'a Field> {
+    let hidden = rules.input.and(&rules.drop);
+    let hidden: Vec<String> = hidden.iter().map(|path| normal(path)).collect();
+    let mut leaves: Vec<&Field> = survey
+        .fields
+        .values()
+        .filter(|field| field.is_leaf)
+        .collect();
+    leaves.retain(|field| !hidden.iter().any(|path| is_within(&field.key, path)));
+    leaves.sort_by_key(|field| field.key.matches('.').count());
+    leaves
+}
+
+/// Returns the path outside any list that has the earliest of some names, which spaces separate.
+pub(super) fn named(survey: &Survey, rules: &Rules, names: &str) -> Option<String> {
+    let mut leaves = leaves(survey, rules);
+    leaves.retain(|field| !field.is_in_list());
+    for name in names.split(' ') {
+        let has_name = |field: &&&Field| field.name() == name || field.key.replace('.', "") == name;
+        if let Some(field) = leaves.iter().find(has_name) {
+            return Some(field.path.clone());
+        }
     }
-}
-
-/// Returns the first path outside a list whose last step is one of `names`, in their order.
-pub(super) fn named(survey: &Survey, rules: &Rules, names: &[&str]) -> Option<String> {
-    let leaves = survey.leaves(rules);
-    names.iter().find_map(|name| {
-        let is_it = |key: &str| {
-            !key.contains('*') && (last_name(key) == *name || key.replace('.', "") == *name)
-        };
-        leaves
-            .iter()
-            .find(|(key, _)| is_it(key))
-            .map(|(_, field)| field.path.clone())
-    })
+    None
 }
 
 pub(super) fn time(
@@ -63,53 +70,33 @@ pub(super) fn time(
     times: &TimeReader,
     now: Timestamp,
 ) -> Option<String> {
-    let mut candidates = survey.leaves(rules);
-    let is_named = |key: &str| {
-        let name = last_name(key);
-        ["time", "date", "datum", "created", "start"]
-            .iter()
-            .any(|word| name.contains(word))
-            || name.ends_with("at")
-            || matches!(name, "ts" | "t" | "day" | "epoch")
-    };
-    candidates.retain(|(key, field)| {
-        let is_time = |value: &String| {
-            let read = times.read(value, last_name(key) == "date", now);
-            (is_named(key) || value.contains(':'))
-                && !matches!(read, Err(Doubt::Unreadable | Doubt::Year))
-        };
-        !key.contains("birth") && field.values.first().is_some_and(is_time)
+    let mut candidates = leaves(survey, rules);
+    candidates.retain(|field| {
+        let is_time = |value: &String| times.may_be_time(field.name(), value, now);
+        !field.key.contains("birth") && field.values.first().is_some_and(is_time)
     });
-    let best = candidates
-        .into_iter()
-        .min_by_key(|(key, _)| (key.contains('*'), !is_named(key), key.contains("end")));
-    best.map(|(_, field)| field.path.clone())
+    // A call is dated by its start.
+    let best = candidates.into_iter().min_by_key(|field| {
+        (
+            field.is_in_list(),
+            !is_time_name(field.name()),
+            field.key.contains("end"),
+        )
+    });
+    best.map(|field| field.path.clone())
 }
 
 /// Returns the outermost paths that usually hold a prompt.
 pub(super) fn inputs(survey: &Survey) -> Vec<String> {
-    let mut found: Vec<(&String, &Field)> = Vec::new();
-    for (key, field) in &survey.paths {
-        let name = last_name(key);
-        let is_input = INPUT_NAMES.contains(&name)
-            || ["system", "systemprompt", "contents", "usermessage"].contains(&name);
-        let is_text = !field.is_leaf
-            || field
+    survey.outermost(|field| {
+        let is_named = INPUT_NAMES.contains(&field.name()) || MORE_INPUTS.contains(&field.name());
+        let is_number = field.is_leaf
+            && field
                 .values
                 .first()
-                .is_none_or(|value| value.starts_with('"'));
-        if is_input
-            && is_text
-            && !key.contains('*')
-            && !found.iter().any(|(outer, _)| is_within(key, outer))
-        {
-            found.push((key, field));
-        }
-    }
-    found
-        .into_iter()
-        .map(|(_, field)| field.path.clone())
-        .collect()
+                .is_some_and(|value| !value.starts_with('"'));
+        is_named && !is_number && !field.is_in_list()
+    })
 }
 
 /// Returns the unmapped paths that may name a call's model or agent, the likeliest first.
@@ -119,190 +106,170 @@ pub(super) fn names(
     state: &State,
     kind: RecordKind,
 ) -> Vec<String> {
-    let (words, mapped): (&[&str], _) = match kind {
-        RecordKind::Action => (
-            &["agent", "assistant", "bot"],
-            rules.agent.and(&rules.agent_aliases),
-        ),
-        RecordKind::Prediction => (
-            &["model", "engine", "deployment"],
-            rules.model.and(&rules.model_aliases),
-        ),
+    let words: &[&str] = match kind {
+        RecordKind::Action => &["agent", "assistant", "bot"],
+        RecordKind::Prediction => &["model", "engine", "deployment"],
         _ => return Vec::new(),
     };
-    let known = Names {
-        rules,
-        state,
-        kind,
-        is_closed: false,
-    };
-    let mapped = Vec::from_iter(mapped.iter().filter_map(|path| survey.get(path)));
+    let known = Names::open(rules, state, kind);
+    let mapped = rules.names_of(kind).and(rules.aliases_of(kind));
+    let mapped: Vec<&Field> = mapped.iter().filter_map(|path| survey.get(path)).collect();
+    let is_new = |value: &String| !mapped.iter().any(|other| other.values.contains(value));
+    let is_subject = |value: &String| Standing::of(&known, &unquoted(value)) != Standing::Unknown;
     let mut found = Vec::new();
-    for (key, field) in survey.leaves(rules) {
-        let name = key.replace('.', "");
-        let name = ["name", "id", "used", "version", "*"]
-            .iter()
-            .fold(name.as_str(), |name, end| name.trim_end_matches(end));
-        let is_named =
-            words.iter().any(|word| name.ends_with(word)) && !name.ends_with("useragent");
+    for field in leaves(survey, rules) {
         let is_text = field
             .values
             .first()
             .is_some_and(|value| value.starts_with('"'));
-        let is_subject = field
-            .values
-            .iter()
-            .any(|value| Standing::of(&known, &unquoted(value)) != Standing::Unknown);
-        // A path that only repeats the mapped names, or a version, adds nothing.
-        let is_new = |value: &String| !mapped.iter().any(|other| other.values.contains(value));
-        let is_likely = is_subject
-            || is_named && (mapped.is_empty() || !key.ends_with("version") && !key.ends_with("id"));
-        if is_text && is_likely && field.values.iter().any(is_new) && !key.starts_with("althing.") {
-            found.push((!is_subject, !is_named, field.path.clone()));
+        if !is_text || !field.values.iter().any(is_new) || field.key.starts_with("althing.") {
+            continue;
+        }
+        let has_subject = field.values.iter().any(is_subject);
+        let is_named = is_named_like(field, words);
+        // Beside a mapped name, a version or an id only describes it.
+        let is_detail = !mapped.is_empty() && ends_with_any(&field.key, &["version", "id"]);
+        if has_subject || is_named && !is_detail {
+            found.push((!has_subject, !is_named, field.path.clone()));
         }
     }
-    found.sort_by_key(|(is_unknown, is_unnamed, _)| (*is_unknown, *is_unnamed));
+    found.sort_by_key(|(lacks_subject, is_unnamed, _)| (*lacks_subject, *is_unnamed));
     found.into_iter().map(|(.., path)| path).collect()
 }
 
+/// Returns whether a path ends like `model`, `model_name` or `model.id`.
+fn is_named_like(field: &Field, words: &[&str]) -> bool {
+    let whole = field.key.replace('.', "");
+    let mut stem = whole.as_str();
+    for ending in ["name", "id", "used", "version", "*"] {
+        stem = stem.trim_end_matches(ending);
+    }
+    ends_with_any(stem, words) && !stem.ends_with("useragent")
+}
+
 /// Returns a rule for each unmapped object that has the shape of a tool call: a name beside arguments.
-pub(super) fn calls(survey: &Survey, rules: &Rules, kind: RecordKind) -> Vec<CallRule> {
-    const NAMES: [&str; 7] = [
-        "name",
-        "tool",
-        "tool_name",
-        "function_name",
-        "function",
-        "action",
-        "recipient_name",
-    ];
-    let own_names = rules.calls.iter().flat_map(|rule| {
-        let lists = rule
-            .at
-            .iter()
-            .map(String::as_str)
-            .chain(rule.at.is_empty().then_some(""));
-        lists.flat_map(|at| rule.name.iter().map(move |name| normal(&joined(at, name))))
-    });
-    let own_names = Vec::from_iter(own_names);
-    let objects = survey.paths.iter().filter(|(_, field)| !field.is_leaf);
-    let objects = objects
-        .map(|(key, field)| (key.as_str(), field.path.as_str()))
-        .chain([("", "")]);
-    let found = objects.filter_map(|(key, at)| {
-        let child = |name: &&str| survey.get(&joined(at, name));
-        let relative = |field: &Field| {
-            List::from_iter([field
-                .path
-                .get(at.len()..)
-                .unwrap_or_default()
-                .trim_start_matches('.')])
-        };
-        let name = NAMES.iter().filter_map(child).find(|field| field.is_leaf)?;
-        let more = ["tool_input", "tool_args", "action_input", "kwargs"];
-        let arguments = ARGUMENTS.iter().chain(&more).find_map(child);
-        // A list of `tools` with `parameters` defines them.
-        let is_definition = has_step(key, &["tools", "functions"])
-            && (child(&"description").is_some() || child(&"parameters").is_some());
-        let is_call = arguments.is_some()
-            || at.is_empty() && normal(&name.path) != "name"
-            || key.ends_with("calls.*");
-        let is_new = !own_names.contains(&normal(&name.path))
-            && survey.get(crate::records::presets::CALL).is_none();
-        (kind == RecordKind::Action && is_call && is_new && !is_definition).then(|| CallRule {
-            at: List::from_iter((!at.is_empty()).then_some(at)),
-            name: relative(name),
-            arguments: arguments.map_or_else(|| List::from_iter(["."]), relative),
-            filter: call_types(survey, at),
-            ..CallRule::default()
-        })
-    });
-    found.collect()
+pub(super) fn calls(survey: &Survey, rules: &Rules) -> Vec<CallRule> {
+    if survey.has_spans() {
+        return Vec::new();
+    }
+    let names_of = |rule: &CallRule| -> Vec<String> {
+        let places = rule.places().into_iter();
+        let paths = places.flat_map(|at| rule.name.iter().map(move |name| joined(at, name)));
+        paths.map(|path| normal(&path)).collect()
+    };
+    let mapped: Vec<String> = rules.calls.iter().flat_map(names_of).collect();
+    let objects = survey.fields.values().filter(|field| !field.is_leaf);
+    let places = objects.map(|field| field.path.as_str()).chain([""]);
+    let mut found: Vec<CallRule> = places.filter_map(|at| call_at(survey, at)).collect();
+    found.retain(|rule| !names_of(rule).iter().any(|name| mapped.contains(name)));
+    found
+}
+
+/// Returns the rule for the objects at a path, or for the rows if it is empty, unless they don't look like calls.
+fn call_at(survey: &Survey, at: &str) -> Option<CallRule> {
+    let key = normal(at);
+    let child = |name: &str| survey.get(&joined(at, name));
+    let name = TOOL_NAMES
+        .split(' ')
+        .filter_map(child)
+        .find(|field| field.is_leaf)?;
+    let arguments = ARGUMENTS.into_iter().chain(MORE_ARGUMENTS).find_map(child);
+    let is_definition = has_step(&key, &["tools", "functions"])
+        && (child("description").is_some() || child("parameters").is_some());
+    let is_call =
+        arguments.is_some() || key.ends_with("calls.*") || at.is_empty() && name.key != "name";
+    if is_definition || !is_call {
+        return None;
+    }
+    let relative = |field: &Field| {
+        let rest = field.path.get(at.len()..).unwrap_or_default();
+        List::of(rest.trim_start_matches('.'))
+    };
+    Some(CallRule {
+        at: if at.is_empty() {
+            List::default()
+        } else {
+            List::of(at)
+        },
+        name: relative(name),
+        arguments: arguments.map_or_else(|| List::of("."), relative),
+        filter: call_types(survey, at),
+        ..CallRule::default()
+    })
 }
 
 /// Returns the condition that tells calls from other objects in the same place, such as their results.
 fn call_types(survey: &Survey, at: &str) -> Conditions {
-    let mut found = Conditions::default();
     for name in ["type", "kind", "part_kind", "event"] {
         let Some(field) = survey.get(&joined(at, name)) else {
             continue;
         };
         let types = field.values.iter().map(|value| unquoted(value));
-        let calls = List::from_iter(types.filter(|kind| {
-            let kind = normal(kind);
-            kind.ends_with("toolcall")
-                || kind.ends_with("functioncall")
-                || kind.ends_with("tooluse")
-        }));
+        let calls: List = types
+            .filter(|kind| ends_with_any(&normal(kind), &["toolcall", "functioncall", "tooluse"]))
+            .collect();
         if !calls.is_empty() && calls.len() < field.values.len() {
-            found.0.insert(name.to_owned(), calls);
-            break;
+            return Conditions::of(name, calls);
         }
     }
-    found
+    Conditions::default()
 }
 
 /// Returns whether a rule is for a conversation's earlier turns, whose calls other rows may have already.
 pub(super) fn is_history(rule: &CallRule) -> bool {
-    let words = [
-        "messages", "history", "contents", "request", "input", "inputs",
-    ];
-    rule.at.iter().any(|at| has_step(&normal(at), &words))
+    rule.at.iter().any(|at| has_step(&normal(at), &HISTORIES))
 }
 
-/// Returns the condition for a refused call, at the outermost path with HTTP statuses. The sample
-/// need not have a refusal, because later logs may.
-pub(super) fn refusals(survey: &Survey, rules: &Rules) -> Conditions {
-    let mut found = Conditions::default();
+/// Returns the outermost path with HTTP statuses, unless the rules say already which calls were refused.
+/// The sample need not have a refusal, because later logs may.
+pub(super) fn status(survey: &Survey, rules: &Rules) -> Option<String> {
     if !rules.denied.0.is_empty() {
-        return found;
+        return None;
     }
-    let has_statuses = |(key, field): &(&str, &Field)| {
-        let is_status = |value: &String| match whole_number(&unquoted(value)).unwrap_or_default() {
-            "401" | "403" => key.ends_with("status") || key.ends_with("code"),
-            "200" => key.ends_with("status") || key.ends_with("statuscode"),
+    let found = leaves(survey, rules).into_iter().find(|field| {
+        let is_status = |value: &String| match whole_number(&unquoted(value)) {
+            Some("401" | "403") => ends_with_any(&field.key, &["status", "code"]),
+            Some("200") => ends_with_any(&field.key, &["status", "statuscode"]),
             _ => false,
         };
         // A tool's result has a status of its own.
-        !key.contains('*') && !key.contains("tool") && field.values.iter().any(is_status)
-    };
-    if let Some((_, field)) = survey.leaves(rules).into_iter().find(has_statuses) {
-        let statuses = List::from_iter(["401", "403"]);
-        found.0.insert(field.path.clone(), statuses);
-    }
-    found
+        !field.is_in_list() && !field.key.contains("tool") && field.values.iter().any(is_status)
+    });
+    found.map(|field| field.path.clone())
 }
 
-/// Returns the paths that may hold the value of a limited key, such as `amount`.
-pub(super) fn amounts(survey: &Survey, name: &str) -> Vec<String> {
-    let (name, numbers) = (normal(name), numbers(survey));
-    let synonyms = ["total", "sum", "price", "value", "cost"];
-    let tests: [&dyn Fn(&str) -> bool; 2] = [&|last| last.contains(&name), &|last| {
-        name == "amount" && synonyms.iter().any(|word| last.ends_with(word))
-    }];
-    let found = tests.into_iter().map(|test| {
-        let matching = numbers.iter().filter(|(key, _)| {
-            test(last_name(key)) || test(key.trim_end_matches(".value")) && key.ends_with(".value")
+/// Returns the fields that may hold the value of a limited key, such as `amount`.
+pub(super) fn amounts<'a>(survey: &'a Survey, key: &str) -> Vec<&'a Field> {
+    let key = normal(key);
+    let matching = |is_name: &dyn Fn(&str) -> bool| {
+        let mut found = numbers(survey);
+        // As in `amount.value` beside `amount.currency`.
+        found.retain(|field| {
+            is_name(field.name()) || field.key.strip_suffix(".value").is_some_and(is_name)
         });
-        Vec::from_iter(matching.map(|(_, path)| (*path).clone()))
-    });
-    found
-        .into_iter()
-        .find(|paths| !paths.is_empty())
-        .unwrap_or_default()
+        found
+    };
+    let named = matching(&|name| name.contains(&key));
+    if named.is_empty() && key == "amount" {
+        return matching(&|name| ends_with_any(name, &AMOUNTS));
+    }
+    named
 }
 
-/// Returns the normal form and the spelling of each path that holds numbers, except in a call's result.
-pub(super) fn numbers(survey: &Survey) -> Vec<(&String, &String)> {
-    let is_number = |value: &String| {
-        let text = unquoted(value);
-        amounts::read(value).is_some()
-            || text.contains(|letter: char| letter.is_ascii_digit())
-                && text.matches(char::is_alphabetic).count() <= 3
-                && !text.contains(':')
-    };
-    let fields = survey.paths.iter().filter(|(key, field)| {
-        !RESULTS.iter().any(|result| is_within(key, result)) && field.values.iter().any(is_number)
-    });
-    fields.map(|(key, field)| (key, &field.path)).collect()
+/// Returns the fields that hold numbers, except in a call's result.
+pub(super) fn numbers(survey: &Survey) -> Vec<&Field> {
+    let is_result = |field: &Field| RESULTS.iter().any(|result| is_within(&field.key, result));
+    let has_numbers = |field: &Field| field.values.iter().any(|value| may_be_amount(value));
+    let fields = survey.fields.values();
+    fields
+        .filter(|field| !is_result(field) && has_numbers(field))
+        .collect()
+}
+
+/// Also accepts what an import can't read, such as `12 EUR`, so that the mapping does not overlook it.
+fn may_be_amount(json: &str) -> bool {
+    let text = unquoted(json);
+    let has_digit = text.contains(|letter: char| letter.is_ascii_digit());
+    let letters = text.matches(char::is_alphabetic).count();
+    amounts::read(json).is_some() || has_digit && letters <= 3 && !text.contains(':')
 }

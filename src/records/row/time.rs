@@ -117,18 +117,8 @@ impl Row<'_> {
 
     /// Looks for a time under an unknown name. Ignoring it would judge an old row by today's grants.
     fn overlooked_time(&self) -> Option<String> {
-        paths::search(self.text, 6, 1, &|name, value| {
-            let is_named = ["time", "date", "datum", "created", "start"]
-                .iter()
-                .any(|word| name.contains(word))
-                || ["at", "ts"].iter().any(|end| name.ends_with(end))
-                || matches!(name, "day" | "t" | "epoch");
-            (is_named || value.contains(':'))
-                && !name.contains("birth")
-                && !matches!(
-                    self.options.times.read(value, name == "date", self.now),
-                    Err(Doubt::Unreadable | Doubt::Year)
-                )
-        })
+        let is_time =
+            |name: &str, value: &str| self.options.times.may_be_time(name, value, self.now);
+        paths::search(self.text, 6, 1, &is_time)
     }
 }
