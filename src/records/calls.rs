@@ -8,7 +8,7 @@ use super::layout::{Layout, Shape};
 use super::log_line::{LoggedMember, fields_of, unquoted};
 use super::mapping::rules::CallRule;
 use super::mapping::values::List;
-use super::obstacles::{Text, is_blocked, is_serialized};
+use super::obstacles::{Text, is_blocked, is_damaged, is_serialized};
 use super::paths::{children, first, list_of, select, split};
 use super::presets::{CALL, DISTINCT};
 use super::report::Problem;
@@ -90,8 +90,7 @@ impl<'a> CallReader<'a> {
         let row_type = self.type_of(fields);
         let rules = &row_type.layout.rules;
         // The fields that a filter asks for may have been cut off.
-        let is_cut_off =
-            parsed.is_none() && line.starts_with("{\"") && self.options.mapping.is_some();
+        let is_cut_off = parsed.is_none() && self.options.mapping.is_some() && is_damaged(line);
         let found = match row_type.kind {
             _ if is_cut_off => Ok(None),
             RecordKind::Action => self.tool_calls(line, fields, &row_type),
@@ -103,7 +102,12 @@ impl<'a> CallReader<'a> {
         let mut show = |call: &Call| {
             let copy = call.copy.as_deref().and_then(fields_of);
             let fields = copy.as_deref().unwrap_or(fields);
-            let is_wanted = rules.filter.all_hold(fields) && !rules.skip.any_holds(fields);
+            let is_unreadable = |path: &str| {
+                self.options.mapping.is_some()
+                    && is_blocked(fields, path, &|found| is_serialized(found.text))
+            };
+            let is_wanted =
+                rules.filter.may_all_hold(fields, is_unreadable) && !rules.skip.any_holds(fields);
             if !is_wanted && !is_cut_off {
                 return Ok(());
             }
@@ -111,7 +115,15 @@ impl<'a> CallReader<'a> {
             let mut row = Row::new(self.options, &row_type, call, text, fields, self.now);
             row.read(parsed.is_some(), report);
             if let Some(path) = &call.hidden_at {
-                row.doubt_shape(path, report);
+                // Without its tool, the call is also outside a grant that names tools.
+                row.doubt_shape(Doubt::Scope, path, report);
+            }
+            // If a condition can't be read, the row may be no use at all.
+            let mut paths = rules.filter.0.keys().chain(rules.denied.0.keys());
+            if let Some(path) = paths.find(|path| is_unreadable(path))
+                && !rules.denied.any_holds(fields)
+            {
+                row.doubt_shape(Doubt::Subject, path, report);
             }
             if is_too_many {
                 let why = "the row holds too many calls to judge";
@@ -179,6 +191,10 @@ impl<'a> CallReader<'a> {
         }
         let shape = &row_type.shape;
         let hits = || shape.model.iter().chain(&shape.time);
+        // Most logs have no list at any of these paths.
+        if !hits().any(|hit| hit.is_nested || fields[hit.field].value.starts_with('[')) {
+            return Ok(None);
+        }
         for hit in hits() {
             let is_names = |value: Cow<'_, str>| value.starts_with('[') && value.contains('"');
             let list = match list_of(&hit.path) {
@@ -279,6 +295,15 @@ impl<'a> CallReader<'a> {
         let is_mixed = !rule.filter.0.is_empty();
         let counts = |found: Text<'_>| {
             let is_list = found.rest.starts_with('*');
+            if is_expected && !is_list {
+                let field = found.rest.split(['.', '[']).next().unwrap_or_default();
+                let has_field = found.text.contains(&format!("{field}\""));
+                let is_item = !found.rest.contains('*') && list.contains('*');
+                let may_be_name = rule.name.iter().any(|path| path == ".");
+                if has_field || is_item && !is_mixed && !may_be_name {
+                    return true;
+                }
+            }
             if !is_serialized(found.text) || is_list && is_mixed && !found.text.starts_with('[') {
                 return false;
             }

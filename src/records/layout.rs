@@ -71,6 +71,8 @@ pub(super) struct Shape {
     pub(super) about: Vec<Hit>,
     pub(super) person: Vec<Hit>,
     pub(super) input: Vec<Hit>,
+    /// The objects with context, except the row itself.
+    pub(super) context_objects: Vec<Hit>,
     /// The name of the row's own tool.
     pub(super) tool: Vec<Hit>,
     /// The lists of each rule for calls.
@@ -155,6 +157,7 @@ impl Layout {
             about: hits(&rules.about),
             person: hits(&rules.person),
             input: hits(&rules.input),
+            context_objects: hits(&rules.context_objects),
             tool: own_tools.flat_map(|rule| hits(&rule.name)).collect(),
             lists: rules.calls.iter().map(|rule| hits(&rule.at)).collect(),
             readable: (0..fields.len()).filter(is_readable).collect(),

@@ -78,6 +78,13 @@ impl Marks {
         let Some((_, value, _)) = split(context) else {
             return Self::default();
         };
+        // Nearly every record of a file has this value, and `verify` reads them all.
+        let rest = value
+            .strip_prefix(VERSION)
+            .and_then(|rest| rest.strip_prefix(' '));
+        if rest.is_some_and(|rest| rest.starts_with(MAPPING)) {
+            return Self::default();
+        }
         let mut words = value.split(' ');
         // A later version may restrict the verdict in a way that this one cannot see.
         let start = Self::default().with(RecordMark::Unavailable, words.next() != Some(VERSION));
@@ -137,8 +144,8 @@ fn split(context: &str) -> Option<(&str, &str, &str)> {
         None if context.contains(KEY) => context.split_once(START)?,
         None => return None,
     };
-    let (value, after) = rest.split_once('"')?;
-    Some((before, value, after))
+    let end = memchr::memchr(b'"', rest.as_bytes())?;
+    Some((before, &rest[..end], &rest[end + 1..]))
 }
 
 #[cfg(test)]

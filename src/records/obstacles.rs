@@ -19,6 +19,11 @@ pub(super) fn is_serialized(text: &str) -> bool {
     word.contains(['{', '=']) || word.starts_with("data:") || word.starts_with("event:")
 }
 
+/// Returns whether a line that is not a JSON object seems to have been one.
+pub(super) fn is_damaged(line: &str) -> bool {
+    line.contains("{\"") || line.ends_with('}')
+}
+
 /// Returns whether a value on the way to a path has the wrong shape. `counts` decides that for text.
 pub(super) fn is_blocked(
     fields: &[LoggedMember<'_>],

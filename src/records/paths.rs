@@ -21,7 +21,20 @@ pub(super) const fn fold(byte: u8) -> Option<u8> {
 }
 
 /// Returns the rest of a path that starts with `name`. It is empty if the path ends there.
+#[inline]
 pub(super) fn step<'p>(path: &'p str, name: &str) -> Option<&'p str> {
+    // Most fields differ from a path in their first letter.
+    if let ([wanted, ..], [found, ..]) = (path.as_bytes(), name.as_bytes())
+        && wanted.is_ascii_alphabetic()
+        && found.is_ascii_alphabetic()
+        && !wanted.eq_ignore_ascii_case(found)
+    {
+        return None;
+    }
+    compare(path, name)
+}
+
+fn compare<'p>(path: &'p str, name: &str) -> Option<&'p str> {
     let name = if path.starts_with('*') { "*" } else { name };
     let mut wanted = path
         .bytes()

@@ -11,7 +11,7 @@ use super::layout::{Hit, Shape};
 use super::log_line::{LoggedMember, is_nested_deeper};
 use super::mapping::rules::Rules;
 use super::marks::Marks;
-use super::obstacles::{Text, is_blocked, is_serialized};
+use super::obstacles::{Text, is_blocked, is_damaged, is_serialized};
 use super::paths::{self, Filter, first, is_named, list_of, select, write_object};
 use super::presets::{ORPHAN, SPAN_FIELDS};
 use super::report::{Problem, excerpt};
@@ -219,7 +219,14 @@ impl<'a> Row<'a> {
     }
 
     fn check_syntax(&mut self, is_object: bool, report: &mut LogReport) {
-        if !is_object && self.text.starts_with('{') {
+        if !is_object
+            && self.options.mapping.is_some()
+            && (is_damaged(self.text) || !self.rules().names_of(self.kind).is_empty())
+        {
+            let why = "this is not a JSON object, so the mapping's paths can't be read";
+            let advice = "it may be cut off, have a prefix, or be a comment";
+            self.doubt(Doubt::Subject, Problem::Malformed, why, advice, report);
+        } else if !is_object && self.text.starts_with('{') {
             let why = "this is not valid JSON";
             let advice = "it may be cut off, and names in it would stay readable";
             // Other text in braces is a printed value, which has no fields to miss.
@@ -342,7 +349,7 @@ impl<'a> Row<'a> {
                 }
                 let may_be_hidden = hit.is_nested && (!is_found || hit.path.contains('*'));
                 if may_be_hidden && !is_alias && self.is_name_hidden(hit) {
-                    self.doubt_shape(&hit.path, report);
+                    self.doubt_shape(Doubt::Grant, &hit.path, report);
                 }
             }
         }
@@ -360,19 +367,12 @@ impl<'a> Row<'a> {
     }
 
     /// Keeps the call from being granted, because a mapped path can't be followed.
-    pub(super) fn doubt_shape(&mut self, path: &str, report: &mut LogReport) {
+    pub(super) fn doubt_shape(&mut self, doubt: Doubt, path: &str, report: &mut LogReport) {
         let why = format!(
             "{} can't be read, because a value on the way has another shape",
             excerpt(path)
         );
         let advice = "log that value as JSON, correct the path (`*` enters a list), or leave such rows out with `skip` in a mapping";
-        // The hidden value may be the tool, without which the call is outside a grant that names tools.
-        let lacks_tool = self.kind == RecordKind::Action && self.call.tool.is_none();
-        let doubt = if lacks_tool {
-            Doubt::Scope
-        } else {
-            Doubt::Grant
-        };
         self.doubt(doubt, Problem::Shape, &why, advice, report);
     }
 

@@ -224,9 +224,6 @@ impl<'a> ContextReader<'a> {
                     .is_none_or(|(doubt, _)| *doubt < Doubt::Subject)
             {
                 let advice = match self.options.mapping {
-                    Some(_) if row.fields.is_empty() => {
-                        "it is not a JSON object; remove it if it is a comment, or set default_model or default_agent for a log of text"
-                    }
                     Some(_) => {
                         "add the path of its name to the mapping, set default_model or default_agent, or leave such rows out with `where`"
                     }

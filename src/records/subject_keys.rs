@@ -9,7 +9,7 @@ use super::log_line::unquoted;
 use super::mapping::rules::ContextPaths;
 use super::mapping::values::List;
 use super::obstacles::{Text, is_blocked, is_blocked_in, is_serialized};
-use super::paths::{select, select_in};
+use super::paths::{list_of, select, select_in};
 use super::report::{Problem, excerpt};
 use super::row::{Doubt, Row};
 use super::{LogMember, LogOptions, LogReport, RecordKind, RecordMark};
@@ -68,46 +68,42 @@ impl Source {
     fn find(&self, row: &mut Row<'_>, is_closed: bool, report: &mut LogReport) -> Vec<String> {
         let mut values = Vec::new();
         for path in self.paths.iter() {
-            let found = match is_closed {
-                true => select(row.fields, path),
-                false => row.require(path, Problem::MissingField, report),
+            let found = if is_closed {
+                select(row.fields, path)
+            } else {
+                row.require(path, Problem::MissingField, report)
             };
             values.extend(found.into_iter().map(Cow::into_owned));
         }
         // For a limit the named paths add to the usual ones, or one amount would hide another.
         if self.paths.is_empty() || self.is_limit {
-            values.extend(self.role.and_then(|role| row.get(role)).map(str::to_owned));
-            let names = self
-                .names
-                .iter()
-                .filter(|_| self.role.is_none_or(|role| row.get(role).is_none()));
-            for name in names {
-                if !(is_closed && self.is_limit) {
-                    values.extend(
-                        row.call
-                            .arguments
-                            .iter()
-                            .flat_map(|json| select_in(json, name)),
-                    );
-                }
-                for object in row.rules().context_objects.iter() {
-                    match object.as_str() {
-                        "." => {
-                            values.extend(select(row.fields, name).into_iter().map(Cow::into_owned))
-                        }
-                        path => values.extend(
-                            select(row.fields, path)
-                                .iter()
-                                .flat_map(|json| select_in(json, name)),
-                        ),
-                    }
-                }
+            match self.role.and_then(|role| row.get(role)) {
+                Some(value) => values.push(value.to_owned()),
+                None => self.find_by_name(row, is_closed, &mut values),
             }
             // The context is readable, so it must not give away whom the pseudonym stands for.
             values.retain(|value| self.is_limit || row.get(LogMember::Person) != Some(value));
         }
         values.retain(|value| value != "null" && value != "\"\"");
         values
+    }
+
+    fn find_by_name(&self, row: &Row<'_>, is_closed: bool, values: &mut Vec<String>) {
+        for name in &self.names {
+            if !(is_closed && self.is_limit) {
+                for json in &row.call.arguments {
+                    values.extend(select_in(json, name));
+                }
+            }
+            if row.rules().context_objects.iter().any(|path| path == ".") {
+                values.extend(select(row.fields, name).into_iter().map(Cow::into_owned));
+            }
+            for object in &row.shape().context_objects {
+                for json in object.values(row.fields) {
+                    values.extend(select_in(&json, name));
+                }
+            }
+        }
     }
 
     fn read(
@@ -122,6 +118,11 @@ impl Source {
             return read_amount(key, values, options, row, report);
         }
         let value = unquoted(values.first()?).into_owned();
+        if options.mapping.is_some() && values.iter().any(|json| json.starts_with(['[', '{'])) {
+            let why = format!("the {key} is a list or an object");
+            let advice = "give the path of one value under `context`";
+            row.doubt(Doubt::Scope, Problem::Shape, &why, advice, report);
+        }
         if values.iter().any(|other| unquoted(other) != value) {
             let why = format!("the call has several values for {key}");
             let advice = format!(
@@ -157,8 +158,9 @@ fn read_amount(
         _ => None,
     };
     if !is_given && is_amount_hidden(key, options, row) {
-        let why =
-            format!("the arguments are cut off or are not a JSON object, so the {name} is unknown");
+        let why = format!(
+            "the arguments are cut off, incomplete or of another shape, so the {name} is unknown"
+        );
         doubt = Some((why, "log them whole, and hide them with --input".to_owned()));
     }
     let mut largest: Option<(f64, String)> = None;
@@ -237,7 +239,25 @@ fn is_amount_hidden(key: &ScopeKey, options: &LogOptions, row: &Row<'_>) -> bool
         .tools
         .get(&*tool)
         .and_then(|entry| paths_for(entry, key));
-    paths.is_some_and(|paths| paths.iter().any(|path| is_in_arguments(path)))
+    paths.is_some_and(|paths| {
+        paths.iter().any(|path| {
+            let mut arguments = row.call.arguments.iter();
+            is_in_arguments(path) || arguments.any(|json| has_item_without(json, path))
+        })
+    })
+}
+
+/// Returns whether an item of a path's list has no value at the rest of the path.
+fn has_item_without(json: &str, path: &str) -> bool {
+    let Some(list) = list_of(path) else {
+        return false;
+    };
+    let rest = path[list.len()..].strip_prefix('.').unwrap_or(".");
+    let is_empty = |value: &String| value == "null" || value == "\"\"";
+    let items = select_in(json, list);
+    items
+        .iter()
+        .any(|item| select_in(item, rest).iter().all(is_empty))
 }
 
 /// Adds the amounts that a mapping file gives for a call's tool. An error says what the file leaves open, and how to settle it.

@@ -34,13 +34,21 @@ pub(super) const fn words_for(kind: RecordKind) -> &'static [&'static str] {
 
 /// Returns how often a text has one of the words, in any case.
 fn mentions(text: &str, words: &[&str]) -> usize {
-    let text = text.to_ascii_lowercase();
-    words.iter().map(|word| text.matches(word).count()).sum()
+    let bytes = text.as_bytes();
+    let mut count = 0;
+    for word in words.iter().map(|word| word.as_bytes()) {
+        let starts = memchr::memchr2_iter(word[0], word[0].to_ascii_uppercase(), bytes);
+        let found = starts.filter_map(|start| bytes.get(start..start + word.len()));
+        count += found
+            .filter(|found| found.eq_ignore_ascii_case(word))
+            .count();
+    }
+    count
 }
 
 /// Returns whether a top-level field may hold a subject, to judge by its name.
 pub(super) fn is_suspect(name: &str, kind: RecordKind) -> bool {
-    let stem = name.trim_matches(|letter: char| !letter.is_ascii_alphabetic());
+    let stem = name.trim_matches(|letter: char| !letter.is_alphabetic());
     let is_unnamed = UNNAMED.iter().any(|word| stem.eq_ignore_ascii_case(word));
     is_unnamed || name == "subject" || mentions(name, words_for(kind)) > 0
 }
@@ -79,7 +87,7 @@ pub(super) fn has_assignment(row: &Row<'_>) -> bool {
 }
 
 fn is_nested(json: &str) -> bool {
-    json.trim_start_matches('"').starts_with(['{', '['])
+    matches!(json.as_bytes(), [b'{' | b'[', ..] | [b'"', b'{' | b'[', ..])
 }
 
 fn is_read(row: &Row<'_>, name: &UnmappedName) -> bool {

@@ -353,8 +353,8 @@ impl<'a> Sources<'a> {
         }
         if reopening.is_uncertain && !self.is_repeated(role) {
             warn(
-                "some rows of this file were recorded from another file, by an earlier release or many imports ago; \
-                 if you have retracted those records, record the file anew with --again",
+                "some rows of this file were recorded from another file, or an earlier release has read it, or that was many imports ago; \
+                 if their records are retracted, import that other file, or else retract all records of this one and then pass --again",
             );
         }
         let reopened = start.history.reopened.count();

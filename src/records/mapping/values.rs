@@ -138,6 +138,17 @@ impl Conditions {
             .all(|(path, wanted)| holds(fields, path, wanted))
     }
 
+    /// As [`all_hold`](Self::all_hold), but a path that can't be read may have any value.
+    pub fn may_all_hold(
+        &self,
+        fields: &[LoggedMember<'_>],
+        is_unreadable: impl Fn(&str) -> bool,
+    ) -> bool {
+        self.0
+            .iter()
+            .all(|(path, wanted)| holds(fields, path, wanted) || is_unreadable(path))
+    }
+
     pub fn any_holds(&self, fields: &[LoggedMember<'_>]) -> bool {
         self.0
             .iter()

@@ -111,6 +111,10 @@ impl Row<'_> {
         self.marks = (self.marks.with(RecordMark::Undated, self.time.is_none()))
             .with(RecordMark::DoubtfulTime, self.time_doubt.is_some());
         if let Some(doubt) = self.time_doubt.take() {
+            // The row has a time, and any verdict depends on it.
+            if self.options.mapping.is_some() && self.time.is_none() {
+                self.doubt = Some((super::Doubt::Subject, "the time can't be read".to_owned()));
+            }
             report.note(Problem::Time, "", || doubt);
         }
     }

@@ -46,9 +46,15 @@ impl CommandReport for RetractReport {
 
     fn text(&self) -> String {
         let records = plural(self.0.count() as usize, "record");
-        format!(
-            "retracted: {records}\nThe next import of the log records these rows anew, so correct its mapping first.\n"
-        )
+        let mut text = format!("retracted: {records}\n");
+        let (first, last) = self.0.records().into_inner();
+        let others = last + 1 - first - self.0.count();
+        if others > 0 {
+            let others = plural(others as usize, "record");
+            text +=
+                &format!("spared: {others} of another mapping or program, or retracted before\n");
+        }
+        text + "The next import of the log records these rows anew, so correct its mapping first.\n"
     }
 }
 

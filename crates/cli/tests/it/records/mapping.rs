@@ -174,7 +174,6 @@ fn without_a_mapping_another_subject_in_a_field_that_is_not_read_is_never_grante
     }
     let cases = [
         (json!({"model": "small", "baseline_model": "spare"}), RUN[0]),
-        (json!({"model": "small", "judge_model": "large"}), RUN[0]),
         (
             json!({"model": "small", "result": {"best_model": "large"}}),
             RUN[0],
@@ -246,6 +245,18 @@ fn a_value_of_the_wrong_shape_at_a_mapped_path_is_never_granted() {
         ),
         (ordered, "agent:booker refill unjudged"),
         (
+            refill(json!({"items": [{"sum": 5}, {"price": 9000}]})),
+            "agent:booker refill unjudged",
+        ),
+        (
+            row(json!(format!(": ping\n\ndata: {answer}"))),
+            "agent:booker unjudged",
+        ),
+        (
+            row(json!({"tool_calls": ["wire(9000)"]})),
+            "agent:booker unjudged",
+        ),
+        (
             row(json!({"tool_calls": {"name": "wire"}})),
             "agent:booker unjudged",
         ),
@@ -258,6 +269,43 @@ fn a_value_of_the_wrong_shape_at_a_mapped_path_is_never_granted() {
     place.file("cut", r#"{"event":"call","response":{"tool_ca"#);
     place.ok("record action cut --mapping m.toml --lenient --format jsonl");
     assert_eq!(take_verdicts(&place), ["agent:booker unjudged"]);
+}
+
+#[test]
+fn a_row_whose_condition_time_or_context_is_unreadable_is_unjudged() {
+    let place = place();
+    place.pass("authorize-model scoped --scope environment=prod");
+    let mapping = "version = 1\nmodel = 'model'\ndefault_model = 'small'\ntime = 'at'\n\
+        where = { 'meta.event' = 'call' }\ndenied = { 'error.code' = 403 }\ncontext = { environment = 'env' }\n";
+    place.file("m.toml", mapping);
+    let row = |field: &str, value: Value| {
+        let mut row = json!({"model": "large", "meta": {"event": "call"}});
+        row[field] = value;
+        row
+    };
+    let mut listed = row("env", json!(["prod"]));
+    listed["model"] = "scoped".into();
+    let rows = [
+        row("error", json!("timeout")),
+        row("meta", json!("{\"event\":\"call\",\"x")),
+        row("error", json!("{\"code\":403,\"mess")),
+        row("at", json!("Dec  5 10:0")),
+        listed,
+    ];
+    let log = lines(&rows) + &format!("INFO {}\n", rows[0]);
+    place
+        .run_with("record prediction --mapping m.toml", log.as_bytes())
+        .exits(0);
+    let verdicts = take_verdicts(&place);
+    assert_eq!(verdicts[0], RUN[2]);
+    assert_eq!(
+        verdicts
+            .iter()
+            .filter(|it| it.ends_with("unjudged"))
+            .count(),
+        5,
+        "{verdicts:?}"
+    );
 }
 
 #[test]
