@@ -151,6 +151,18 @@ fn text_outside_the_mapped_paths_never_changes_a_verdict() {
         ("/calls/0/arguments", &["amount"]),
         ("/calls/0/arguments/invoice", &[]),
     ];
+    // Random rows seldom have one particular value under one particular name.
+    let (granted, ..) = &cases[0];
+    for (pointer, own) in mapped {
+        for name in NAMES.into_iter().filter(|name| !own.contains(name)) {
+            for bait in ["large", "rogue", "model=large", "9000", "403"] {
+                let mut row = granted.clone();
+                row.pointer_mut(pointer).unwrap()[name] = bait.into();
+                assert_eq!(verdicts(&machine, &models, &row), ["1 granted"], "{row}");
+                assert_eq!(verdicts(&machine, &tools, &row), ["1 granted"], "{row}");
+            }
+        }
+    }
     let additions = prop::collection::vec(
         (
             any::<prop::sample::Index>(),

@@ -155,7 +155,8 @@ fn run_history(seed: u64) -> usize {
         let (retractions, mut found) = (log.retractions().unwrap(), Vec::new());
         let search = RecordQuery::default().search::<RecordsError>(dir.path(), |record| {
             if record.kind.is_judged() && !retractions.iter().any(|it| it.covers(record)) {
-                found.push((record.output().parse::<u64>().unwrap(), record.line.seq));
+                let row: Value = serde_json::from_str(&record.output()).unwrap();
+                found.push((row["output"].as_u64().unwrap(), record.line.seq));
             }
             Ok(())
         });
