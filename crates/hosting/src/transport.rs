@@ -14,7 +14,7 @@ use ureq::unversioned::transport::DefaultConnector;
 
 use crate::connection::HostError;
 use private::PublicOnly;
-use resolver::SystemResolver;
+use resolver::{SystemResolver, literal_address};
 
 /// How long the other side may stay silent.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -115,11 +115,8 @@ pub(crate) fn connect_to_peer(url: &str, allows_private: bool) -> Result<(Agent,
 }
 
 pub(crate) fn is_loopback(uri: &Uri) -> bool {
-    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-    host == "localhost"
-        || host
-            .parse()
-            .is_ok_and(|address: std::net::IpAddr| address.is_loopback())
+    uri.host() == Some("localhost")
+        || literal_address(uri).is_some_and(|address| address.is_loopback())
 }
 
 /// Accepts an address at which nobody can eavesdrop: HTTPS, or HTTP on loopback.

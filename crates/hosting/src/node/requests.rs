@@ -11,7 +11,7 @@ use crate::place::known_checkpoint;
 use crate::protocol::role::Reason;
 use crate::time::{agree, from_seconds};
 use crate::{keyring, lock};
-use althing::authorization::{Fault, Installation, Role, host_signature};
+use althing::authorization::{Fault, Role, host_signature};
 use althing::keys::{JournalError, MlDsaVerifier};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
@@ -189,7 +189,7 @@ impl Node {
         };
         let detail =
             format!("it signed {size} entries, and its ledger of {here} doesn't contain them");
-        Installation::at(self.dir()).report(fault, signed, &detail);
+        self.local().report(fault, signed, &detail);
     }
 
     /// Takes back entries that this host signed and lost. Returns how many entries it has now.
