@@ -101,10 +101,12 @@ async fn hold(asker: Asker, mut parameters: Parameters, body: RequestBody) -> cr
         }
     }
     let now = service.authorizer_or_last().await.ok();
+    let keeps_grants = |now: &Authorizer| leases.iter().all(|lease| lease.is_unchanged(now));
+    let is_unchanged = now.as_ref().is_some_and(keeps_grants);
     Ok(Json(json!({
         "schema": "althing.leases/1",
-        "allowed": now.as_ref().is_some_and(holds),
-        "unchanged": now.as_ref().is_some_and(|now| leases.iter().all(|lease| lease.is_unchanged(now))),
+        "allowed": is_unchanged || now.as_ref().is_some_and(holds),
+        "unchanged": is_unchanged,
         "warning": now.and_then(|now| now.health().warning()),
     })))
 }
