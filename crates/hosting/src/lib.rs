@@ -81,7 +81,7 @@ pub mod internal {
     pub use crate::installation::roster::ReplicaId;
     pub use crate::leases::{Lease, Point, RENEWAL};
     pub use crate::node::{
-        ClusterRole, Election, Elections, Enforcement, JoinOptions, Replication, Serving,
+        ClusterRole, Election, Elections, EnforcementPoints, JoinOptions, Replication, Serving,
         StopSigning, SyncOptions, check_address, sign_first_ballot,
     };
     pub use crate::node::{ConfirmedStop, FindVotingKey, Mesh, OpenLease};

@@ -51,7 +51,7 @@ pub use heartbeats::FindVotingKey;
 pub use leasing::OpenLease;
 pub use mesh::Mesh;
 pub use outcomes::ConfirmedStop;
-pub use parts::{ClusterRole, Elections, Enforcement, Replication, StopSigning};
+pub use parts::{ClusterRole, Elections, EnforcementPoints, Replication, StopSigning};
 pub use report::{NodeReport, Reach};
 pub use signing::{Submission, sign_first_ballot};
 pub use stop::StopRequest;

@@ -18,7 +18,7 @@ use althing::ledger::past::AsOf;
 use althing::rules::state::ProposalState;
 use althing::storage::LedgerFiles;
 use althing::{Context, Digest, Event, GrantKind, NodeId, ProposalId, State, Subject};
-use althing_hosting::internal::Enforcement;
+use althing_hosting::internal::EnforcementPoints;
 use althing_legacy::with_old_fields;
 use althing_views::authorizations::GrantList;
 use althing_views::board::timeline::Timeline;
@@ -213,7 +213,7 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
     let (reader, now) = (asker.clone(), authorizer.clone());
     let enforcement = move || {
         Ok((
-            Enforcement::of(&reader.service.node).recent_stops(&now),
+            EnforcementPoints::of(&reader.service.node).recent_stops(&now),
             reader.leases()?,
         ))
     };

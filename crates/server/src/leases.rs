@@ -25,7 +25,7 @@ use althing::receipts::confirmation::Confirmation;
 use althing::{GrantId, Signed, Timestamp};
 use althing_hosting::Node;
 use althing_hosting::internal::{
-    BackgroundWorker, Enforcement, Holdings, Lease, Point, RENEWAL, Replication,
+    BackgroundWorker, EnforcementPoints, Holdings, Lease, Point, RENEWAL, Replication,
 };
 
 pub(crate) const ROUTE: &str = "/v1/leases";
@@ -85,7 +85,8 @@ async fn hold(asker: Asker, mut parameters: Parameters, body: RequestBody) -> cr
     let clocks = clocks.map(|theirs| (theirs, arrived_at));
     service
         .on_node(move |node| {
-            (stored.into_iter()).try_for_each(|lease| Enforcement::of(node).hold(lease, clocks))
+            (stored.into_iter())
+                .try_for_each(|lease| EnforcementPoints::of(node).hold(lease, clocks))
         })
         .await?;
 
@@ -143,7 +144,7 @@ pub(crate) fn watch(service: Arc<Service>) -> std::io::Result<thread::JoinHandle
         tracing::warn!(%error, "stops could not be recorded or confirmed");
     });
     let run = move || {
-        let mut changes = Enforcement::of(&service.node).changes();
+        let mut changes = EnforcementPoints::of(&service.node).changes();
         while !*service.ending.borrow() {
             // Reading the entries of other processes also wakes the replicas' polls.
             service.answers.send_replace(service.node.authorizer().ok());
@@ -215,7 +216,7 @@ impl Gates {
         });
         let failures = due
             .into_iter()
-            .filter_map(|lease| Enforcement::of(node).hold(lease, None).err());
+            .filter_map(|lease| EnforcementPoints::of(node).hold(lease, None).err());
         if let Some(error) = failures.reduce(|first, _| first) {
             tracing::warn!(%error, "the lease of a gate could not be stored");
         }

@@ -29,7 +29,7 @@ use althing::storage::files;
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
 use althing::{Command, GrantKind, SubjectName, Timestamp};
-use althing_hosting::internal::Enforcement;
+use althing_hosting::internal::EnforcementPoints;
 use althing_logs::{Format, ImportReport, LogError, Rows, Zone, read_mapping, unicode_text};
 use althing_views::uses::UnjudgedCalls;
 
@@ -143,7 +143,7 @@ async fn anchor_if_due(service: &Arc<Service>) -> Result<(), HttpError> {
     let key = machine.open().map_err(|error| HttpError::from(&error))?;
     let node = key.head_signer(&view.state)?;
     let last = view.state.records.get(&node).and_then(|it| it.get(&log));
-    let confirmed_at = Enforcement::of(&service.node).last_confirmed_at();
+    let confirmed_at = EnforcementPoints::of(&service.node).last_confirmed_at();
     if last.is_some_and(|last| {
         view.time() < last.anchored_at.saturating_add(MONTH)
             && confirmed_at < Some(last.anchored_at)

@@ -27,7 +27,7 @@ use crate::records::traces;
 use crate::service::{Asker, Service};
 use crate::shares::ShareGuard;
 use althing::ledger::Moment;
-use althing_hosting::internal::{ClusterRole, Enforcement};
+use althing_hosting::internal::{ClusterRole, EnforcementPoints};
 use althing_views::moment::MomentViews as _;
 
 /// Answers that the process runs.
@@ -62,7 +62,7 @@ pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
         let (now, reader) = (Moment::of(authorizer.clone()), asker.clone());
         let waiting = move || {
             let status = reader.status(&now.settled(), None, None);
-            let stops = Enforcement::of(&service.node).recent_stops(&authorizer);
+            let stops = EnforcementPoints::of(&service.node).recent_stops(&authorizer);
             let cluster = ClusterRole::of(&service.node).cluster_status();
             Ok(metrics::waiting(&status)
                 + &metrics::unjudged(&crate::records::unjudged(&reader, status.at))

@@ -26,7 +26,7 @@ use althing::ledger::{LedgerObserver, LedgerView, Moment, WriteTrouble};
 use althing::records::{Records, UseCounts};
 use althing::storage::LedgerFiles;
 use althing::{Ledger, LedgerError, NodeId, PublicKey, State};
-use althing_hosting::internal::{Enforcement, OpenLease, ReplicaId, Serving};
+use althing_hosting::internal::{EnforcementPoints, OpenLease, ReplicaId, Serving};
 use althing_hosting::{MachineKey, Node};
 use althing_views::SettledState;
 use althing_views::status::StatusView;
@@ -359,7 +359,7 @@ impl Asker {
         let leases = self
             .client
             .is_own
-            .then(|| Enforcement::of(&self.service.node).leases());
+            .then(|| EnforcementPoints::of(&self.service.node).leases());
         Ok(leases.transpose()?.unwrap_or_default())
     }
 

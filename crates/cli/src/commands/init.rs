@@ -26,7 +26,7 @@ use althing::values::id::LedgerId;
 use althing::values::label::{Label, Name};
 use althing::values::slug::Slug;
 use althing::values::weight::Weight;
-use althing_hosting::internal::{Enforcement, check_address};
+use althing_hosting::internal::{EnforcementPoints, check_address};
 use althing_views::board::names::PersonName;
 
 /// Arguments of `init`.
@@ -259,7 +259,7 @@ pub(super) fn found(
     session.pin_created(&LedgerView::of(&writer));
     // Otherwise it would begin with its first `status`, which may be after the first stop.
     if let Ok(node) = session.builder().open() {
-        Enforcement::of(&node).begin_confirming();
+        EnforcementPoints::of(&node).begin_confirming();
     }
     let state = writer.state();
     Ok(InitReport {

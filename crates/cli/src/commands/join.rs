@@ -15,7 +15,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{bold, escaped, fields, plural};
 use althing::values::id::LedgerId;
-use althing_hosting::internal::{ClusterRole, Enforcement, JoinOptions};
+use althing_hosting::internal::{ClusterRole, EnforcementPoints, JoinOptions};
 use althing_hosting::{CopyError, HostError, MachineKey, NodeError};
 
 /// Arguments of `join`.
@@ -125,7 +125,7 @@ pub fn run(
             error => error.into(),
         })?;
     session.report_sync(&node, &synced);
-    Enforcement::of(&node).begin_confirming();
+    EnforcementPoints::of(&node).begin_confirming();
     let view = node.ledger().view().map_err(NodeError::from)?;
     let state = &view.state;
     session.pin_created(&view);

@@ -11,7 +11,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{bad, bold, escaped};
 use althing_hosting::Node;
-use althing_hosting::internal::{Enforcement, OpenLease};
+use althing_hosting::internal::{EnforcementPoints, OpenLease};
 
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
@@ -91,7 +91,7 @@ pub fn run(
     let node = session.node()?;
     if let Some(is_on) = args.confirm {
         session.expect_online()?;
-        Enforcement::of(node).set_confirming(is_on)?;
+        EnforcementPoints::of(node).set_confirming(is_on)?;
     }
     let mut cleared = 0;
     if let Some(id) = &args.clear {
@@ -100,9 +100,9 @@ pub fn run(
     }
     session.confirming_node()?;
     output.show(&LeasesReport {
-        leases: Enforcement::of(node).leases()?,
-        other_installations: Enforcement::of(node).other_installations()?,
-        confirms: Enforcement::of(node).is_confirming(),
+        leases: EnforcementPoints::of(node).leases()?,
+        other_installations: EnforcementPoints::of(node).other_installations()?,
+        confirms: EnforcementPoints::of(node).is_confirming(),
         cleared,
     })?;
     Ok(ExitReason::Ok)
@@ -110,15 +110,15 @@ pub fn run(
 
 fn clear(node: &Node, wanted: &str) -> Result<usize, CliError> {
     if wanted == "lost" {
-        return Ok(Enforcement::of(node).clear_leases(|_| true)?);
+        return Ok(EnforcementPoints::of(node).clear_leases(|_| true)?);
     }
     let is_meant = |id: &str| wanted.len() >= 8 && id.starts_with(wanted);
-    let mut others = Enforcement::of(node).other_installations()?;
+    let mut others = EnforcementPoints::of(node).other_installations()?;
     others.retain(|id| is_meant(&id.to_string()));
     others
         .iter()
-        .try_for_each(|id| Enforcement::of(node).retire(*id))?;
-    match others.len() + Enforcement::of(node).clear_leases(is_meant)? {
+        .try_for_each(|id| EnforcementPoints::of(node).retire(*id))?;
+    match others.len() + EnforcementPoints::of(node).clear_leases(is_meant)? {
         0 => {
             let message =
                 format!("'{wanted}' is the id of no lost point and no other installation");

@@ -13,7 +13,7 @@ use crate::statement_file::write_text;
 use crate::style::escaped;
 use althing::Timestamp;
 use althing::records::UseCounts;
-use althing_hosting::internal::Enforcement;
+use althing_hosting::internal::EnforcementPoints;
 use althing_server::invitations::Invitations;
 use althing_views::board::integrity::Integrity;
 use althing_views::board::report::{Period, Report};
@@ -53,7 +53,7 @@ pub fn run(
     let count = || UseCounts::between(dir, period.first, period.last.next());
     let uses = integrity.failure.is_none().then(count).transpose();
     let uses = uses.map_err(|error| CliError::file(dir, &error))?;
-    let stops = Enforcement::of(node).stops_where(&authorizer, |_, at| period.contains(at));
+    let stops = EnforcementPoints::of(node).stops_where(&authorizer, |_, at| period.contains(at));
     let report = Report {
         authorizer: &authorizer,
         names: &Invitations::new(dir, authorizer.state(), authorizer.now()).names(),

@@ -22,7 +22,8 @@ use althing::rules::{Command, State};
 use althing::values::id::NodeId;
 use althing::values::time::Timestamp;
 use althing_hosting::internal::{
-    ClusterRole, ClusterStatus, ConfirmedStop, Enforcement, OpenLease, Replication, StopSigning,
+    ClusterRole, ClusterStatus, ConfirmedStop, EnforcementPoints, OpenLease, Replication,
+    StopSigning,
 };
 use althing_hosting::{Node, SentStatement};
 use althing_hosting::{NodeReport, StopState};
@@ -310,7 +311,7 @@ fn confirmation_hint(node: &Node, state: &State, stops: &[ConfirmedStop]) -> Opt
     let mut silent = stops
         .iter()
         .flat_map(|stop| stop.members.with(Outcome::Unconfirmed));
-    (silent.any(|member| member.member == name) && !Enforcement::of(node).other_installations().ok()?.is_empty())
+    (silent.any(|member| member.member == name) && !EnforcementPoints::of(node).other_installations().ok()?.is_empty())
         .then_some("this member's other installations have to confirm too; `althing leases` lists them, and `--clear` retires one that is gone")
 }
 
@@ -468,10 +469,10 @@ pub fn run(
     );
     report.sections.extend(UnjudgedCalls::section(&unjudged));
     report.unjudged = unjudged;
-    let leases = Enforcement::of(node)
+    let leases = EnforcementPoints::of(node)
         .leases()
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));
-    let confirmations = Enforcement::of(node).recent_stops(&authorizer);
+    let confirmations = EnforcementPoints::of(node).recent_stops(&authorizer);
     let hint = confirmation_hint(node, authorizer.state(), &confirmations);
     let cluster = (ClusterRole::of(node).cluster_status().transpose())
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));

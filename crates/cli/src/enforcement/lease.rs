@@ -12,7 +12,7 @@ use super::warnings::warn;
 use crate::error::CliError;
 use althing::ledger::past::AsOf;
 use althing::{Context, GrantKind, Seconds};
-use althing_hosting::internal::{Changes, Enforcement, Lease, Point, RENEWAL};
+use althing_hosting::internal::{Changes, EnforcementPoints, Lease, Point, RENEWAL};
 use althing_hosting::{HostError, Node};
 
 /// Expiry and staleness change no file. When either is near, a local ledger is asked again this often.
@@ -75,7 +75,7 @@ impl Holder {
         };
         match &**authority {
             Authority::Local { node, .. } => {
-                holder.changes = Some(Enforcement::of(node).changes());
+                holder.changes = Some(EnforcementPoints::of(node).changes());
                 holder.renew_locally(node);
             }
             Authority::Remote(server) => {
@@ -165,7 +165,9 @@ impl Holder {
 
     fn renew_locally(&mut self, node: &Node) {
         self.due = Instant::now() + RENEWAL;
-        let failure = Enforcement::of(node).hold(self.lease.clone(), None).err();
+        let failure = EnforcementPoints::of(node)
+            .hold(self.lease.clone(), None)
+            .err();
         let warning = node
             .authorizer()
             .ok()
@@ -215,7 +217,7 @@ pub fn end(authority: &Authority, lease: Lease, cause: &str, is_denied: bool) {
     match authority {
         Authority::Remote(server) => server.end(&lease),
         Authority::Local { node, .. } => {
-            if let Err(error) = Enforcement::of(node).hold(lease, None) {
+            if let Err(error) = EnforcementPoints::of(node).hold(lease, None) {
                 warn("the stop was not recorded", &error.to_string());
             }
         }

@@ -9,7 +9,7 @@ use crate::style::escaped;
 use althing::authorization::Authorizer;
 use althing::ledger::{ClockError, LedgerOptions, LedgerView};
 use althing::{Command, Entry, LedgerError, Timestamp};
-use althing_hosting::internal::{Enforcement, Replication, SyncOptions};
+use althing_hosting::internal::{EnforcementPoints, Replication, SyncOptions};
 use althing_hosting::{Node, NodeBuilder, NodeError, SyncReport};
 
 impl CliSession {
@@ -66,7 +66,7 @@ impl CliSession {
             asks_everyone: true,
         })?;
         let node = self.node()?;
-        if let Err(error) = Enforcement::of(node).confirm() {
+        if let Err(error) = EnforcementPoints::of(node).confirm() {
             self.warn(&escaped(&format!("stops were not confirmed: {error}")));
         }
         Ok(node)

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use super::follower::Follower;
 use crate::leases::RENEWAL;
-use crate::node::{Enforcement, Node, NodeError, SyncOptions};
+use crate::node::{EnforcementPoints, Node, NodeError, SyncOptions};
 use crate::threads::{StopSignal, Threads};
 use crate::time::{age, stamp, touch};
 use althing::Seconds;
@@ -160,7 +160,7 @@ impl BackgroundWorker {
                 };
                 let _ = self.node.sync_with(options);
             }
-            let confirmed = Enforcement::of(&self.node).confirm();
+            let confirmed = EnforcementPoints::of(&self.node).confirm();
             confirmed.err().iter().for_each(&*self.warn);
         }
     }

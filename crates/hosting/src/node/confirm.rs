@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::gossip::TIMEOUT;
-use super::parts::Enforcement;
+use super::parts::EnforcementPoints;
 use super::{Node, NodeError};
 use crate::confirmations::{ConfirmationStore, ENROLMENTS, is_valid};
 use crate::error::CopyError;
@@ -235,7 +235,7 @@ impl Signer<'_> {
     }
 }
 
-impl Enforcement<'_> {
+impl EnforcementPoints<'_> {
     /// Records what the enforcement points did, confirms the recent stops, and passes the confirmations on.
     pub fn confirm(&self) -> Result<(), NodeError> {
         let is_bare_copy = self.node.role() == Role::Copy && !LEASES.exists(self.node.dir());

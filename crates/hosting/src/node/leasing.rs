@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use serde::Serialize;
 
 use super::NodeError;
-use super::parts::Enforcement;
+use super::parts::EnforcementPoints;
 use crate::changes::Changes;
 use crate::leases::{self, Lease, MAX_LEASES, Point, Stop, Stored};
 use crate::time::{difference, shifted};
@@ -63,7 +63,7 @@ impl std::fmt::Display for OpenLease {
     }
 }
 
-impl Enforcement<'_> {
+impl EnforcementPoints<'_> {
     /// Stores the start, a renewal or the end of a lease. `clocks` are the point's time when it sent the lease and
     /// this installation's when it arrived, if they are different machines.
     pub fn hold(

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::gossip::TIMEOUT;
-use super::parts::{Enforcement, Replication};
+use super::parts::{EnforcementPoints, Replication};
 use super::report::remaining_grants;
 use super::{Node, NodeError};
 use crate::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid};
@@ -48,7 +48,7 @@ impl ConfirmedStop {
     }
 }
 
-impl Enforcement<'_> {
+impl EnforcementPoints<'_> {
     /// The pending stops and those of the last 30 days, the newest first.
     #[must_use]
     pub fn recent_stops(&self, authorizer: &Authorizer) -> Vec<ConfirmedStop> {

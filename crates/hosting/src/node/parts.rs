@@ -88,11 +88,11 @@ impl ClusterRole<'_> {
 
 /// The leases of enforcement points, and the members' confirmations of stops.
 #[derive(Debug, Clone, Copy)]
-pub struct Enforcement<'a> {
+pub struct EnforcementPoints<'a> {
     pub(super) node: &'a Node,
 }
 
-impl<'a> Enforcement<'a> {
+impl<'a> EnforcementPoints<'a> {
     /// That of `node`.
     #[must_use]
     pub const fn of(node: &'a Node) -> Self {
@@ -100,7 +100,7 @@ impl<'a> Enforcement<'a> {
     }
 }
 
-impl Enforcement<'_> {
+impl EnforcementPoints<'_> {
     /// Makes this installation confirm the stops that are decided from now on.
     pub fn begin_confirming(&self) {
         self.node.begin_confirming();

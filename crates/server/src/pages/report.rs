@@ -11,7 +11,7 @@ use crate::parameters::{Parameters, bad};
 use crate::service::{Asker, Service};
 use althing::authorization::Authorizer;
 use althing::records::{UseCounts, day_before};
-use althing_hosting::internal::Enforcement;
+use althing_hosting::internal::EnforcementPoints;
 use althing_views::board::integrity::Integrity;
 use althing_views::board::report::{Period, Report};
 use althing_views::input;
@@ -38,7 +38,7 @@ fn with_report<T>(
     let intact = integrity.iter().find(|records| records.failure.is_none());
     let uses = intact.map(|_| UseCounts::between(dir, period.first, period.last.next()));
     let uses = uses.transpose()?;
-    let stops = Enforcement::of(node).stops_where(authorizer, |_, at| period.contains(at));
+    let stops = EnforcementPoints::of(node).stops_where(authorizer, |_, at| period.contains(at));
     Ok(show(&Report {
         authorizer,
         names: &Invitations::new(&asker.service.dir, authorizer.state(), authorizer.now()).names(),

@@ -10,7 +10,7 @@ use althing::authorization::Question;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::{GrantId, GrantKind, ProposalKind, State, Subject, SubjectName, Timestamp};
-use althing_hosting::internal::Enforcement;
+use althing_hosting::internal::EnforcementPoints;
 use althing_views::answer::AnswerView;
 use althing_views::board::inventory::{Status, System, short_name, system_kind, systems};
 use althing_views::board::notices::Notice;
@@ -162,7 +162,8 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
 
 /// The stops that a member has failed to carry out: of one subject, or of all.
 pub(super) fn still_running(source: &PageSource<'_>, subject: Option<&Subject>) -> Markup {
-    let mut stops = Enforcement::of(&source.asker.service.node).recent_stops(source.authorizer);
+    let mut stops =
+        EnforcementPoints::of(&source.asker.service.node).recent_stops(source.authorizer);
     stops.retain(|stop| {
         stop.is_still_running() && subject.is_none_or(|subject| stop.subject.covers(subject))
     });
@@ -184,7 +185,8 @@ pub(super) fn still_running(source: &PageSource<'_>, subject: Option<&Subject>) 
 
 /// What the members have confirmed of the subject's recent stops, and where it runs under this server.
 fn enforcement(source: &PageSource<'_>, subject: &Subject) -> Result<Markup, HttpError> {
-    let mut stops = Enforcement::of(&source.asker.service.node).recent_stops(source.authorizer);
+    let mut stops =
+        EnforcementPoints::of(&source.asker.service.node).recent_stops(source.authorizer);
     stops.retain(|stop| stop.subject.covers(subject));
     let mut leases = source.asker.leases()?;
     leases.retain(|lease| lease.subject == *subject);

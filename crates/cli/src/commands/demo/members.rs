@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use super::{DemoStage, off_script, set_private};
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use althing_hosting::internal::Enforcement;
+use althing_hosting::internal::EnforcementPoints;
 
 /// The host's server, which ends with the demo.
 pub(super) struct Host(Child);
@@ -84,7 +84,7 @@ impl DemoStage<'_> {
         }
         let session = self.session()?;
         let stops =
-            Enforcement::of(session.confirming_node()?).recent_stops(&session.authorizer()?);
+            EnforcementPoints::of(session.confirming_node()?).recent_stops(&session.authorizer()?);
         stops
             .iter()
             .try_for_each(|stop| self.say(&format!("   {}", stop.sentence)))

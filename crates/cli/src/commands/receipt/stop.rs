@@ -12,7 +12,7 @@ use althing::receipts::stop::{StopReceipt, StopReceiptError, VerifiedStop};
 use althing::receipts::{NoAnswer, ReceiptTrust};
 use althing::replay::UncheckedSignatures;
 use althing::{Checkpoint, MlDsaVerifier};
-use althing_hosting::internal::Enforcement;
+use althing_hosting::internal::EnforcementPoints;
 use althing_views::text;
 
 const CAVEAT: &str = "This proves what the members signed, not that they told the truth.";
@@ -57,7 +57,7 @@ pub fn create(
 ) -> Result<String, CliError> {
     let (node, authorizer) = (session.confirming_node()?, session.authorizer()?);
     let proposal = resolve::proposal(authorizer.state(), named)?.id;
-    if Enforcement::of(node)
+    if EnforcementPoints::of(node)
         .stops_where(&authorizer, |id, _| id == proposal)
         .is_empty()
     {
@@ -71,7 +71,7 @@ pub fn create(
         );
     }
     let (confirmations, checkpoint) = (
-        Enforcement::of(node).confirmations_of(proposal, authorizer.state()),
+        EnforcementPoints::of(node).confirmations_of(proposal, authorizer.state()),
         checkpoint()?,
     );
     // The session has just checked every signature.
