@@ -22,6 +22,8 @@ pub const NODE_SOCKET: SideFile = SideFile::bare("node.sock");
 pub const CHECKPOINT: SideFile = SideFile::bare("checkpoint.txt");
 /// The last checkpoint that a majority cosigned.
 pub const SETTLED: SideFile = SideFile::bare("settled.txt");
+/// The directory of the checkpoints that were cosigned after changes of members, for receipts.
+pub const KEPT_CHECKPOINTS: SideFile = SideFile::bare("checkpoints-v1");
 /// Signed statements that the ledger does not show yet.
 pub const OUTBOX: SideFile = SideFile::bare("outbox.json");
 /// The term in which the outbox was filled. It is separate because old versions reject unknown fields.

@@ -10,6 +10,7 @@ import base64
 import json
 import sys
 from datetime import UTC, datetime
+from itertools import pairwise
 from pathlib import Path
 
 from cryptography.exceptions import InvalidTag
@@ -22,6 +23,7 @@ from ledger_format import (
     Fault,
     Record,
     canonical,
+    continues,
     cosigned_message,
     fits,
     is_time,
@@ -29,16 +31,21 @@ from ledger_format import (
     merkle_root,
     message,
     need,
-    node_id,
     number,
     parse,
     sha,
     signed_by,
 )
+from succession import follow, founders, recorded_group, registered_keys
 from verify_ledger import signing_key, verify
 
 TYPES = {"ML-DSA-44": b"\x06", "ML-DSA-65": b"\xffalthing/ml-dsa-65/subtree/v1",
          "ML-DSA-87": b"\xffalthing/ml-dsa-87/subtree/v1"}
+CAVEATS = {
+    "minority": "The signers have no majority in the receipt's own group.",
+    "ballots": "A change of members rests on ballots, which prove that approvals were signed, not that the vote passed.",
+    "ledger-id-only": "A former majority could invent a history for someone who knows only the ledger id.",
+}
 CONFIRMATION = {"at": is_time, "installation": UUID, "ledger": HASH, "member": NODE, "since?": number(0), "stop?": {
     "last_stopped_at?": is_time, "lost": number(0), "others": [UUID], "outlasted": number(0), "proposal": UUID,
     "decided_at": is_time, "running": number(0), "stopped": number(0), "within_ms?": number(0)}}
@@ -131,41 +138,80 @@ def read_record(proof, entries, key):
     return f"{anchor['node']} anchored record {seq} at {anchor['anchored_at']}: {json.dumps(data)}"
 
 
-def check_receipt(text, ledger, time):
-    """What a receipt proves to somebody who knows the ledger's id, and so its founders (RCPT-2 to RCPT-4)."""
-    receipt, key = parse(text.removesuffix(b"\n")), None
-    if receipt["format"] == "althing.disclosure/1":
-        receipt, key = receipt["receipt"], receipt["key"]
-    lines = [entry["line"].encode() for entry in receipt["entries"]]
+def read_entries(proofs, checkpoint):
+    """The entries of a receipt, which must be under its checkpoint (RCPT-2)."""
     entries = []
-    for line in lines:
+    for proof in proofs:
+        line = proof["line"].encode()
         parts = LINE.fullmatch(line)
         need(parts and sha(line[:-81]).hex().encode() == parts[8], "chain.hash", "an entry of the receipt")
-        entries.append(Record(seq=int(parts[1]), time=parts[4].decode(), operation=parts[5].decode(),
-                              data=parse(parts[6]), hash=bytes.fromhex(parts[8].decode())))
-    founding = next((one.data["statement"] for one in entries if one.operation == "ledger_created"), None)
-    need(founding and sha(canonical(founding)).hex() == ledger, "receipt.no-trust", "the founding is another")
-    founders = {node_id(one["voting_key"]): Record(
-        node=node_id(one["voting_key"]), name=one["name"], weight=one["weight"], voting_key=one["voting_key"],
-        machine_key=one.get("machine_key")) for one in founding["founders"]}
-    checkpoint = read_checkpoint(receipt["checkpoint"], founders)
-    need(checkpoint.ledger == ledger, "checkpoint.other-ledger")
-    need(checkpoint.settled, "receipt.too-few-signatures", f"only {', '.join(checkpoint.signers) or 'nobody'}")
-    for entry, proof in zip(entries, receipt["entries"]):
+        entry = Record(seq=int(parts[1]), time=parts[4].decode(), operation=parts[5].decode(),
+                       data=parse(parts[6]), hash=bytes.fromhex(parts[8].decode()))
         root = root_by(entry.hash, entry.seq - 1, checkpoint.size, proof["path"])
         need(root == checkpoint.root, "receipt.proof", f"entry {entry.seq}")
+        entries.append(entry)
+    return entries
+
+
+def read_history(history, checkpoint):
+    """A history's entries, and its recorded groups by entry (RCPT-6)."""
+    entries, recorded = read_entries(history["entries"], checkpoint), {}
+    need(all(one.seq < other.seq for one, other in pairwise(entries)), "receipt.history", "the order of its entries")
+    records = {entry.seq: entry.data["group"] for entry in entries if entry.operation == "state_recorded"}
+    for item in history["checkpoints"]:
+        earlier = read_checkpoint(item["checkpoint"], {})
+        if earlier.size < checkpoint.size:
+            is_extended = continues(earlier.size, checkpoint.size, item["consistency"], earlier.root, checkpoint.root)
+        else:
+            is_extended = (earlier.size, earlier.root, item["consistency"]) == (checkpoint.size, checkpoint.root, [])
+        need(earlier.ledger == checkpoint.ledger and is_extended, "receipt.history", "a checkpoint of another history")
+        is_recorded = records.get(item["entry"]) == sha(canonical(item["group"])).hex()
+        need(is_recorded and item["entry"] <= earlier.size and item["entry"] not in recorded, "receipt.history", "a group")
+        recorded[item["entry"]] = (item["group"]["members"],
+                                   lambda group, note=item["checkpoint"]: read_checkpoint(note, group).settled)
+    return entries, recorded
+
+
+def trust(receipt, founding, changes, recorded, is_first_version):
+    """The receipt's signers and its caveats, if the founders lead to them (RCPT-8, RCPT-9)."""
+    def is_signed(with_ballots):
+        return read_checkpoint(receipt["checkpoint"], follow(founding, changes, recorded, with_ballots)).settled
+
+    own = read_checkpoint(receipt["checkpoint"], recorded_group(receipt["group"]["members"], founding, []))
+    needs_ballots = not is_signed(with_ballots=False)
+    need((own.settled or is_first_version) and (not needs_ballots or is_signed(with_ballots=True)),
+         "receipt.too-few-signatures", f"only {', '.join(own.signers) or 'nobody'}")
+    return own.signers, ["minority"] * (not own.settled) + ["ballots"] * needs_ballots + ["ledger-id-only"]
+
+
+def check_receipt(text, ledger, time):
+    """What a receipt proves to somebody who knows the ledger's id, and so its founders (RCPT-2 to RCPT-4)."""
+    receipt, key, history = parse(text.removesuffix(b"\n")), None, None
+    if receipt["format"] == "althing.disclosure/1":
+        receipt, key = receipt["receipt"], receipt["key"]
+    if receipt["format"] == "althing/receipt/v2":
+        receipt, history = receipt["receipt"], receipt["history"]
+    checkpoint = read_checkpoint(receipt["checkpoint"], {})
+    entries = read_entries(receipt["entries"], checkpoint)
+    founding = next((one.data["statement"] for one in entries if one.operation == "ledger_created"), None)
+    need(founding and sha(canonical(founding)).hex() == ledger, "receipt.no-trust", "the founding is another")
+    need(checkpoint.ledger == ledger, "checkpoint.other-ledger")
+    changes, recorded = read_history(history, checkpoint) if history is not None else ([], {})
     record = entries[-1]
     need(record.operation == "state_recorded" and record.seq == checkpoint.size, "receipt.proof", "no state at the end")
     need(sha(canonical(receipt["group"])).hex() == record.data["group"], "receipt.proof", "the group")
+    signers, caveats = trust(receipt, founding, changes, recorded, history is None)
+    print(f"{', '.join(signers)} signed the state of {record.time}.")
+    print(f"Trust starts with the founders {', '.join(one.name for one in founders(founding).values())}.")
+    for caveat in caveats:
+        print(f"{CAVEATS[caveat]} [{caveat}]")
     if receipt["format"] == "althing/stop-receipt/v1":
-        print(f"{', '.join(checkpoint.signers)} signed the state of {record.time}.")
-        return check_stop(receipt, entries, ledger)
+        return check_stop(receipt, entries, ledger, founding, changes)
     for held in receipt["held"]:
         root = root_by(canonical(held["grant"]), held["index"], record.data["grants_count"], held["path"])
         need(root.hex() == record.data["grants"], "receipt.proof", "the grants")
     if "record" in receipt or key is not None:
         print(read_record(receipt["record"], entries, key))
-    print(f"{', '.join(checkpoint.signers)} signed the state of {record.time}.")
     answer(receipt, record.time, time)
 
 
@@ -188,7 +234,13 @@ def outcome(statements, entry, time):
     return "stopped" if None in times else f"stopped within {max(times)} ms"
 
 
-def check_stop(receipt, entries, ledger):
+def predates(statements, entry):
+    """Whether a stop that was decided in an entry is from before these statements (CONF-6)."""
+    starts = [one["since"] for one in statements if "since" in one]
+    return not any("stop" in one for one in statements) and bool(starts) and min(starts) >= entry
+
+
+def check_stop(receipt, entries, ledger, founding, changes):
     """The decision in a receipt for a stop, and what each member confirmed (CONF-5)."""
     about = {entry.operation: entry for entry in entries if entry.data.get("proposal_id") == receipt["proposal"]}
     effect, decision = about.get("freeze_imposed") or about.get("authorization_revoked"), about.get("consensus_reached")
@@ -203,9 +255,24 @@ def check_stop(receipt, entries, ledger):
         need(one["ledger"] == ledger and is_about, "receipt.confirmation", "it is for another stop or ledger")
     subject, cause = (effect.data["target"], "frozen") if "target" in effect.data else (effect.data["subject"], "revoked")
     print(f"{subject} was {cause} at {decision.time}.")
+    for entry in entries:
+        if entry.operation == "authorization_granted" and entry.seq < decision.seq:
+            terms, grant = entry.data["terms"], entry.data["grant_id"]
+            if subject in ("*", terms["subject"]) and grant in effect.data.get("grant_ids", [grant]):
+                for digest in terms.get("scope", {}).get("artifact", []):
+                    if not digest.startswith("layout:"):
+                        print(f"  weights of {terms['subject']}: {digest}")
+    statements = [signed["statement"] for signed in receipt["confirmations"]]
+    voting_keys = [keys["voting_key"] for keys in [*founding["founders"], *map(registered_keys, changes)] if keys]
+    for entry in changes:
+        if entry.operation == "node_added" and entry.seq > decision.seq:
+            members.pop(entry.data["member"]["keys"]["node"], None)
     for node, member in members.items():
-        own = [signed["statement"] for signed in receipt["confirmations"] if signed["statement"]["member"] == node]
-        print(f"  {member['name']}: {outcome(own, decision.seq, decision.time)}")
+        own = [one for one in statements if one["member"] == node]
+        if not own and member["key"] in voting_keys or predates(own, decision.seq) or predates(statements, decision.seq):
+            print(f"  {member['name']}: cannot confirm")
+        else:
+            print(f"  {member['name']}: {outcome(own, decision.seq, decision.time)}")
     print("This proves what the members signed, not that they told the truth.")
 
 

@@ -166,7 +166,11 @@ impl Checkpoint {
         let mut endorsement = CheckpointEndorsement {
             signers: Vec::new(),
             signed_weight: 0,
-            total_weight: members.iter().map(|member| member.weight.get()).sum(),
+            // The list may come from a forged receipt, with any weights.
+            total_weight: members
+                .iter()
+                .map(|member| member.weight.get())
+                .fold(0, u64::saturating_add),
             unknown: 0,
         };
         let names = members.iter().map(|member| {
@@ -185,7 +189,9 @@ impl Checkpoint {
                 .filter(|found| self.head.is_signed_by(found, &member.key, verifier))
                 .ok_or(CheckpointError::Signature { node })?;
             endorsement.signers.push((node, cosignature.posix_seconds));
-            endorsement.signed_weight += member.weight.get();
+            endorsement.signed_weight = endorsement
+                .signed_weight
+                .saturating_add(member.weight.get());
         }
         Ok(endorsement)
     }

@@ -114,6 +114,8 @@ named_enum! {
         NothingRunning = "nothing-running",
         /// All have stopped.
         Stopped = "stopped",
+        /// The member had no way to confirm. Nothing is known of it, and nothing is overdue.
+        CannotConfirm = "cannot-confirm",
         /// One ran on until the subject was allowed again.
         Outlasted = "outlasted",
         /// One of the member's installations has not confirmed.
@@ -123,6 +125,39 @@ named_enum! {
     }
 }
 
+named_enum! {
+    /// Why a member had no way to confirm a stop (CONF-6).
+    #[non_exhaustive]
+    Obstacle, "the reason why a member cannot confirm", {
+        /// It has no machine key and no installation, as with a passkey.
+        NoMachineKey = "no-machine-key",
+        /// The stop was decided before its installations began to confirm.
+        PredatesConfirmations = "predates-confirmations",
+    }
+}
+
+/// A freeze or revocation that has enough approvals.
+#[derive(Debug, Clone, Copy)]
+pub struct DecidedStop {
+    /// The decision.
+    pub proposal: ProposalId,
+    /// The time of its entry, or while it is pending the date of the deciding ballot.
+    pub at: Timestamp,
+    /// The entry that decided it; `None` while it is pending.
+    pub entry: Option<u64>,
+}
+
+/// Someone who was a member at the time of a stop.
+#[derive(Debug, Clone)]
+pub struct Confirmer {
+    /// Its id.
+    pub node: NodeId,
+    /// Its name.
+    pub name: String,
+    /// False if it is known to have only a voting key.
+    pub has_machine_key: bool,
+}
+
 /// The confirmations of one member, added up.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct MemberOutcome {
@@ -130,6 +165,9 @@ pub struct MemberOutcome {
     pub member: String,
     /// What they amount to.
     pub outcome: Outcome,
+    /// Why it cannot confirm, if that is the outcome.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<Obstacle>,
     /// The points that were running.
     pub running: u64,
     /// Those that have stopped.
@@ -144,8 +182,7 @@ pub struct MemberOutcome {
 
 impl MemberOutcome {
     /// Adds up the member's verified statements (CONF-3). `entry` decided the stop, if it is recorded.
-    #[must_use]
-    pub fn of<'a>(
+    fn of<'a>(
         name: String,
         (proposal, decided_at, entry): (ProposalId, Timestamp, Option<u64>),
         statements: impl Iterator<Item = &'a Confirmation>,
@@ -202,6 +239,7 @@ impl MemberOutcome {
         Self {
             member: name,
             outcome,
+            obstacle: None,
             running,
             stopped: sum(|count| count.stopped),
             lost: sum(|count| count.lost),
@@ -209,6 +247,19 @@ impl MemberOutcome {
             within_ms: longest(times).filter(|_| outcome == Outcome::Stopped),
         }
     }
+}
+
+/// Returns whether some installation began to confirm after a recorded stop, and none is known to have begun before.
+fn predates(stop: DecidedStop, statements: &[&Confirmation], host_start: Option<u64>) -> bool {
+    let Some(entry) = stop.entry else {
+        return false;
+    };
+    let mut proposals = statements.iter().map(|statement| statement.proposal());
+    if proposals.any(|proposal| proposal == Some(stop.proposal)) {
+        return false;
+    }
+    let starts = statements.iter().filter_map(|statement| statement.since);
+    starts.chain(host_start).min() >= Some(entry)
 }
 
 /// `None` if there are no times, or one is unknown.
@@ -222,6 +273,41 @@ fn longest(times: impl Iterator<Item = Option<u64>>) -> Option<u64> {
 pub struct GroupOutcome(pub Vec<MemberOutcome>);
 
 impl GroupOutcome {
+    /// Adds up the verified enrolments and reports of all members. `host_start` is the last entry before the host began
+    /// to confirm, if that is known without an enrolment.
+    #[must_use]
+    pub fn of(
+        stop: DecidedStop,
+        members: impl Iterator<Item = Confirmer>,
+        statements: &[&Confirmation],
+        host_start: Option<u64>,
+    ) -> Self {
+        let predates_group = predates(stop, statements, host_start);
+        let outcomes = members.map(|member| {
+            let mut own = statements.to_vec();
+            own.retain(|statement| statement.member == member.node);
+            let decided = (stop.proposal, stop.at, stop.entry);
+            let mut outcome = MemberOutcome::of(member.name, decided, own.iter().copied());
+            if own.is_empty() && !member.has_machine_key {
+                outcome.obstacle = Some(Obstacle::NoMachineKey);
+            } else if predates_group || predates(stop, &own, None) {
+                outcome.obstacle = Some(Obstacle::PredatesConfirmations);
+            }
+            if outcome.obstacle.is_some() {
+                outcome.outcome = Outcome::CannotConfirm;
+            }
+            outcome
+        });
+        Self(outcomes.collect())
+    }
+
+    /// Returns whether a member has failed to stop in time, or owes a confirmation.
+    #[must_use]
+    pub fn needs_attention(&self) -> bool {
+        let mut members = self.0.iter();
+        members.any(|member| member.outcome > Outcome::CannotConfirm)
+    }
+
     /// The members with this outcome.
     pub fn with(&self, outcome: Outcome) -> impl Iterator<Item = &MemberOutcome> {
         self.0
@@ -243,6 +329,23 @@ impl GroupOutcome {
         longest(self.with(Outcome::Stopped).map(|member| member.within_ms))
     }
 
+    fn obstacle_clause(
+        &self,
+        f: &mut fmt::Formatter<'_>,
+        obstacle: Obstacle,
+        words: &str,
+    ) -> fmt::Result {
+        let members = self
+            .0
+            .iter()
+            .filter(|member| member.obstacle == Some(obstacle));
+        let names: Vec<_> = members.map(|member| member.member.as_str()).collect();
+        if names.is_empty() {
+            return Ok(());
+        }
+        write!(f, "; {words} {}", names.join(", "))
+    }
+
     fn clause(&self, f: &mut fmt::Formatter<'_>, outcome: Outcome, words: &str) -> fmt::Result {
         let names = self.with(outcome).map(|member| match member.lost {
             0 => member.member.clone(),
@@ -260,7 +363,15 @@ impl fmt::Display for GroupOutcome {
         let stopped = self.with(Outcome::Stopped).count();
         let (idle, all) = (self.with(Outcome::NothingRunning).count(), self.0.len());
         let members = if all == 1 { "member" } else { "members" };
-        if stopped == 0 && idle > 0 {
+        if all > 0 && self.with(Outcome::CannotConfirm).count() == all {
+            let is_old =
+                |member: &MemberOutcome| member.obstacle == Some(Obstacle::PredatesConfirmations);
+            if self.0.iter().any(is_old) {
+                return f
+                    .write_str("no member could confirm it, because it predates confirmations");
+            }
+            f.write_str("no member could confirm it")?;
+        } else if stopped == 0 && idle > 0 {
             write!(f, "nothing was running at {idle} of {all} {members}")?;
         } else {
             write!(f, "stopped at {} of {all} {members}", stopped + idle)?;
@@ -273,7 +384,17 @@ impl fmt::Display for GroupOutcome {
         }
         self.clause(f, Outcome::StillRunning, "still running at")?;
         self.clause(f, Outcome::Outlasted, "ran until it was allowed again at")?;
-        self.clause(f, Outcome::Unconfirmed, "no confirmation from")
+        self.clause(f, Outcome::Unconfirmed, "no confirmation from")?;
+        self.obstacle_clause(
+            f,
+            Obstacle::NoMachineKey,
+            "cannot confirm with only a passkey or voting key:",
+        )?;
+        self.obstacle_clause(
+            f,
+            Obstacle::PredatesConfirmations,
+            "began to confirm only after this stop:",
+        )
     }
 }
 

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::ReceiptFile;
 use crate::chain::checkpoint::{Checkpoint, CheckpointError};
 use crate::chain::line::MAX_LINE_BYTES;
 use crate::rules::record::{GroupSummary, HeldGrant};
@@ -93,16 +94,25 @@ struct Text {
 }
 
 impl Receipt {
-    /// Parses a receipt. Only the canonical form is accepted, so writing it again gives the same bytes (RCPT-2).
+    /// Parses a receipt. Only the canonical form is accepted, so writing it again gives the same bytes (RCPT-2). Of a
+    /// receipt that has a history of the members, this keeps the rest; [`ReceiptFile`] keeps all of it.
     ///
     /// # Errors
     /// [`MalformedReceipt`] for any other input.
     pub fn parse(bytes: &[u8]) -> Result<Self, MalformedReceipt> {
-        check_size(bytes.len())?;
+        let receipt = ReceiptFile::parse(bytes)?.grant_receipt().cloned();
+        receipt.ok_or_else(|| MalformedReceipt::Form {
+            problem: "it is for a stop".to_owned(),
+        })
+    }
+
+    pub(super) fn parse_first_version(bytes: &[u8]) -> Result<Self, MalformedReceipt> {
         let form = |problem: String| MalformedReceipt::Form { problem };
         let text: Text = serde_json::from_slice(bytes).map_err(|error| form(error.to_string()))?;
         if text.format != FORMAT {
-            return Err(form("unknown format".to_owned()));
+            return Err(form(
+                "unknown format; a newer version of Althing may read it".to_owned(),
+            ));
         }
         let receipt = Self {
             grant: text.grant,
@@ -154,7 +164,7 @@ impl Receipt {
     }
 }
 
-const fn check_size(found: usize) -> Result<(), MalformedReceipt> {
+pub(super) const fn check_size(found: usize) -> Result<(), MalformedReceipt> {
     if found > MAX_RECEIPT_BYTES {
         return Err(MalformedReceipt::TooLarge {
             expected: "at most 64 MiB",

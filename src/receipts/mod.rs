@@ -3,13 +3,20 @@
 //! A receipt contains a state record that is the last entry of a cosigned checkpoint. Members sign only what they have
 //! replayed, so a reader who trusts enough of them needs nothing else to verify the grant. The receipt also includes
 //! the grant's votes, for information.
+//!
+//! Verify a file with [`ReceiptFile`], which follows changes of members and keys from a [`TrustAnchor`].
 
+mod anchoring;
+mod any;
 #[doc(hidden)]
 pub mod confirmation;
 pub mod file;
+mod group;
+mod history;
 mod select;
 #[doc(hidden)]
 pub mod stop;
+mod succession;
 mod trust;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +37,12 @@ use crate::values::merkle::{InclusionProof, LeafHash, TreeRoot};
 use crate::values::scope::Context;
 use crate::values::time::{Seconds, Timestamp};
 
+pub use anchoring::{Caveat, Trust};
+pub use any::{ReceiptFile, ReceiptFileError, VerifiedReceiptFile};
 use file::{Receipt, ReceiptEntry};
+pub use group::{KnownGroup, TrustAnchor};
+#[doc(hidden)]
+pub use history::changes_signers;
 pub use select::SelectError;
 pub use trust::{ReceiptTrust, TrustBasis, TrustedGroup};
 
@@ -262,7 +274,8 @@ impl ReceiptError {
 }
 
 impl Receipt {
-    /// Verifies the whole receipt, without a ledger, clock or network.
+    /// Verifies the whole receipt, without a ledger, clock or network. The trusted members must have signed it
+    /// themselves, with the keys that they had then; [`ReceiptFile::verify`] also follows changes.
     ///
     /// # Errors
     /// [`ReceiptError`] for the first problem.

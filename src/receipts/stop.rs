@@ -2,23 +2,29 @@
 //!
 //! This is shared between Althing's own crates and is not part of the stable API.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
 use serde::{Deserialize, Serialize};
 
-use super::confirmation::{Confirmation, GroupOutcome, MemberOutcome};
+use super::confirmation::{Confirmation, Confirmer, DecidedStop, GroupOutcome};
 use super::file::{MalformedReceipt, ReceiptEntry};
+use super::history::registered_keys;
 use super::select::select;
-use super::{ReceiptError, ReceiptTrust, SelectError, TrustBasis, founding, read_entries, record};
+use super::{ReceiptError, SelectError, founding, read_entries, read_line, record};
 use crate::chain::checkpoint::Checkpoint;
-use crate::rules::Event;
-use crate::rules::action::FreezeTarget;
+use crate::chain::entry::Entry;
+use crate::rules::action::{Action, FreezeTarget, GrantTerms};
 use crate::rules::grants::CheckReason;
-use crate::rules::record::GroupSummary;
+use crate::rules::record::{GroupSummary, HeadSigner};
 use crate::rules::statement::Signed;
+use crate::rules::statements::Founding;
+use crate::rules::{Event, State};
+use crate::values::artifact_scope::ARTIFACT;
 use crate::values::canonical;
-use crate::values::id::{LedgerId, ProposalId};
+use crate::values::id::{LedgerId, NodeId, ProposalId, Subject};
 use crate::values::key::SignatureVerifier;
+use crate::values::scope::ScopeDimension;
 use crate::values::time::Timestamp;
 
 /// The format that such a receipt states.
@@ -28,12 +34,13 @@ pub const FORMAT: &str = "althing/stop-receipt/v1";
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StopReceipt {
-    checkpoint: String,
+    pub(super) checkpoint: String,
     confirmations: Vec<Signed<Confirmation>>,
-    /// The founding, the entries of the vote and its effect, and finally the state record.
-    entries: Vec<ReceiptEntry>,
+    /// The founding, the entries of the vote and its effect, the stopped grants that name weights, and finally the
+    /// state record.
+    pub(super) entries: Vec<ReceiptEntry>,
     format: String,
-    group: GroupSummary,
+    pub(super) group: GroupSummary,
     proposal: ProposalId,
 }
 
@@ -54,9 +61,8 @@ pub struct VerifiedStop {
     pub as_of: Timestamp,
     /// What each of them has confirmed.
     pub members: GroupOutcome,
-    /// Why the checkpoint is trusted, or `None` if the reader gave no trust anchor.
-    #[serde(skip)]
-    pub basis: Option<TrustBasis>,
+    /// The digests of the weights that the stopped grants name, by subject.
+    pub artifacts: BTreeMap<Subject, BTreeSet<String>>,
 }
 
 /// Why a receipt for a stop does not verify.
@@ -73,6 +79,18 @@ pub enum StopReceiptError {
     Confirmation(usize),
 }
 
+impl StopReceiptError {
+    /// The stable code.
+    #[must_use]
+    pub const fn code(&self) -> &'static str {
+        match self {
+            Self::Entries(error) => error.code(),
+            Self::NoStop(_) => "receipt.no-stop",
+            Self::Confirmation(_) => "receipt.confirmation",
+        }
+    }
+}
+
 impl StopReceipt {
     /// Creates a receipt under `checkpoint`, whose last entry must be a state record. It leaves out the confirmations
     /// that the members of that record have not signed.
@@ -86,8 +104,12 @@ impl StopReceipt {
         checkpoint: &Checkpoint,
         verifier: &dyn SignatureVerifier,
     ) -> Result<Self, SelectError> {
-        let is_about = |event: &Event| event.proposal() == Some(proposal);
-        let (entries, state) = select(source, checkpoint, verifier, is_about)?;
+        let is_wanted = |event: &Event| match event {
+            Event::AuthorizationGranted { terms, .. } => artifacts(terms).next().is_some(),
+            event => event.proposal() == Some(proposal),
+        };
+        let (mut entries, state) = select(source, checkpoint, verifier, is_wanted)?;
+        entries.retain(|entry| !is_unaffected_grant(entry, proposal, &state));
         confirmations.retain(|signed| state.members.present(signed.content().member).is_some());
         Ok(Self {
             checkpoint: checkpoint.to_string(),
@@ -123,26 +145,17 @@ impl StopReceipt {
         Ok(format!("{}\n", json.get()))
     }
 
-    /// The checkpoint that the members signed.
-    ///
-    /// # Errors
-    /// [`ReceiptError::Checkpoint`] if it is malformed.
-    pub fn checkpoint(&self) -> Result<Checkpoint, ReceiptError> {
-        Ok(Checkpoint::parse(self.checkpoint.as_bytes())?)
-    }
-
-    /// Verifies the whole receipt, without a ledger, clock or network.
-    ///
-    /// # Errors
-    /// [`StopReceiptError`] for the first problem.
-    pub fn verify(
+    /// Verifies everything but who signed the checkpoint. `history` holds the proven changes of members.
+    pub(super) fn verify(
         &self,
-        trust: &ReceiptTrust,
+        history: &[Entry],
         verifier: &dyn SignatureVerifier,
     ) -> Result<VerifiedStop, StopReceiptError> {
-        let (checkpoint, proposal) = (self.checkpoint()?, self.proposal);
+        let checkpoint =
+            Checkpoint::parse(self.checkpoint.as_bytes()).map_err(ReceiptError::from)?;
+        let proposal = self.proposal;
         let entries = read_entries(&self.entries, &checkpoint)?;
-        let basis = trust.basis(&checkpoint, founding(&entries, &checkpoint)?, verifier)?;
+        let founding = founding(&entries, &checkpoint)?;
         let (as_of, record) = record(&entries, &checkpoint)?;
         if self.group.hash() != record.group {
             let part = "members and freezes";
@@ -170,21 +183,110 @@ impl StopReceipt {
                 return Err(StopReceiptError::Confirmation(number));
             }
         }
-        let outcomes = members.iter().map(|member| {
-            let all = self.confirmations.iter().map(Signed::content);
-            let own = all.filter(|statement| statement.member == member.node);
-            let stop = (proposal, decision.timestamp, Some(decision.seq));
-            MemberOutcome::of(member.name.to_string(), stop, own)
+        let joined_later = |node: NodeId| {
+            let mut later = history.iter().filter(|entry| entry.seq > decision.seq);
+            later.any(|entry| matches!(&entry.event, Event::NodeAdded { member, .. } if member.keys.node == node))
+        };
+        let members = members.iter().filter(|member| !joined_later(member.node));
+        let members = members.map(|member| Confirmer {
+            node: member.node,
+            name: member.name.to_string(),
+            has_machine_key: !is_voting_key(member, founding, history),
         });
+        let stop = DecidedStop {
+            proposal,
+            at: decision.timestamp,
+            entry: Some(decision.seq),
+        };
+        let statements: Vec<_> = self.confirmations.iter().map(Signed::content).collect();
         Ok(VerifiedStop {
             ledger,
             proposal,
+            artifacts: stopped_artifacts(&entries, decision, &subject),
             subject,
             cause,
             decided_at: decision.timestamp,
             as_of,
-            members: GroupOutcome(outcomes.collect()),
-            basis,
+            members: GroupOutcome::of(stop, members, &statements, None),
         })
     }
+}
+
+/// The digests of weights in a grant's scope, without the values that only describe their file names.
+fn artifacts(terms: &GrantTerms) -> impl Iterator<Item = &String> {
+    let dimensions = terms.scope.dimensions();
+    let values = dimensions.filter_map(|(key, dimension)| match dimension {
+        ScopeDimension::Values(values) if key.as_str() == ARTIFACT => Some(values),
+        _ => None,
+    });
+    values
+        .flatten()
+        .filter(|value| !value.starts_with("layout:"))
+}
+
+/// Returns whether a line gives a grant that the stop did not end or suspend.
+fn is_unaffected_grant(line: &ReceiptEntry, proposal: ProposalId, state: &State) -> bool {
+    let entry = read_line(line, 0)
+        .ok()
+        .and_then(|line| Entry::read(&line).ok());
+    let Some(Event::AuthorizationGranted { grant_id, .. }) = entry.map(|entry| entry.event) else {
+        return false;
+    };
+    let vote = state.proposals.get(proposal);
+    let (Some(grant), Some(vote)) = (state.grants.get(grant_id), vote) else {
+        return true;
+    };
+    let is_affected = match (&vote.content.action, &vote.ended) {
+        (Action::EmergencyFreeze { target, .. }, Some(end)) => {
+            target.covers(&grant.terms.subject)
+                && grant.granted_at <= end.at
+                && grant.expires_at.is_none_or(|at| at > end.at)
+                && grant.ended.is_none_or(|(_, at)| at > end.at)
+        }
+        _ => grant.ended.is_some_and(|(by, _)| by == proposal),
+    };
+    !is_affected
+}
+
+/// The weights of the grants that a revocation lists, or that were given to a frozen subject before the freeze.
+fn stopped_artifacts(
+    entries: &[Entry],
+    decision: &Entry,
+    target: &FreezeTarget,
+) -> BTreeMap<Subject, BTreeSet<String>> {
+    let revoked = entries.iter().find_map(|entry| match &entry.event {
+        Event::AuthorizationRevoked { grant_ids, .. }
+            if entry.event.proposal() == decision.event.proposal() =>
+        {
+            Some(grant_ids)
+        }
+        _ => None,
+    });
+    let mut found: BTreeMap<Subject, BTreeSet<String>> = BTreeMap::new();
+    for entry in entries.iter().filter(|entry| entry.seq < decision.seq) {
+        if let Event::AuthorizationGranted {
+            grant_id, terms, ..
+        } = &entry.event
+            && target.covers(&terms.subject)
+            && revoked.is_none_or(|revoked| revoked.contains(grant_id))
+        {
+            for digest in artifacts(terms) {
+                found
+                    .entry(terms.subject.clone())
+                    .or_default()
+                    .insert(digest.clone());
+            }
+        }
+    }
+    found
+}
+
+/// Returns whether the entries show that a member signs heads with its voting key, and so has no machine key.
+fn is_voting_key(member: &HeadSigner, founding: &Founding, history: &[Entry]) -> bool {
+    let founders = founding.founders.iter().map(|founder| &founder.voting_key);
+    let later = history
+        .iter()
+        .filter_map(|entry| registered_keys(&entry.event));
+    let mut voting_keys = founders.chain(later.map(|keys| &keys.voting_key));
+    voting_keys.any(|key| *key == member.key)
 }

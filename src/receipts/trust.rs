@@ -22,7 +22,6 @@ pub enum ReceiptTrust {
 
 /// The members that a reader trusts, with their keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct TrustedGroup {
     /// The ledger.
     pub ledger: LedgerId,
@@ -80,7 +79,7 @@ impl ReceiptTrust {
     }
 }
 
-fn founders(founding: &Founding) -> Vec<HeadSigner> {
+pub(super) fn founders(founding: &Founding) -> Vec<HeadSigner> {
     let founders = founding.founders.iter();
     let signers = founders.map(|founder| HeadSigner {
         key: founder

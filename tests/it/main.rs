@@ -31,7 +31,9 @@ mod records;
 mod repair;
 mod replaying;
 mod rules;
+mod silence;
 mod specification;
+mod succession;
 
 use althing::Event;
 use althing::ledger::{LedgerWriter, WriteTime};

@@ -269,7 +269,7 @@ fn nothing_that_is_left_out_or_put_in_makes_a_yes_of_a_no() {
 }
 
 /// All lines of the ledger as entries of a receipt.
-fn all_entries(group: &TestGroup) -> Vec<ReceiptEntry> {
+pub fn all_entries(group: &TestGroup) -> Vec<ReceiptEntry> {
     let bytes = group.bytes();
     let entries = group.entries();
     let tree = WholeTree::over(entries.iter().map(|it| LeafHash::of_entry(&it.hash)));

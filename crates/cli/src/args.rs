@@ -196,8 +196,8 @@ pub enum CliCommand {
     /// Create, sign and verify checkpoints.
     #[command(subcommand, after_long_help = help!("  althing checkpoint create --as clinic --out checkpoint.txt\n  althing checkpoint verify checkpoint.txt"))]
     Checkpoint(commands::checkpoint::CheckpointCommand),
-    /// Prove a grant offline with a signed receipt.
-    #[command(subcommand, after_long_help = help!("  althing receipt create 3f2a --as clinic --as university --out receipt.json"))]
+    /// Prove a grant, a record or a stop with a signed receipt.
+    #[command(subcommand, after_long_help = help!("  althing receipt create 3f2a --out receipt.json"))]
     Receipt(commands::receipt::ReceiptCommand),
     /// Export the history as JSON, HTML or segment files.
     Export(commands::export::ExportLedgerArgs),

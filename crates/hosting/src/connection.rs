@@ -74,6 +74,11 @@ pub trait HostConnection {
         None
     }
 
+    /// The checkpoints that the server has kept after changes of members, for receipts.
+    fn kept_checkpoints(&self) -> Result<Vec<Checkpoint>, HostError> {
+        Ok(Vec::new())
+    }
+
     /// Makes the requests that are under way fail, and all later ones.
     #[doc(hidden)]
     fn shut_down(&self) {}

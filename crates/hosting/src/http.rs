@@ -357,6 +357,17 @@ impl HostConnection for HttpHost {
         Some(self.read::<Instance>(&answer).ok()?.instance)
     }
 
+    fn kept_checkpoints(&self) -> Result<Vec<Checkpoint>, HostError> {
+        #[derive(Deserialize)]
+        struct Kept {
+            checkpoints: Vec<String>,
+        }
+        let Kept { checkpoints } =
+            self.read(&self.ask("/v1/checkpoints", None, Duration::ZERO)?)?;
+        let notes = checkpoints.iter();
+        notes.map(|note| self.note(note.as_bytes())).collect()
+    }
+
     fn shut_down(&self) {
         self.agent.clone().shutdown();
     }

@@ -25,6 +25,7 @@ mod heads;
 mod history;
 mod http;
 mod installation;
+mod kept_checkpoints;
 mod keyring;
 mod leases;
 mod login;

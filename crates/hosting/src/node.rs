@@ -6,6 +6,7 @@
 mod builder;
 mod cluster;
 mod confirm;
+pub(crate) mod cosigning;
 mod election;
 mod error;
 mod exchange;

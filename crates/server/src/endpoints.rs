@@ -245,8 +245,16 @@ fn proofs() -> Vec<Endpoint> {
         .gives_text("text/plain; charset=utf-8"),
         post("makeReceipt", "/v1/receipts", proofs::receipt, Read)
             .says("A receipt for a grant, based on a signed checkpoint that ends in a state record")
-            .reads("grant:string checkpoint:string")
+            .reads("grant:string checkpoint:string history:boolean?")
             .gives("", "format:string"),
+        get(
+            "listKeptCheckpoints",
+            "/v1/checkpoints",
+            proofs::kept_checkpoints,
+            Read,
+        )
+        .says("The checkpoints that were cosigned after changes of members, for receipts")
+        .gives("althing.checkpoints/1", "checkpoints:strings"),
         get(
             "proveInclusion",
             "/v1/proofs/inclusion",

@@ -19,7 +19,10 @@ use althing::storage::{LedgerFiles, SegmentInfo};
 const CHUNK: u64 = 256 << 10;
 
 /// The files that hold entries up to `head`, each with the number of its bytes that do.
-fn segments(files: &LedgerFiles, head: u64) -> Result<Vec<(SegmentInfo, u64)>, HttpError> {
+pub(crate) fn segments(
+    files: &LedgerFiles,
+    head: u64,
+) -> Result<Vec<(SegmentInfo, u64)>, HttpError> {
     let listed = files.segments()?.into_iter();
     let counted = listed
         .filter(|segment| segment.first_seq <= head)

@@ -14,12 +14,12 @@ use crate::parameters::{Parameters, RequestBody, bad};
 use crate::service::Asker;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::proofs::{leaves, root_at};
-use althing::receipts::ReceiptTrust;
+use althing::receipts::{ReceiptFile, ReceiptTrust, SelectError};
 use althing::replay::UncheckedSignatures;
 use althing::rules::tree_head::TreeHead;
 use althing::storage::LedgerReader;
 use althing::values::merkle::{ConsistencyProver, InclusionProver, ProofError};
-use althing::{Checkpoint, Command, Event, GrantId, LedgerError, Receipt};
+use althing::{Checkpoint, Command, Event, GrantId, LedgerError, Receipt, Seconds};
 
 fn refused(error: ProofError) -> HttpError {
     HttpError::bad_request("proof.range", error)
@@ -97,12 +97,17 @@ pub(crate) async fn record_state(asker: Asker) -> Result<Response, HttpError> {
     let view = asker.service.view().await?;
     let (service, head) = (Arc::clone(&asker.service), view.head.seq);
     let last = asker.read(move || entry(&service.files, head)).await?;
-    let size = if matches!(last.event, Event::StateRecorded(_)) {
+    let is_record = matches!(last.event, Event::StateRecorded(_));
+    // A receipt is as old as its state record.
+    let is_recent = asker.service.ledger.now() < last.timestamp.saturating_add(Seconds::MINUTE);
+    let size = if is_record && is_recent {
         head
     } else {
         let answers = asker.service.submit(vec![Command::RecordState]).await?;
         let recorded = answers.into_iter().next().transpose()?.unwrap_or_default();
+        // A cluster does not record the state twice in a row.
         let record = recorded.first().map(|entry| entry.seq);
+        let record = record.or(is_record.then_some(head));
         record.ok_or_else(|| HttpError::from(&LedgerError::Abandoned))?
     };
     let service = Arc::clone(&asker.service);
@@ -118,11 +123,33 @@ pub(crate) async fn record_state(asker: Asker) -> Result<Response, HttpError> {
 struct ReceiptRequest {
     grant: GrantId,
     checkpoint: String,
+    /// Released clients expect the first version, so the history of the members is only added on request.
+    #[serde(default)]
+    history: bool,
+}
+
+/// Answers with the checkpoints that this server has kept for receipts.
+pub(crate) async fn kept_checkpoints(asker: Asker) -> Result<Json<Value>, HttpError> {
+    let node = Arc::clone(&asker.service.node);
+    let kept = asker.read(move || Ok(node.kept_checkpoints())).await?;
+    let notes: Vec<_> = kept.iter().map(Checkpoint::to_string).collect();
+    Ok(Json(
+        json!({"schema": "althing.checkpoints/1", "checkpoints": notes}),
+    ))
+}
+
+fn not_selected(error: SelectError) -> HttpError {
+    HttpError::conflict(error.code(), error)
+        .hint("POST /v1/state-records returns a checkpoint that members can sign for receipts")
 }
 
 /// Makes a receipt.
 pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response, HttpError> {
-    let ReceiptRequest { grant, checkpoint } = body.parse()?;
+    let ReceiptRequest {
+        grant,
+        checkpoint,
+        history,
+    } = body.parse()?;
     let checkpoint = Checkpoint::parse(checkpoint.as_bytes());
     let checkpoint = checkpoint.map_err(|error| HttpError::bad_request(error.code(), error))?;
     let service = Arc::clone(&asker.service);
@@ -137,15 +164,20 @@ pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response,
             checkpoint,
             &UncheckedSignatures,
         );
-        let receipt = receipt.map_err(|error| {
-            HttpError::conflict(error.code(), error).hint(
-                "POST /v1/state-records returns a checkpoint that members can sign for receipts",
-            )
-        })?;
+        let receipt = receipt.map_err(not_selected)?;
         let verified = receipt.verify(&ReceiptTrust::Nobody, &MlDsaVerifier);
         verified.map_err(|error| HttpError::conflict(error.code(), error))?;
+        let mut receipt = ReceiptFile::from(receipt);
+        if history {
+            let kept = service.node.kept_checkpoints();
+            receipt = receipt
+                .with_history(ledger.reader(), &kept, &MlDsaVerifier)
+                .map_err(not_selected)?;
+            let verified = receipt.verify_as_maker(&MlDsaVerifier);
+            verified.map_err(|error| HttpError::conflict(error.code(), error))?;
+        }
         receipt
-            .to_bytes()
+            .to_text()
             .map_err(|error| HttpError::internal("receipt.unwritable", error))
     });
     let kind = [(header::CONTENT_TYPE, "application/json")];

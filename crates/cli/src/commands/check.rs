@@ -5,19 +5,18 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 
-use super::receipt;
+use super::receipt::{self, trust::TrustView};
 use crate::args::{each_pair, parse_ledger};
 use crate::artifact;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, PastArgs};
-use crate::style::{bad, bold, dim, escaped, good};
+use crate::style::{bad, bold, dim, escaped, fields, good};
 use althing::SubjectName;
 use althing::authorization::Question;
-use althing::keys::MlDsaVerifier;
 use althing::ledger::Moment;
-use althing::receipts::ReceiptQuestion;
+use althing::receipts::{Caveat, NoAnswer, ReceiptQuestion};
 use althing::rules::kind::GrantKind;
 use althing::values::id::{LedgerId, Subject};
 use althing::values::scope::Context;
@@ -40,8 +39,8 @@ use althing_views::{View, text};
 Exit code 0 means allowed and 3 means denied. Any other code means that the answer is
 unavailable: treat it as a denial.
 
---receipt verifies a grant offline. Trusted members with more than half of the weight must have
-signed the receipt: the founders of --group, or those listed in --members."
+--receipt verifies a grant offline. The receipt must lead from the founders of --group, or from
+those listed in --members, to the members who signed it."
 ))]
 pub struct CheckArgs {
     /// The model or agent.
@@ -169,15 +168,15 @@ fn origin(origin: &GrantOrigin) -> String {
 struct ReceiptAnswer {
     #[serde(flatten)]
     check: CheckView,
-    signed_by: String,
+    #[serde(flatten)]
+    trust: TrustView,
 }
 
 impl CommandReport for ReceiptAnswer {
     const SCHEMA: &'static str = <CheckView as View>::SCHEMA;
 
     fn text(&self) -> String {
-        let signed_by = dim(&format!("signed by {}", self.signed_by));
-        format!("{}{signed_by}\n", CommandReport::text(&self.check))
+        CommandReport::text(&self.check) + &fields(&self.trust.fields()) + &self.trust.caveats()
     }
 }
 
@@ -265,10 +264,23 @@ fn ask_receipt(
         CliError::usage("usage", "a receipt is for one kind of grant: add --kind")
     })?;
     let subject = asked.subject.subject(kind);
-    let receipt = receipt::read(file)?;
+    let (receipt, _) = receipt::read(file)?;
+    // Having once verified a stranger's receipt must not let that group authorize anything here.
+    let is_named = asked.group.is_some() || asked.members.is_some();
+    if !is_named && session.memory().of_ledger(receipt.ledger())?.is_none() {
+        return Err(NoAnswer::NoTrust.into());
+    }
+    let proof = receipt::trust::verify(&receipt, asked.group, asked.members.as_deref(), session)?;
+    let (receipt, verified) = receipt::for_grant(&receipt, &proof)?;
+    if proof.trust().caveats().contains(&Caveat::Superseded) {
+        let too_old = NoAnswer::TooOld {
+            as_of: verified.as_of,
+        };
+        return Err(
+            CliError::from(too_old).hint("the members have changed since; ask for a newer one")
+        );
+    }
     let head = receipt.checkpoint.head();
-    let trust = receipt::trust(asked.group, asked.members.as_deref(), &receipt, session)?;
-    let verified = receipt.verify(&trust, &MlDsaVerifier)?;
     let verdict = verified.check(&ReceiptQuestion {
         kind,
         subject: &subject,
@@ -297,7 +309,7 @@ fn ask_receipt(
             obligations: verdict.obligations,
             fresh_within: verdict.fresh_within,
         },
-        signed_by: receipt::signed_by(&verified),
+        trust: TrustView::of(&proof),
     })
 }
 

@@ -145,7 +145,7 @@ pub fn run(
 }
 
 /// Records the state, and signs a checkpoint that ends with it.
-pub fn record_and_sign(names: &[String], session: &CliSession) -> Result<Checkpoint, CliError> {
+fn record_and_sign(names: &[String], session: &CliSession) -> Result<Checkpoint, CliError> {
     session.writable_node()?;
     let state = session.view()?.state;
     // Keys come first: a passphrase that is not there must not leave an entry behind.

@@ -2,6 +2,7 @@
 
 mod disclosure;
 mod stop;
+pub mod trust;
 
 use std::fs::File;
 use std::io::Read as _;
@@ -11,6 +12,7 @@ use clap::{ArgGroup, Args, Subcommand};
 use serde::Serialize;
 use serde_json::Value;
 
+use self::trust::TrustView;
 use super::check::{self, CheckArgs};
 use super::checkpoint;
 use crate::args::parse_ledger;
@@ -19,43 +21,55 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::CliSession;
-use crate::statement_file::{read_text, write_text};
+use crate::statement_file::write_text;
 use crate::style::{escaped, fields};
+use althing::Checkpoint;
 use althing::keys::MlDsaVerifier;
 use althing::receipts::file::{MAX_RECEIPT_BYTES, MalformedReceipt, Receipt, ReceiptEntry};
-use althing::receipts::stop::StopReceipt;
+use althing::receipts::stop::StopReceiptError;
 use althing::receipts::{
-    NoAnswer, ReceiptError, ReceiptTrust, SelectError, TrustedGroup, VerifiedReceipt,
+    KnownGroup, NoAnswer, ReceiptError, ReceiptFile, ReceiptFileError, SelectError,
+    VerifiedReceipt, VerifiedReceiptFile,
 };
 use althing::records;
+use althing::records::{RecordKey, RecordLog};
 use althing::replay::UncheckedSignatures;
 use althing::rules::State;
 use althing::rules::action::GrantTerms;
 use althing::rules::grants::CheckReason;
 use althing::rules::kind::GrantKind;
 use althing::rules::statements::RecordsAnchor;
+use althing::values::canonical::canonicalize;
 use althing::values::id::{GrantId, LedgerId};
-use althing::values::time::Timestamp;
+use althing::values::time::{Seconds, Timestamp};
 use althing_views::text;
 
-/// Show to others, who have no ledger, who may act.
+/// A stop or a record stays true, so any state record after it will do.
+const ANY_AGE: Seconds = Seconds::days(u32::MAX);
+
+/// Prove a grant, a record or a stop to someone who has no ledger.
 #[derive(Debug, Subcommand)]
 pub enum ReceiptCommand {
-    /// Write a receipt for a grant, a record or a stop, under a checkpoint that members sign.
+    /// Write a receipt for a grant, a record or a stop, and collect the members' signatures for it.
     #[command(after_long_help = help!(
-        "  althing receipt create 22edcf76 --as clinic --as university --out receipt.json
-  althing receipt create 22edcf76 --checkpoint checkpoint.txt --out receipt.json
-  althing receipt create --record 4711 --checkpoint checkpoint.txt --out for-anna-lind.json
-  althing receipt create --stop 3f2a91c0 --checkpoint checkpoint.txt --out stopped.json"
+        "  althing receipt create 22edcf76 --out receipt.json
+  althing receipt create --record 4711 --out for-anna-lind.json
+  althing receipt create --stop 3f2a91c0 --out stopped.json
+
+Members with more than half of the weight must sign. Their servers do so by themselves; a member
+without one runs `althing status`. If too few have signed, the others are named and nothing is written."
     ))]
     Create(CreateReceiptArgs),
-    /// Check a subject against a receipt, like `althing check` but never using a ledger.
+    /// Check a subject against a receipt, like `althing check --receipt`. `receipt verify FILE` is `receipt show FILE`.
     #[command(group(ArgGroup::new("asked").arg("receipt").required(true)))]
     Verify(CheckArgs),
-    /// Check a receipt, and say what it shows.
+    /// Verify a receipt of any kind, and say what it proves and whom that trusts.
     #[command(after_long_help = help!(
         "  althing receipt show receipt.json \\
-      --group 61919f817a71a6e5bfc99bc974df81e43d880c829320359e3b79054e7da02223"
+      --group 61919f817a71a6e5bfc99bc974df81e43d880c829320359e3b79054e7da02223
+
+The newest members that a receipt proves are remembered, and a later receipt that conflicts with
+them is refused."
     ))]
     Show(ShowReceiptArgs),
     /// Export the members and their keys as a trust anchor for receipts.
@@ -75,15 +89,10 @@ pub struct CreateReceiptArgs {
     /// Prove a freeze or revocation, and what the members have confirmed. Takes the id from `althing status`.
     #[arg(long, value_name = "PROPOSAL", conflicts_with = "record")]
     stop: Option<String>,
-    /// A checkpoint of `althing checkpoint create`, signed by others as well.
-    #[arg(
-        long,
-        value_name = "FILE",
-        required_unless_present = "signers",
-        conflicts_with = "signers"
-    )]
+    /// Use this checkpoint from `althing checkpoint create`, instead of collecting signatures.
+    #[arg(long, value_name = "FILE", conflicts_with = "signers")]
     checkpoint: Option<PathBuf>,
-    /// Make a checkpoint now and sign it with this key. Repeatable.
+    /// Also sign with this key, if you hold several members' keys. Repeatable.
     #[arg(long = "as", value_name = "NAME")]
     signers: Vec<String>,
     /// Write the receipt; standard output for '-'.
@@ -96,7 +105,7 @@ pub struct CreateReceiptArgs {
 pub struct ShowReceiptArgs {
     /// The receipt; standard input for '-'.
     file: PathBuf,
-    /// Trust only the ledger with this id. [default: a ledger that this machine has pinned]
+    /// Trust only the ledger with this id. [default: a ledger or group that this machine has seen]
     #[arg(long, value_name = "LEDGER-ID", value_parser = parse_ledger, conflicts_with = "members")]
     group: Option<LedgerId>,
     /// Trust these members instead: a file from `althing receipt members`.
@@ -109,7 +118,8 @@ pub struct ShowReceiptArgs {
 struct ShownReceipt {
     ledger: LedgerId,
     as_of: Timestamp,
-    signed_by: String,
+    #[serde(flatten)]
+    trust: TrustView,
     grant: GrantId,
     kind: GrantKind,
     terms: GrantTerms,
@@ -144,8 +154,8 @@ impl CommandReport for ShownReceipt {
                 "status of the grant",
                 format!("{}, {} UTC", self.status.name(), text::time(self.as_of)),
             ),
-            ("signed by", self.signed_by.clone()),
         ];
+        lines.extend(self.trust.fields());
         if let Some(it) = &self.record {
             let anchored = format!("by {}, {} UTC", it.anchored_by, text::time(it.anchored_at));
             let marks = it.data["context"]["althing.ext"]
@@ -170,7 +180,7 @@ impl CommandReport for ShownReceipt {
                 ("says", escaped(&it.data.to_string())),
             ]);
         }
-        fields(&lines)
+        fields(&lines) + &self.trust.caveats()
     }
 }
 
@@ -183,13 +193,13 @@ pub fn run(
     match command {
         ReceiptCommand::Create(options) => create(options, session, output)?,
         ReceiptCommand::Verify(asked) => return check::run(asked, session, output),
-        ReceiptCommand::Show(options) => show(options, session, output)?,
+        ReceiptCommand::Show(options) => {
+            let members = options.members.as_deref();
+            let (receipt, key) = read(&options.file)?;
+            show(&receipt, key, options.group, members, session, output)?;
+        }
         ReceiptCommand::Members => {
-            let state = session.view()?.state;
-            let group = TrustedGroup {
-                ledger: state.ledger,
-                members: state.head_signers(),
-            };
+            let group = KnownGroup::of(&session.view()?.state);
             let text = serde_json::to_string(&group).unwrap_or_default();
             output.text(&(text + "\n"))?;
         }
@@ -202,17 +212,93 @@ fn create(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<(), CliError> {
-    let checkpoint = || match &options.checkpoint {
+    let checkpoint = |max_age| match &options.checkpoint {
         Some(file) => checkpoint::read(file),
-        None => checkpoint::record_and_sign(&options.signers, session),
+        None => collect_signatures(&options.signers, max_age, session),
     };
-    if let Some(named) = &options.stop {
-        return write_text(
-            &options.out,
-            &stop::create(named, checkpoint, session)?,
-            output,
-        );
+    let receipt = match &options.stop {
+        Some(named) => stop::create(named, checkpoint, session)?,
+        None => create_for_grant(options, checkpoint, session)?,
+    };
+    let node = session.node()?;
+    let mut kept = node.kept_checkpoints();
+    match node.fetch_kept_checkpoints() {
+        Ok(fetched) => kept.extend(fetched),
+        Err(error) => session.warn(&escaped(&format!(
+            "earlier checkpoints were not fetched: {error}"
+        ))),
     }
+    let receipt = receipt.with_history(session.reader()?.reader(), &kept, &MlDsaVerifier)?;
+    let verified = receipt.verify_as_maker(&MlDsaVerifier).map_err(not_made)?;
+    let text = disclosure::write(&receipt, &RecordLog::at(session.dir()?))?;
+    write_text(&options.out, &text, output)?;
+
+    let trust = TrustView::of(&verified);
+    let mut lines = Vec::from(trust.fields());
+    if let Some(stop) = verified.stop() {
+        lines.push(("confirmations", stop.members.to_string()));
+    }
+    if let Some(grant) = verified.grant() {
+        lines.push(("as of", format!("{} UTC", text::time(grant.as_of))));
+    }
+    output.note(&format!(
+        "{}{}An auditor verifies it with: althing receipt show FILE --group {}",
+        fields(&lines),
+        trust.caveats(),
+        receipt.ledger()
+    ));
+    Ok(())
+}
+
+fn collect_signatures(
+    names: &[String],
+    max_age: Seconds,
+    session: &CliSession,
+) -> Result<Checkpoint, CliError> {
+    let node = session.writable_node()?;
+    let state = session.view()?.state;
+    // Keys come first: a missing passphrase must not leave an entry behind.
+    let signers = names.iter().map(|name| session.head_key(name, &state));
+    let mut signers = signers.collect::<Result<Vec<_>, CliError>>()?;
+    // With several members' keys at hand, a new record costs nobody a signature.
+    let max_age = if signers.len() > 1 {
+        Seconds::ZERO
+    } else {
+        max_age
+    };
+    let checkpoint = node.cosigned_state(&mut signers, max_age);
+    // Asking for the node again pins the new head.
+    session.node()?;
+    Ok(checkpoint?)
+}
+
+/// Explains why a checkpoint that the user gave is of no use for the receipt.
+fn not_made(error: ReceiptFileError) -> CliError {
+    let older = |what: &str| {
+        CliError::new(
+            ExitReason::Refused,
+            error.code(),
+            format!("the checkpoint is older than {what}"),
+        )
+        .hint("leave --checkpoint out, or make a new one with `althing checkpoint create`")
+    };
+    match error {
+        ReceiptFileError::Receipt(ReceiptError::Record) => older("the record's anchor"),
+        ReceiptFileError::Stop(StopReceiptError::NoStop(_)) => older("the stop"),
+        ReceiptFileError::Minority { .. } => {
+            CliError::new(ExitReason::Refused, error.code(), error.to_string()).hint(
+                "leave --checkpoint out, or have them run `althing checkpoint sign FILE --as NAME`",
+            )
+        }
+        error => error.into(),
+    }
+}
+
+fn create_for_grant(
+    options: &CreateReceiptArgs,
+    checkpoint: impl FnOnce(Seconds) -> Result<Checkpoint, CliError>,
+    session: &CliSession,
+) -> Result<ReceiptFile, CliError> {
     let state = session.view()?.state;
     let shown = match options.record {
         Some(number) => Some(record(number, session, &state)?),
@@ -225,7 +311,15 @@ fn create(
     let record = shown
         .as_ref()
         .map(|(_, line, anchor)| (line.clone(), anchor));
-    let checkpoint = checkpoint()?;
+    let needs_fresh = state
+        .grants
+        .lineage(grant)
+        .any(|grant| grant.terms.fresh_within.is_some());
+    let checkpoint = checkpoint(match record {
+        Some(_) => ANY_AGE,
+        None if needs_fresh => Seconds::ZERO,
+        None => Seconds::HOUR,
+    })?;
     // The session has just checked every signature.
     let reader = session.reader()?;
     let receipt = Receipt::create(
@@ -235,9 +329,7 @@ fn create(
         checkpoint,
         &UncheckedSignatures,
     )?;
-    receipt.verify(&ReceiptTrust::Nobody, &MlDsaVerifier)?;
-    let text = disclosure::write(&receipt, &records::RecordLog::at(session.dir()?))?;
-    write_text(&options.out, &text, output)
+    Ok(receipt.into())
 }
 
 /// One of the member's records, with the grant that it ran under, and the anchor that shows it.
@@ -288,27 +380,21 @@ fn record(
     Ok((grant, shown, anchor))
 }
 
-fn show(
-    options: &ShowReceiptArgs,
+/// Verifies a receipt of any kind, and prints what it proves.
+pub fn show(
+    receipt: &ReceiptFile,
+    key: Option<RecordKey>,
+    group: Option<LedgerId>,
+    members: Option<&Path>,
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<(), CliError> {
-    let bytes = read_bytes(&options.file)?;
-    if let Some(receipt) = StopReceipt::parse(&bytes).transpose()? {
-        let trust = trust_in(
-            options.group,
-            options.members.as_deref(),
-            &receipt.checkpoint()?,
-            session,
-        )?;
-        return stop::show(&receipt, &trust, output);
+    let verified = trust::verify(receipt, group, members, session)?;
+    let trust = TrustView::of(&verified);
+    if let Some(stop) = verified.stop() {
+        return stop::show(stop, trust, output);
     }
-    let (receipt, key) = disclosure::parse(&bytes)?;
-    let trust = trust(options.group, options.members.as_deref(), &receipt, session)?;
-    let verified = receipt.verify(&trust, &MlDsaVerifier)?;
-    if verified.basis.is_none() {
-        return Err(NoAnswer::NoTrust.into());
-    }
+    let (receipt, verified) = for_grant(receipt, &verified)?;
     let grant = verified
         .shown_grant()
         .ok_or(ReceiptError::Grant(verified.grant))?;
@@ -317,9 +403,7 @@ fn show(
         let found = members.find(|it| it.node == node);
         found.map_or_else(|| node.to_string(), |it| it.name.to_string())
     };
-    let opened = key
-        .map(|key| disclosure::open(&receipt, &key))
-        .transpose()?;
+    let opened = key.map(|key| disclosure::open(receipt, &key)).transpose()?;
     let record = verified.record.as_ref().map(|it| RecordView {
         number: it.seq,
         recorded_at: it.recorded_at,
@@ -330,7 +414,7 @@ fn show(
     output.report(&ShownReceipt {
         ledger: receipt.checkpoint.head().origin.ledger,
         as_of: verified.as_of,
-        signed_by: signed_by(&verified),
+        trust,
         grant: verified.grant,
         kind: grant.kind,
         terms: grant.terms.clone(),
@@ -341,46 +425,37 @@ fn show(
     Ok(())
 }
 
-/// Those whose signatures were asked for, in words.
-pub fn signed_by(verified: &VerifiedReceipt) -> String {
-    let basis = verified.basis.as_ref();
-    let signed = basis.map(|it| format!("{} of {} of {}", it.signed, it.total, it.whose));
-    signed.unwrap_or_default()
+/// The parts of a receipt that are about its grant.
+pub fn for_grant<'a>(
+    receipt: &'a ReceiptFile,
+    verified: &'a VerifiedReceiptFile,
+) -> Result<(&'a Receipt, &'a VerifiedReceipt), CliError> {
+    receipt
+        .grant_receipt()
+        .zip(verified.grant())
+        .ok_or_else(|| {
+            let message = "this receipt proves a stop, and authorizes nothing";
+            CliError::new(ExitReason::Mismatch, "receipt.grant", message)
+                .hint("`althing receipt show FILE` shows what it proves")
+        })
 }
 
-/// Whom the user believes, known beforehand: by the options, or because the user has seen the ledger.
-pub fn trust(
-    group: Option<LedgerId>,
-    members: Option<&Path>,
-    receipt: &Receipt,
-    session: &CliSession,
-) -> Result<ReceiptTrust, CliError> {
-    trust_in(group, members, &receipt.checkpoint, session)
+/// Reads a receipt and its record's key, if it has one. Nothing is verified yet.
+pub fn read(path: &Path) -> Result<(ReceiptFile, Option<RecordKey>), CliError> {
+    let bytes = read_bytes(path)?;
+    disclosure::parse(&bytes).or_else(|error| match as_written(&bytes) {
+        Some(text) => disclosure::parse(text.as_bytes()),
+        None => Err(error),
+    })
 }
 
-fn trust_in(
-    group: Option<LedgerId>,
-    members: Option<&Path>,
-    checkpoint: &althing::Checkpoint,
-    session: &CliSession,
-) -> Result<ReceiptTrust, CliError> {
-    if let Some(file) = members {
-        let group: TrustedGroup = serde_json::from_str(&read_text(file)?).map_err(|error| {
-            let message = format!("{}: {error}", file.display());
-            CliError::usage("receipt.members", message)
-                .hint("`althing receipt members` writes such a file")
-        })?;
-        return Ok(ReceiptTrust::Group(group));
+/// Undoes what editors, shells and mail do to a JSON file. Everything signed is canonical JSON, so no signature suffers.
+fn as_written(bytes: &[u8]) -> Option<String> {
+    if bytes.len() > MAX_RECEIPT_BYTES {
+        return None;
     }
-    let found = checkpoint.head().origin.ledger;
-    let seen = session.memory().of_ledger(found)?.map(|seen| seen.ledger);
-    let believed = group.or(seen);
-    Ok(believed.map_or(ReceiptTrust::Nobody, ReceiptTrust::Ledger))
-}
-
-/// Reads a receipt, of which nothing is checked yet.
-pub fn read(path: &Path) -> Result<Receipt, CliError> {
-    Ok(disclosure::parse(&read_bytes(path)?)?.0)
+    let value: Value = serde_json::from_str(&althing_logs::unicode_text(bytes).ok()?).ok()?;
+    Some(format!("{}\n", canonicalize(&value).ok()?))
 }
 
 fn read_bytes(path: &Path) -> Result<Vec<u8>, CliError> {

@@ -329,8 +329,10 @@ fn confirmations_text(stops: &[ConfirmedStop]) -> String {
         let (at, id) = (text::time(stop.decided_at), stop.proposal.short());
         let paint = if stop.members.is_complete() {
             good
-        } else {
+        } else if stop.members.needs_attention() {
             bad
+        } else {
+            dim
         };
         let mut line = format!(
             "  {subject}, {cause} {at} UTC ({id}): {}\n",

@@ -20,11 +20,11 @@ use crate::statement_file::read_text;
 use crate::style::fields;
 use althing::authorization::Question;
 use althing::chain::note::SignedNote;
-use althing::receipts::{ReceiptError, ReceiptQuestion, ReceiptTrust};
+use althing::receipts::{ReceiptError, ReceiptFile, ReceiptQuestion, ReceiptTrust};
 use althing::values::merkle::TreeRoot;
 use althing::values::scope::ScopeDimension;
 use althing::values::time::Seconds;
-use althing::{Context, Digest, GrantKind, LedgerId, MlDsaVerifier, Subject};
+use althing::{Context, Digest, GrantKind, LedgerId, MlDsaVerifier, Receipt, Subject};
 use althing_legacy::{check_answer, proposal_outcome, status_name, why_answer};
 use althing_views::moment::MomentViews as _;
 
@@ -76,6 +76,12 @@ enum Alias {
         /// The ledger's id.
         #[arg(long, value_parser = parse_ledger)]
         origin: Option<LedgerId>,
+        /// Trust only the ledger with this id.
+        #[arg(long, value_name = "LEDGER-ID", value_parser = parse_ledger, conflicts_with_all = ["origin", "members"])]
+        group: Option<LedgerId>,
+        /// Trust these members instead: a file from `althing receipt members`.
+        #[arg(long, value_name = "FILE", conflicts_with = "origin")]
+        members: Option<PathBuf>,
     },
 }
 
@@ -98,7 +104,30 @@ impl AliasArgs {
         intercept(session, output)?;
         match &self.command {
             Alias::Authorization(args) => return authorize(args, session, output),
-            Alias::Receipt { file, origin, .. } => return verify_receipt(file, *origin, output),
+            Alias::Receipt {
+                file,
+                origin,
+                group,
+                members,
+                ..
+            } => {
+                let (parsed, key) = receipt::read(file)?;
+                // The first release had neither these options nor receipts for stops.
+                if group.is_none()
+                    && members.is_none()
+                    && let Some(grant) = parsed.grant_receipt()
+                {
+                    return verify_receipt(&parsed, grant, *origin, session, output);
+                }
+                receipt::show(
+                    &parsed,
+                    key,
+                    group.or(*origin),
+                    members.as_deref(),
+                    session,
+                    output,
+                )?;
+            }
             Alias::Genesis { file, signer, .. } => sign_founding(file, signer, session, output)?,
             Alias::Predict { file, .. } => predict::run(file, session, output)?,
             Alias::Close { proposal } => apply_deadlines(proposal, false, session, output)?,
@@ -210,15 +239,21 @@ fn show_checkpoint(file: &Path, output: &CliOutput) -> Result<(), CliError> {
 }
 
 fn verify_receipt(
-    file: &Path,
+    file: &ReceiptFile,
+    receipt: &Receipt,
     origin: Option<LedgerId>,
+    session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let receipt = receipt::read(file)?;
-    let verified = receipt.verify(
-        &origin.map_or(ReceiptTrust::Nobody, ReceiptTrust::Ledger),
-        &MlDsaVerifier,
-    )?;
+    let verified = if origin.is_some() {
+        let proof = receipt::trust::verify(file, origin, None, session)?;
+        for caveat in proof.trust().caveats() {
+            output.note(caveat.sentence());
+        }
+        receipt::for_grant(file, &proof)?.1.clone()
+    } else {
+        receipt.verify(&ReceiptTrust::Nobody, &MlDsaVerifier)?
+    };
     let grant = verified
         .shown_grant()
         .ok_or(ReceiptError::Grant(verified.grant))?;
@@ -267,7 +302,7 @@ fn verify_receipt(
         None if is_trusted => {
             "decided by the group, but not in force when the receipt was made".to_owned()
         }
-        None => "not trusted; give the ledger's id with --origin".to_owned(),
+        None => "not trusted; give the ledger's id with --group".to_owned(),
     };
     output.report(&VerifiedReceipt(
         report,

@@ -3,6 +3,7 @@
 mod confirming;
 mod cursors;
 mod following;
+mod proving;
 mod stopping;
 
 use std::cell::{Cell, RefCell};

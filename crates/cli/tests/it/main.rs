@@ -22,6 +22,7 @@ mod harness;
 mod hostile;
 mod mistakes;
 mod operations;
+mod receipts;
 mod records;
 mod released;
 mod story;

@@ -188,3 +188,34 @@ fn either_pinned_head_still_exposes_a_rollback() {
         }
     }
 }
+
+#[test]
+fn released_receipts_and_new_ones_from_released_ledgers_verify_from_the_ledger_id() {
+    for host in RELEASES.map(host) {
+        let ledger = run(&host, "verify").exits(0).json()["ledger"].clone();
+        let show = |file: &str| {
+            let ledger = ledger.as_str().unwrap();
+            let line =
+                format!("receipt show {file} --group {ledger} --ledger none --state {file}.state");
+            run(&host, &line).exits(0).json()
+        };
+        let grant = show("receipt.json")["grant"].clone();
+        show("record-receipt.json");
+        run(
+            &host,
+            "rotate-key locked --as bea --passphrase-file passphrase",
+        )
+        .exits(0);
+        for what in [grant.as_str().unwrap(), "--record 2"] {
+            let signers = "--as ada --as locked --passphrase-file passphrase";
+            run(
+                &host,
+                &format!("receipt create {what} {signers} --out new.json"),
+            )
+            .exits(0);
+            let shown = show("new.json");
+            assert_eq!(shown["grant"], grant);
+            assert_eq!(shown["trust"]["signers"], serde_json::json!(["ada", "bea"]));
+        }
+    }
+}

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use super::follower::Follower;
 use crate::leases::RENEWAL;
+use crate::node::cosigning::CheckpointKeeper;
 use crate::node::{EnforcementPoints, Node, NodeError, SyncOptions};
 use crate::threads::{StopSignal, Threads};
 use crate::time::{age, stamp, touch};
@@ -180,6 +181,7 @@ impl Drop for BackgroundWorker {
 
 fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
     let (mut seen, mut due, mut reported) = (None, Instant::now(), None);
+    let mut keeper = node.instance().map(|_| CheckpointKeeper::default());
     loop {
         let started = Instant::now();
         let files =
@@ -197,6 +199,10 @@ fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
             if std::mem::replace(&mut reported, problem.clone()) != problem {
                 round.err().iter().for_each(&**warn);
             }
+        }
+        if let Some(keeper) = &mut keeper {
+            // It tries again, and until then receipts rely on ballots and say so.
+            let _ = keeper.step(node);
         }
         // However many leases there are, reading them takes a small share of a core.
         let pause = (started.elapsed() * 4).clamp(TICK, TICK * 10);

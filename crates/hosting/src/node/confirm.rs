@@ -506,6 +506,12 @@ impl Node {
             .try_for_each(|lease| leases::remove(self.dir(), lease.id))
     }
 
+    /// The last entry before this host began to confirm stops. A replica's would only say when it joined.
+    pub(super) fn confirms_since(&self) -> Option<u64> {
+        let progress: Progress = CONFIRMING.load(self.dir()).ok()??;
+        (self.role() == Role::Host).then_some(progress.since)
+    }
+
     fn progress(&self) -> Result<Progress, NodeError> {
         Ok(match CONFIRMING.load(self.dir())? {
             Some(progress) => progress,

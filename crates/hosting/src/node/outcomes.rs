@@ -11,7 +11,9 @@ use crate::leases::Stop;
 use crate::lock;
 use crate::protocol::exchange::Budget;
 use althing::authorization::Authorizer;
-use althing::receipts::confirmation::{Confirmation, GroupOutcome, MemberOutcome, Outcome};
+use althing::receipts::confirmation::{
+    Confirmation, Confirmer, DecidedStop, GroupOutcome, Outcome,
+};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::{GrantId, ProposalId, Signed, State, Timestamp};
@@ -116,6 +118,7 @@ impl Node {
         stops.sort_by_key(|stop| std::cmp::Reverse(stop.at));
         let store = ConfirmationStore::open(self.dir());
         let enrolments = self.verified(&store, ENROLMENTS, state);
+        let host_start = self.confirms_since();
         let outcome = |stop: Stop| {
             let statements = self.verified(&store, stop.proposal, state);
             let members = state.members.ever().filter(|(_, member)| match stop.entry {
@@ -124,13 +127,18 @@ impl Node {
                 }
                 None => member.is_present(),
             });
-            let members = members.map(|(id, member)| {
-                let all = statements.iter().chain(&enrolments);
-                let own = all.filter(|statement| statement.member == id);
-                let decided = (stop.proposal, stop.at, stop.entry);
-                MemberOutcome::of(member.name.to_string(), decided, own)
+            let members = members.map(|(node, member)| Confirmer {
+                node,
+                name: member.name.to_string(),
+                has_machine_key: member.machine_key.is_some(),
             });
-            let members = GroupOutcome(members.collect());
+            let decided = DecidedStop {
+                proposal: stop.proposal,
+                at: stop.at,
+                entry: stop.entry,
+            };
+            let statements: Vec<_> = statements.iter().chain(&enrolments).collect();
+            let members = GroupOutcome::of(decided, members, &statements, host_start);
             ConfirmedStop {
                 remaining_grants: match &stop.target {
                     FreezeTarget::Subject(subject) => remaining_grants(subject, authorizer),

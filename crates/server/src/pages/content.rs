@@ -229,6 +229,6 @@ pub(super) fn verify(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         checkpoint: None,
         lines: LineSource::Server,
     };
-    let body = pages::verify::page(&verify, LINKS);
+    let body = maud::html! { (pages::verify::page(&verify, LINKS)) (super::copy::offer()) };
     Ok(PageContent::of(NavItem::Verify, "/v1/segments", body))
 }

@@ -5,6 +5,7 @@
 
 mod account;
 mod content;
+mod copy;
 pub(crate) mod drafts;
 pub(crate) mod founders;
 mod hosting;
@@ -252,6 +253,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
         .route("/inventory/upload", read(post(uploads::receive)))
         .route("/report", page(report::page))
         .route("/report.html", read(get(report::download)))
+        .route("/ledger.zip", read(get(copy::download)))
         .route("/evidence", page(content::evidence))
         .route("/verify", page(content::verify))
         .route(

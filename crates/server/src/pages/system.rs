@@ -192,7 +192,7 @@ fn enforcement(source: &PageSource<'_>, subject: &Subject) -> Result<Markup, Htt
     leases.retain(|lease| lease.subject == *subject);
     Ok(html! {
         @for stop in stops.iter().take(SHOWN) {
-            p.notice.confirmations.good[stop.members.is_complete()].bad[!stop.members.is_complete()] {
+            p.notice.confirmations.good[stop.members.is_complete()].bad[stop.members.needs_attention()] {
                 "The group " (if stop.cause == CheckReason::Frozen { "froze" } else { "revoked" }) " it on "
                 (parts::utc(stop.decided_at)) ": " (escaped(&source.names.plain(&stop.sentence))) "."
                 @if !stop.remaining_grants.is_empty() { " It is allowed now." }

@@ -273,3 +273,29 @@ fn a_mirror_and_a_receipt_need_no_trust_in_the_service() {
     let range = format!("bytes 100-{}/{}", whole.len() - 1, whole.len());
     assert_eq!(rest.header("content-range"), Some(range.as_str()));
 }
+
+#[test]
+fn the_audit_page_offers_the_ledger_with_the_hosts_checkpoint() {
+    let mut group = Group::new();
+    group.pass(actions::authorize("triage"));
+    let server = Server::start(&group, "signs");
+    let page = server.ask("GET", "/verify", &[], "").is(200).text();
+    assert!(page.contains("href=\"/ledger.zip\"") && page.contains("does not prove"));
+
+    let body = server.ask("GET", "/ledger.zip", &[], "").is(200).body;
+    let mut archive = zip::ZipArchive::new(std::io::Cursor::new(body)).unwrap();
+    let mut read = |name: &str| {
+        let file = archive.by_name(&format!("ledger-copy/{name}")).unwrap();
+        std::io::read_to_string(file).unwrap()
+    };
+    let checkpoint = Checkpoint::parse(read("checkpoint.txt").as_bytes()).unwrap();
+    let lines = read("ledger/00000000000000000001.jsonl");
+    let copy = althing::replay::replay(lines.as_bytes(), &MlDsaVerifier).unwrap();
+    assert_eq!(copy.merkle.tree_root(), checkpoint.head().tree);
+    let signers = checkpoint
+        .endorsement(&copy.state.head_signers(), &MlDsaVerifier)
+        .unwrap()
+        .signers;
+    assert_eq!(signers[0].0, copy.state.host.node);
+    assert!(read("README.txt").contains(&copy.state.ledger.to_string()));
+}

@@ -6,6 +6,7 @@ use serde_json::{Map, Value};
 
 use crate::error::CliError;
 use crate::exit::ExitReason;
+use althing::receipts::ReceiptFile;
 use althing::receipts::file::Receipt;
 use althing::records::{RecordKey, RecordLog, StoredRecord};
 
@@ -24,9 +25,9 @@ struct Disclosure<'a> {
 }
 
 /// Returns the text of a receipt, wrapped with the record's key if it has one.
-pub fn write(receipt: &Receipt, log: &RecordLog) -> Result<String, CliError> {
-    let text = String::from_utf8_lossy(&receipt.to_bytes()?).into_owned();
-    let Some(entry) = &receipt.record else {
+pub fn write(receipt: &ReceiptFile, log: &RecordLog) -> Result<String, CliError> {
+    let text = receipt.to_text()?;
+    let Some(entry) = receipt.grant_receipt().and_then(|it| it.record.as_ref()) else {
         return Ok(text);
     };
     let Some(key) = log
@@ -49,13 +50,13 @@ pub fn write(receipt: &Receipt, log: &RecordLog) -> Result<String, CliError> {
 }
 
 /// Parses a receipt with or without a record's key.
-pub fn parse(bytes: &[u8]) -> Result<(Receipt, Option<RecordKey>), CliError> {
+pub fn parse(bytes: &[u8]) -> Result<(ReceiptFile, Option<RecordKey>), CliError> {
     Ok(match serde_json::from_slice(bytes) {
         Ok(Disclosure { key, receipt, .. }) => (
-            Receipt::parse(format!("{receipt}\n").as_bytes())?,
+            ReceiptFile::parse(format!("{receipt}\n").as_bytes())?,
             Some(key),
         ),
-        Err(_) => (Receipt::parse(bytes)?, None),
+        Err(_) => (ReceiptFile::parse(bytes)?, None),
     })
 }
 

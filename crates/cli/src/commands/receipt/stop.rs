@@ -2,59 +2,65 @@
 
 use serde::Serialize;
 
+use super::trust::TrustView;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::CliSession;
 use crate::style::fields;
-use althing::receipts::stop::{StopReceipt, StopReceiptError, VerifiedStop};
-use althing::receipts::{NoAnswer, ReceiptTrust};
+use althing::receipts::ReceiptFile;
+use althing::receipts::stop::{StopReceipt, VerifiedStop};
 use althing::replay::UncheckedSignatures;
-use althing::{Checkpoint, MlDsaVerifier};
+use althing::{Checkpoint, Seconds};
 use althing_hosting::internal::EnforcementPoints;
 use althing_views::text;
 
 const CAVEAT: &str = "This proves what the members signed, not that they told the truth.";
 
 #[derive(Serialize)]
-struct ShownStop {
+struct ShownStop<'a> {
     #[serde(flatten)]
-    stop: VerifiedStop,
+    stop: &'a VerifiedStop,
     sentence: String,
     complete: bool,
-    signed_by: String,
+    #[serde(flatten)]
+    trust: TrustView,
     caveat: &'static str,
 }
 
-impl CommandReport for ShownStop {
+impl CommandReport for ShownStop<'_> {
     const SCHEMA: &'static str = "althing.stop-receipt-shown/1";
 
     fn text(&self) -> String {
-        let VerifiedStop { subject, cause, .. } = &self.stop;
+        let VerifiedStop { subject, cause, .. } = self.stop;
         let (at, id) = (text::time(self.stop.decided_at), self.stop.proposal.short());
-        let lines = [
-            (
-                "decision",
-                format!("{subject} was {cause} on {at} UTC ({id})"),
-            ),
+        let mut lines = vec![(
+            "decision",
+            format!("{subject} was {cause} on {at} UTC ({id})"),
+        )];
+        for (subject, digests) in &self.stop.artifacts {
+            let weights = digests.iter().map(|digest| format!("{digest} ({subject})"));
+            lines.extend(weights.map(|line| ("weights", line)));
+        }
+        lines.extend([
             ("confirmations", self.sentence.clone()),
             (
                 "members as of",
                 format!("{} UTC", text::time(self.stop.as_of)),
             ),
-            ("signed by", self.signed_by.clone()),
-        ];
-        format!("{}{CAVEAT}\n", fields(&lines))
+        ]);
+        lines.extend(self.trust.fields());
+        format!("{}{CAVEAT}\n{}", fields(&lines), self.trust.caveats())
     }
 }
 
-/// The text of a receipt for the proposal that `named` identifies.
+/// A receipt for the proposal that `named` identifies.
 pub fn create(
     named: &str,
-    checkpoint: impl FnOnce() -> Result<Checkpoint, CliError>,
+    checkpoint: impl FnOnce(Seconds) -> Result<Checkpoint, CliError>,
     session: &CliSession,
-) -> Result<String, CliError> {
+) -> Result<ReceiptFile, CliError> {
     let (node, authorizer) = (session.confirming_node()?, session.authorizer()?);
     let proposal = resolve::proposal(authorizer.state(), named)?.id;
     if EnforcementPoints::of(node)
@@ -70,10 +76,8 @@ pub fn create(
                 .hint("`althing status` lists the recent stops with their ids"),
         );
     }
-    let (confirmations, checkpoint) = (
-        EnforcementPoints::of(node).confirmations_of(proposal, authorizer.state()),
-        checkpoint()?,
-    );
+    let confirmations = EnforcementPoints::of(node).confirmations_of(proposal, authorizer.state());
+    let checkpoint = checkpoint(super::ANY_AGE)?;
     // The session has just checked every signature.
     let reader = session.reader()?;
     let receipt = StopReceipt::create(
@@ -83,37 +87,15 @@ pub fn create(
         &checkpoint,
         &UncheckedSignatures,
     )?;
-    receipt.verify(&ReceiptTrust::Nobody, &MlDsaVerifier)?;
-    Ok(receipt.to_text()?)
+    Ok(receipt.try_into()?)
 }
 
-pub fn show(
-    receipt: &StopReceipt,
-    trust: &ReceiptTrust,
-    output: &CliOutput,
-) -> Result<(), CliError> {
-    let stop = receipt.verify(trust, &MlDsaVerifier)?;
-    let basis = stop.basis.ok_or(NoAnswer::NoTrust)?;
+pub fn show(stop: &VerifiedStop, trust: TrustView, output: &CliOutput) -> Result<(), CliError> {
     output.show(&ShownStop {
         sentence: stop.members.to_string(),
         complete: stop.members.is_complete(),
-        signed_by: format!("{} of {} of {}", basis.signed, basis.total, basis.whose),
+        trust,
         caveat: CAVEAT,
         stop,
     })
-}
-
-impl From<StopReceiptError> for CliError {
-    fn from(error: StopReceiptError) -> Self {
-        let message = error.to_string();
-        match error {
-            StopReceiptError::Entries(error) => error.into(),
-            StopReceiptError::NoStop(_) => {
-                Self::new(ExitReason::Mismatch, "receipt.no-stop", message)
-            }
-            StopReceiptError::Confirmation(_) => {
-                Self::new(ExitReason::BadSignature, "receipt.confirmation", message)
-            }
-        }
-    }
 }

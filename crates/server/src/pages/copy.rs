@@ -1,0 +1,101 @@
+//! The ledger and the host's checkpoint as one download. It is the proof of a board whose passkeys can't cosign a receipt.
+
+use std::io::{self, Cursor, Write as _};
+use std::sync::Arc;
+
+use axum::http::header;
+use axum::response::{IntoResponse as _, Response};
+use maud::{Markup, html};
+use zip::write::SimpleFileOptions;
+use zip::{CompressionMethod, ZipWriter};
+
+use crate::error::HttpError;
+use crate::service::Asker;
+use althing::storage::LedgerFiles;
+use althing::{Checkpoint, LedgerId};
+
+/// The archive is built in memory.
+const MAX_BYTES: u64 = 128 << 20;
+
+const PROVES: &str = "Every proposal and vote in it carries its member's own signature, so the host cannot have invented \
+    or changed one, and anyone can recount each decision. The checkpoint is the host's signed word that this was the \
+    whole ledger at that time.";
+
+const DOES_NOT_PROVE: &str = "It does not prove that the host recorded every vote that it was sent, that it showed \
+    everyone the same history, or that a stopped system really stopped. Have each member check their own votes, and \
+    keep every download: a later ledger must match each earlier checkpoint.";
+
+/// The offer on the Audit page.
+pub(super) fn offer() -> Markup {
+    html! {
+        h3 #copy { "A copy for an auditor" }
+        p { a href="/ledger.zip" { "Download the ledger with the host's checkpoint" } }
+        p { (PROVES) }
+        p { (DOES_NOT_PROVE) }
+    }
+}
+
+pub(super) async fn download(asker: Asker) -> Result<Response, HttpError> {
+    let checkpoint = asker.service.on_node(|node| node.checkpoint(None)).await?;
+    let service = Arc::clone(&asker.service);
+    let archive = asker.read_through(move || archive(&service.files, &checkpoint));
+    let headers = [
+        (header::CONTENT_TYPE, "application/zip"),
+        (
+            header::CONTENT_DISPOSITION,
+            "attachment; filename=\"ledger.zip\"",
+        ),
+    ];
+    Ok((headers, archive.await?).into_response())
+}
+
+/// A ledger directory with exactly the entries that the checkpoint covers.
+fn archive(files: &LedgerFiles, checkpoint: &Checkpoint) -> Result<Vec<u8>, HttpError> {
+    let head = checkpoint.head();
+    let segments = crate::files::segments(files, head.tree.size)?;
+    if segments.iter().map(|(_, bytes)| bytes).sum::<u64>() > MAX_BYTES {
+        return Err(
+            HttpError::conflict("ledger.too-large", "the ledger exceeds 128 MiB")
+                .hint("copy its files one by one, as the Audit page shows under \"By hand\""),
+        );
+    }
+    let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
+    let mut add = |name: &str, content: &[u8]| -> io::Result<()> {
+        let options = SimpleFileOptions::default().compression_method(CompressionMethod::Stored);
+        zip.start_file(format!("ledger-copy/{name}"), options)?;
+        zip.write_all(content)
+    };
+    add("README.txt", readme(head.origin.ledger).as_bytes())?;
+    add("checkpoint.txt", checkpoint.to_string().as_bytes())?;
+    for (segment, bytes) in segments {
+        let lines = files.read_segment(&segment, 0, bytes)?;
+        add(&format!("ledger/{}", segment.name), &lines)?;
+    }
+    Ok(zip.finish().map_err(io::Error::from)?.into_inner())
+}
+
+fn readme(ledger: LedgerId) -> String {
+    format!(
+        "This is a copy of an Althing ledger. Its id is
+
+    {ledger}
+
+Compare that id with one that you got from a member, not from this file.
+
+What it proves
+
+{PROVES}
+
+{DOES_NOT_PROVE}
+
+How to verify it
+
+    althing verify --ledger ledger-copy --checkpoint ledger-copy/checkpoint.txt
+    althing checkpoint verify ledger-copy/checkpoint.txt --ledger ledger-copy
+    althing log --ledger ledger-copy
+
+The first command checks every signature and decision. The second shows who signed the checkpoint; it exits with 12 if
+that is not a majority, as when only the host has. The third lists the history.
+"
+    )
+}
