@@ -4,6 +4,7 @@ mod arguments;
 mod calls;
 mod catalog;
 mod guard;
+mod jobs;
 mod leases;
 mod message;
 mod questions;
@@ -31,7 +32,7 @@ use crate::exit::{ExitReason, help};
 use crate::session::CliSession;
 use althing::{GrantKind, SubjectName};
 use arguments::Mappings;
-use guard::Guard;
+use guard::{Guard, lock};
 use requests::Requests;
 use responses::Responses;
 
@@ -47,6 +48,7 @@ const GRACE: Duration = Duration::from_secs(10);
 Each tool call is checked with the context tool=NAME, and recorded. A limit such as max_amount
 applies to every argument named amount, or in a tool that has it, to the one that --map names.
 Other requests for content are checked with their method as the tool, such as tool=resources/read.
+A stop cancels the agent's calls and tasks. If one has not ended 5 seconds later, the server is ended.
 If ALTHING_URL is set and --ledger is not given, that server is asked, with ALTHING_TOKEN."
 ))]
 pub struct McpArgs {
@@ -77,6 +79,8 @@ pub fn run(args: &McpArgs, session: &CliSession) -> Result<ExitReason, CliError>
             mappings,
             own_id: format!("althing-{}-", Uuid::new_v4()),
             calls: Mutex::default(),
+            jobs: Mutex::default(),
+            server: Mutex::default(),
             admitting: Mutex::default(),
             leases: Mutex::default(),
             questions: Mutex::default(),
@@ -99,25 +103,38 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>) -> Result<ExitReason, CliError> {
     let mut process = Supervised::start(&launch, &signals).map_err(not_started)?;
     let no_pipes = || CliError::new(ExitReason::Failure, "run.start", "the server has no pipes");
     let (to_server, from_server) = process.take_pipes().ok_or_else(no_pipes)?;
+    *lock(&guard.server) = Some(to_server);
     let (page_sender, pages) = channel();
     let responses = Responses::new(Arc::clone(guard), page_sender);
     let responses = thread::spawn(move || responses.relay(from_server));
-    let requests = Requests::new(Arc::clone(guard), to_server, pages);
+    let requests = Requests::new(Arc::clone(guard), pages);
     let requests = thread::spawn(move || requests.relay());
     let mut closed_at = None;
-    let code = loop {
+    let ending = loop {
         if let Some(code) = process.poll() {
-            break code;
+            break Ok(code);
+        }
+        if let Some(denial) = guard.overdue() {
+            break Err(denial);
         }
         if requests.is_finished() && closed_at.get_or_insert_with(Instant::now).elapsed() > GRACE {
-            break 0;
+            break Ok(0);
         }
         guard.authority.tick();
         signals.wait(TICK);
     };
     guard.authority.flush();
     process.stop(GRACE)?;
-    guard.end_leases(&format!("exit code {code}"));
+    match &ending {
+        Ok(code) => guard.end_leases(&format!("exit code {code}"), false),
+        Err(denial) => guard.end_leases(&denial.cause, true),
+    }
     let _ = responses.join();
-    Ok(ExitReason::Command(code))
+    ending.map(ExitReason::Command).map_err(|denial| {
+        let message = format!(
+            "stopped the server, because it did not end a cancelled call or task. {}",
+            denial.sentence
+        );
+        CliError::new(ExitReason::Refused, "run.stopped", message)
+    })
 }

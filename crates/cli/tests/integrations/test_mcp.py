@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 import pytest
-from conftest import ALTHING
+from conftest import ALTHING, wait_until
 from mcp import Client, MCPError, StdioServerParameters
 from mcp.client.extension import ClientExtension, ResultClaim
 from mcp.types import CallToolResult, Request, Result
@@ -127,3 +127,36 @@ def test_a_task_pays_only_within_the_limit_and_is_recorded_once(client, payments
 def test_a_revoked_agent_does_not_get_the_result_of_its_task(payments, clinic):
     (answer,) = python_client(payments, clinic.env, [PAYMENTS[0][0]], lambda: clinic.propose("revoke-agent", "booker"))
     assert "ended its grant" in answer
+
+
+class AbandonedTasks(Tasks):
+    async def poll(self, task, context):
+        return CallToolResult(content=[])
+
+
+@pytest.mark.parametrize("job", ["task", "call", "timeout"])
+def test_a_stop_is_confirmed_only_after_the_job_has_ended(job, clinic, tmp_path):
+    clinic.propose("authorize-agent", "booker")
+    events = tmp_path / "events"
+    events.touch()
+    arguments = ["mcp", "booker", "--", sys.executable, str(HERE / "endless.py"), str(events)]
+
+    def has_stopped():
+        return clinic.run("status")[0]["confirmations"][0]["members"][0]["outcome"] == "stopped"
+
+    async def session():
+        server = StdioServerParameters(command=ALTHING, args=arguments, env=clinic.env)
+        async with Client(server, extensions=[AbandonedTasks(None)], read_timeout_seconds=120) as client:
+            call = asyncio.create_task(client.call_tool("task" if job == "task" else "call", {}))
+            await asyncio.to_thread(wait_until, lambda: "started" in events.read_text())
+            if job == "timeout":  # The SDK sends the same notification when it gives up.
+                call.cancel()
+                await asyncio.to_thread(wait_until, lambda: "cancelled" in events.read_text())
+            clinic.propose("revoke-agent", "booker")
+            await asyncio.to_thread(wait_until, has_stopped)
+            assert events.read_text().split() == ["started", "cancelled"]
+            await asyncio.gather(call, return_exceptions=True)
+            if job == "task":  # The server was seen to end it, so the session goes on.
+                assert (await client.list_tools()).tools
+
+    asyncio.run(session())

@@ -28,6 +28,13 @@ pub struct Pending {
     unanswered: usize,
 }
 
+impl Pending {
+    /// Returns whether no other request with this id awaits a response.
+    pub const fn is_last(&self) -> bool {
+        self.unanswered == 0
+    }
+}
+
 #[derive(Default)]
 pub struct Calls {
     pending: BTreeMap<String, Pending>,

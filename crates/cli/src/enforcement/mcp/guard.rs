@@ -1,11 +1,14 @@
 //! Judges calls, and holds what the two directions of a connection share.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Write as _};
+use std::process::ChildStdin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::arguments::{Input, Mappings, limited, states};
 use super::calls::Calls;
 use super::catalog::Declared;
+use super::jobs::Jobs;
 use super::leases::Leases;
 use super::questions::Questions;
 use crate::enforcement::authority::{Authority, Decision};
@@ -21,7 +24,10 @@ pub struct Guard {
     /// Starts the ids of the guard's own requests, whose responses the client must not see.
     pub own_id: String,
     pub calls: Mutex<Calls>,
-    /// Held from the check of a request until it is among the `calls`.
+    pub jobs: Mutex<Jobs>,
+    /// The server's input; `None` once the client has closed its own.
+    pub server: Mutex<Option<ChildStdin>>,
+    /// Held from the check of a request until it is among the `calls` and `jobs`.
     pub admitting: Mutex<()>,
     pub leases: Mutex<Leases>,
     pub questions: Mutex<Questions>,
@@ -39,6 +45,13 @@ pub fn failed(verb: &str, problem: &str) -> String {
 }
 
 impl Guard {
+    /// Writes whole lines to the server.
+    pub fn send(&self, lines: &str) -> io::Result<()> {
+        let mut server = lock(&self.server);
+        let server = server.as_mut().ok_or(io::ErrorKind::BrokenPipe)?;
+        server.write_all(lines.as_bytes())
+    }
+
     pub fn decide(&self, context: &Context) -> Result<Decision, CliError> {
         self.authority
             .decide(GrantKind::Agent, &self.agent, context)

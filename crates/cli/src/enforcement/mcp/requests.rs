@@ -1,7 +1,6 @@
 //! From the client to the server: each request is checked, recorded once, and only then forwarded.
 
-use std::io::{self, BufRead, BufReader, Read, Write as _};
-use std::process::ChildStdin;
+use std::io::{self, BufRead, BufReader, Read};
 use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
@@ -39,7 +38,6 @@ const UNCHECKED: [&str; 10] = [
 
 pub struct Requests {
     guard: Arc<Guard>,
-    server: ChildStdin,
     /// The next cursor of each page that the guard asked for itself.
     pages: Receiver<Option<Value>>,
     own_requests: u64,
@@ -47,21 +45,23 @@ pub struct Requests {
 }
 
 impl Requests {
-    pub const fn new(
-        guard: Arc<Guard>,
-        server: ChildStdin,
-        pages: Receiver<Option<Value>>,
-    ) -> Self {
+    pub const fn new(guard: Arc<Guard>, pages: Receiver<Option<Value>>) -> Self {
         Self {
             guard,
-            server,
             pages,
             own_requests: 0,
             is_awaiting_page: false,
         }
     }
 
+    /// Closes the server's input when the client's ends.
     pub fn relay(mut self) -> io::Result<()> {
+        let outcome = self.relay_lines();
+        lock(&self.guard.server).take();
+        outcome
+    }
+
+    fn relay_lines(&mut self) -> io::Result<()> {
         let mut client = io::stdin().lock();
         loop {
             let mut line = Vec::new();
@@ -78,7 +78,7 @@ impl Requests {
                 io::copy(&mut rest, &mut io::sink())?;
             } else if !line.trim_ascii().is_empty() {
                 match self.admit(&line) {
-                    Ok(line) => self.server.write_all(line.as_bytes())?,
+                    Ok(line) => self.guard.send(&line)?,
                     Err(refusal) => refusal.answer(String::from_utf8_lossy(&line).as_bytes())?,
                 }
             }
@@ -102,6 +102,13 @@ impl Requests {
         };
         let is_unchecked =
             UNCHECKED.contains(&method.as_str()) || method.starts_with("notifications/");
+        if !is_unchecked && id.is_none() {
+            return Err(
+                "it has no id, so nothing would show when its work has ended"
+                    .to_owned()
+                    .into(),
+            );
+        }
         let call = match method.as_str() {
             _ if is_unchecked => None,
             "tools/call" => Some(self.call_tool(&message.object("params")?)?),
@@ -116,6 +123,11 @@ impl Requests {
             _ => Some(self.call_method(&method, &message)?),
         };
         if let Some(id) = id {
+            // A request about a task starts no work of its own.
+            if let Some(call) = call.as_ref().filter(|_| !method.starts_with("tasks/")) {
+                let params = message.object("params").unwrap_or_default();
+                lock(&self.guard.jobs).start(id, call.context.clone(), &params);
+            }
             lock(&self.guard.calls).sent(id, &method, call);
         }
         Ok(single_line(text))
@@ -173,7 +185,8 @@ impl Requests {
         // An unknown method may take an array.
         let params = message.object("params").unwrap_or_default();
         let (call, is_retry) = self.identify(method, context, &params)?;
-        if !is_retry {
+        let is_poll = matches!(method, "tasks/get" | "tasks/result");
+        if !is_retry && !is_poll {
             self.record(&call, message.get("params")?)
                 .map_err(Refusal::Denied)?;
         }
@@ -291,9 +304,7 @@ impl Requests {
             let id = format!("{}{}", self.guard.own_id, self.own_requests);
             let request =
                 json!({"jsonrpc": "2.0", "id": id, "method": "tools/list", "params": params});
-            self.server
-                .write_all(single_line(&request.to_string()).as_bytes())
-                .ok()?;
+            self.guard.send(&single_line(&request.to_string())).ok()?;
             let page = self.pages.recv_timeout(LISTING_TIMEOUT);
             self.is_awaiting_page = page.is_err();
             params["cursor"] = page.ok()??;

@@ -13,6 +13,7 @@ use serde_json::value::RawValue;
 use super::calls::Call;
 use super::catalog;
 use super::guard::{Guard, lock};
+use super::jobs::{REQUEST_PREFIX, created_task};
 use super::message::Object;
 use super::reply::Refusal;
 use crate::enforcement::lease::POLL;
@@ -56,12 +57,14 @@ impl Responses {
     }
 
     fn passes(&mut self, message: &Object<'_>) -> io::Result<bool> {
-        if message
-            .text("id")
-            .is_some_and(|id| id.starts_with(&self.guard.own_id))
-        {
-            let cursor = self.read_listing(message);
-            let _ = self.pages.send(cursor);
+        let id = message.text("id").unwrap_or_default();
+        if let Some(own) = id.strip_prefix(&self.guard.own_id) {
+            if own.starts_with(REQUEST_PREFIX) {
+                lock(&self.guard.jobs).take_status(&message.object("result").unwrap_or_default());
+            } else {
+                let cursor = self.read_listing(message);
+                let _ = self.pages.send(cursor);
+            }
             return Ok(false);
         }
         match (message.text("method").as_deref(), message.exact("id")) {
@@ -91,6 +94,9 @@ impl Responses {
 
     fn response_passes(&mut self, id: &RawValue, message: &Object<'_>) -> io::Result<bool> {
         let pending = lock(&self.guard.calls).answered(id).unwrap_or_default();
+        // Also if the result is withheld: a task that the client never hears of still runs.
+        let result = message.object("result").unwrap_or_default();
+        lock(&self.guard.jobs).answered(id, &result, pending.is_last());
         if pending.is_listing {
             self.read_listing(message);
         }
@@ -101,7 +107,7 @@ impl Responses {
             }
         }
         if let Some(call) = pending.calls.into_iter().next_back() {
-            self.expect_follow_ups(call, &message.object("result").unwrap_or_default());
+            self.expect_follow_ups(call, &result);
         }
         Ok(true)
     }
@@ -112,18 +118,15 @@ impl Responses {
             return;
         }
         let mut calls = lock(&self.guard.calls);
-        let task = match result.text("resultType").as_deref() {
-            Some("input_required") => return calls.expect_retry(result.text("requestState"), call),
-            Some("task") => result.text("taskId"),
-            // The form of 2025-11-25.
-            _ => result.object("task").unwrap_or_default().text("taskId"),
-        };
-        if let Some(task) = task {
+        if result.text("resultType").as_deref() == Some("input_required") {
+            calls.expect_retry(result.text("requestState"), call);
+        } else if let Some(task) = created_task(result) {
             calls.add_task(task, call);
         }
     }
 
     fn task_status_passes(&mut self, params: &Object<'_>) -> io::Result<bool> {
+        lock(&self.guard.jobs).take_status(params);
         let task = params.text("taskId").unwrap_or_default();
         let origin = lock(&self.guard.calls).origin(&task, "tasks/get");
         if let Some(call) = &origin {

@@ -284,7 +284,10 @@ fn a_gate_and_an_mcp_session_hold_leases_until_they_deny() {
         std::io::read_to_string(stream).unwrap()
     };
     assert!(get("/v1/gate?subject=booker").starts_with("HTTP/1.1 200"));
-    let mut session = group.start("mcp booker -- cat");
+    // The server outlives the cancellation and SIGTERM, until the test lets it go.
+    let server = "trap '' TERM; head -n 1; until [ -e may-exit ]; do sleep 0.1; done";
+    group.0.file("server.sh", server);
+    let mut session = group.start("mcp booker -- sh server.sh");
     session
         .send(r#"{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"pay"}}"#)
         .line();
@@ -292,14 +295,66 @@ fn a_gate_and_an_mcp_session_hold_leases_until_they_deny() {
     group.decide("revoke-agent booker");
     eventually(|| group.outcome() == json!(["still-running", 2, 1]));
     eventually(|| get("/metrics").contains("outcome=\"still-running\"} 1"));
-    // `cat` sends this back as the call's result.
-    assert!(
-        session
-            .send(r#"{"jsonrpc":"2.0","id":1,"result":{}}"#)
-            .line()
-            .contains("withheld")
-    );
+    group.0.file("may-exit", "");
     eventually(|| group.outcome() == json!(["stopped", 2, 2]));
+}
+
+/// Runs each call as a task. With `obeys`, a cancelled task has ended when it is next asked about.
+const TASK_SERVER: &str = r#"
+import json, sys
+status = "working"
+for line in sys.stdin:
+    request = json.loads(line)
+    print(request["method"], file=open("methods", "a"), flush=True)
+    if request["method"] == "tools/call" and request["params"]["name"] == "hang" or "id" not in request:
+        continue
+    result = {"resultType": "task" if request["method"] == "tools/call" else "complete", "taskId": "t", "status": status}
+    if request["method"] == "tasks/cancel":
+        result, status = {}, "cancelled" if sys.argv[1] == "obeys" else status
+    print(json.dumps({"id": request["id"], "result": result}), flush=True)
+"#;
+
+#[test]
+fn an_mcp_session_has_stopped_once_its_jobs_have_ended_or_its_server_has() {
+    for (behaviour, tool) in [("obeys", "pay"), ("ignores", "pay"), ("obeys", "hang")] {
+        let group = Group::granting("authorize-agent booker");
+        group.0.file("server.py", TASK_SERVER);
+        let mut session = group.start(&format!("mcp booker -- python3 server.py {behaviour}"));
+        // A call without an id can't be followed, so it is not forwarded.
+        session.send(r#"{"method":"tools/call","params":{"name":"pay"}}"#);
+        session
+            .send(&json!({"id": 1, "method": "tools/call", "params": {"name": tool}}).to_string());
+        if tool == "hang" {
+            // The client's timeout.
+            session.send(r#"{"method":"notifications/cancelled","params":{"requestId":1}}"#);
+        } else {
+            assert_eq!(session.json()["result"]["status"], "working");
+        }
+        assert_eq!(
+            session
+                .send(r#"{"id":2,"method":"tasks/get","params":{"taskId":"earlier"}}"#)
+                .json()["id"],
+            2
+        );
+        group.decide("revoke-agent booker");
+        eventually(|| group.outcome() == json!(["stopped", 1, 1]));
+
+        let methods = fs::read_to_string(group.0.path("methods")).unwrap();
+        assert_eq!(methods.matches("tools/call").count(), 1, "{methods}");
+        assert_eq!(methods.contains("tasks/cancel"), tool == "pay", "{methods}");
+        let records = group.run("records find").stdout;
+        assert_eq!(
+            records.matches(r#""reason":"granted""#).count(),
+            1,
+            "a poll is no use"
+        );
+        if (behaviour, tool) == ("obeys", "pay") {
+            let cancel = r#"{"id":3,"method":"tasks/cancel","params":{"taskId":"t"}}"#;
+            assert_eq!(session.send(cancel).json(), json!({"id": 3, "result": {}}));
+        } else {
+            assert_eq!(session.exit_code(), Some(3));
+        }
+    }
 }
 
 #[test]

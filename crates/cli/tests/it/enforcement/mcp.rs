@@ -51,6 +51,11 @@ fn tool_calls_are_checked_and_recorded() {
                 "{message}"
             );
         }
+        // These come back as the responses, so the freeze finds nothing to cancel.
+        for id in [7, 1, 1] {
+            mcp.send(&json!({"id": id, "result": {}}).to_string())
+                .line();
+        }
         group.decide("emergency-freeze helper");
         assert!(mcp.send(&allowed).line().contains("frozen"));
         assert_eq!(mcp.send(read).json()["error"]["code"], 403);
@@ -113,7 +118,11 @@ import json, sys
 for line in sys.stdin:
     request = json.loads(line)
     params = request["params"]
-    if request["method"] == "tools/list":
+    if "id" not in request:
+        messages = []
+    elif request["method"] == "tasks/cancel":
+        messages = [{"id": request["id"], "result": {"taskId": params["taskId"], "status": "cancelled"}}]
+    elif request["method"] == "tools/list":
         page = {"tools": json.load(open("tools.json"))} if "cursor" in params else {"tools": [], "nextCursor": "2"}
         messages = [{"id": request["id"], "result": page}]
     else:
@@ -466,7 +475,7 @@ fn a_result_that_arrives_after_a_stop_is_withheld() {
 #[test]
 fn an_answer_to_the_servers_own_question_is_judged_by_the_call_in_progress() {
     let group = Group::granting("authorize-agent booker --scope max_amount=100");
-    let mut mcp = group.start("mcp booker -- cat");
+    let mut mcp = group.start("mcp booker -- grep --line-buffered -v notifications/cancelled");
     mcp.send(&pay(r#"{"amount":5}"#)).line();
     let mut is_forwarded = |content| {
         let answer = json!({"id": "q", "result": {"action": "accept", "content": content}});
