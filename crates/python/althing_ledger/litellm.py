@@ -40,6 +40,9 @@ _CHOSEN, _ALLOWED = "althing_model", "althing_allowed"
 _UNCHECKABLE: tuple[str, ...] = ("create_batch", "pass_through", "passthrough", "realtime", "websocket")
 _UNCHECKABLE += ("run_thread", "create_run", "video_remix", "video_edit", "video_extension", "model_list")
 
+# Calls about work that was started earlier. They are checked, but run no model.
+_POLLS = ("get_responses", "list_input_items", "delete_responses", "get_interaction", "delete_interaction")
+
 _LOGGING_WAIT = 3.0
 """Seconds that LiteLLM gets to log an ended stream with its token counts, before it is recorded without them."""
 
@@ -69,6 +72,16 @@ class _Use:
 def _release(holds: list[Hold]) -> None:
     for hold in holds:
         hold.release()
+
+
+def _call_type(request: object) -> str:
+    """The kind of call as LiteLLM's own logger knows it, which a client cannot set."""
+    call_type = getattr(parsed(request).get("litellm_logging_obj"), "call_type", "")
+    return str(getattr(call_type, "value", call_type))
+
+
+def _is_cancellation(request: object) -> bool:
+    return _call_type(request).startswith(("acancel_", "cancel_"))
 
 
 def _spellings(model: str) -> list[str]:
@@ -232,10 +245,22 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
                 # Some of these routes turn LiteLLM's own errors into a bare 500.
                 raise _fastapi.HTTPException(403, f"Althing cannot tell which model this {name} call runs; {advice}")
 
+    def _require_foreground(self, request: object) -> None:
+        """A background job outlives its request and this process, so nothing here would see it end."""
+        parts = (parsed(request), parsed(parsed(request).get("extra_body")))
+        asked = [value for part in parts for key, value in part.items() if str(key).lower() == "background"]
+        # For images, the same name chooses the picture's background.
+        if any(asked) and "image" not in _call_type(request) and "background" not in self._unchecked:
+            advice = "stream it instead, or add background to ALTHING_UNCHECKED on the proxy"
+            raise _fastapi.HTTPException(403, f"Althing cannot stop a call that goes on in the background; {advice}")
+
     async def async_pre_call_hook(
         self, user_api_key_dict: object, cache: object, data: object, call_type: object
     ) -> None:
         self._require_checkable(call_type)
+        if call_type in ("aresponses", "acreate_interaction"):
+            # LiteLLM's `polling_via_cache` removes the option before the deployment's hook.
+            self._require_foreground(data)
         if call_type in ("completion", "acompletion") and "," in str(parsed(data).get("model")):
             # LiteLLM runs them at once with one set of details, so their records and streams would get mixed up.
             self._require_checkable("model_list")
@@ -244,8 +269,10 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             await asyncio.to_thread(self._require, [str(agent) for agent in agents if agent])
 
     async def async_filter_deployments(
-        self, model: str, healthy_deployments: list[dict[str, Any]], *_: object, **__: object
+        self, model: str, healthy_deployments: list[dict[str, Any]], *_: object, **options: object
     ) -> list[dict[str, Any]]:
+        if _is_cancellation(options.get("request_kwargs")):
+            return healthy_deployments
         names = [deployment["litellm_params"]["model"] for deployment in healthy_deployments]
         distinct = list(set(names))
         answers = await asyncio.gather(*(asyncio.to_thread(self._is_allowed, name) for name in distinct))
@@ -256,7 +283,10 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         return [deployment for deployment, name in zip(healthy_deployments, names, strict=True) if name in allowed]
 
     async def async_pre_call_deployment_hook(self, kwargs: dict[str, Any], call_type: object) -> None:
+        if _is_cancellation(kwargs):
+            return
         self._require_checkable(call_type)
+        self._require_foreground(kwargs)
         model, call = kwargs.get("model"), kwargs.get("litellm_logging_obj")
         # LiteLLM's own fallbacks name groups of deployments, and each attempt comes through this hook.
         request = {key: value for key, value in kwargs.items() if key != "fallbacks"}
@@ -266,7 +296,7 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             raise _client_error(NotAllowed("extra_body.model must name a model, or be left out"), str(model))
         models = [*([model] if model else []), *named_models(request), *deployments_in(request.get("api_base"))]
         allowed = await asyncio.to_thread(self._require, models)
-        if call:
+        if call and not _call_type(kwargs).endswith(_POLLS):
             calls = _calls_of_attempt(call, model)
             _note(calls, allowed, _Use(model) if model else None)
             # Only this method sees the request that is sent. The hook that it calls cannot refuse one.

@@ -77,6 +77,8 @@ OVERRIDES = {
 }
 
 UNCHECKABLE = {
+    "responses": {"model": "safe", "input": "a", "background": True},
+    "../responses": {"model": "safe", "input": "a", "extra_body": {"background": True}},
     "batches": {"model": "safe", "input_file_id": "file-1", "endpoint": "/v1/embeddings", "completion_window": "24h"},
     "direct": {"model": "other"},
     "../openai_passthrough/v1/responses": {"model": "other"},
@@ -149,7 +151,7 @@ def start_proxy(clinic, provider, start, directory, unchecked="", named=()):
 def test_no_route_reaches_a_revoked_model(clinic, provider, start, tmp_path):
     for model in ("risky", "did:example:safe", "broken"):
         clinic.propose("authorize-model", model, "--scope", "environment=prod")
-    unchecked = "create_batch,pass_through,run_thread,create_run,video_remix,video_edit,video_extension"
+    unchecked = "background,create_batch,pass_through,run_thread,create_run,video_remix,video_edit,video_extension"
     client = start_proxy(clinic, provider, start, tmp_path, unchecked)
     for path, body in UNCHECKABLE.items():
         provider.requests.clear()
@@ -252,6 +254,28 @@ def test_every_stream_is_recorded_once_and_a_cut_reaches_the_provider(clinic, pr
     deliver = "import althing_ledger; assert althing_ledger.deliver() == 0"
     subprocess.run([sys.executable, "-c", deliver], env=client.proxy_env, check=True)
     assert sorted(uses()) == sorted([*models, "brief-last"])
+
+
+def test_unchecked_background_work_can_always_be_cancelled_and_a_poll_is_no_use(clinic, provider, start, tmp_path):
+    clinic.propose("authorize-model", "risky")
+
+    def uses():
+        return [record for record in clinic.run("records", "find") if record["kind"] == "prediction"]
+
+    client = start_proxy(clinic, provider, start, tmp_path, "background")
+    job = client.post("responses", json={"model": "risky", "input": "a", "background": True}).json()["id"]
+    provider.requests.clear()
+    client.get(f"responses/{job}")
+    assert len(provider.requests) == 1
+    # A record of the poll would precede this call's.
+    client.post(CHAT, json={"model": "risky", **ASK})
+    wait_until(lambda: any("acompletion" in use["output"] for use in uses()))
+    assert len(uses()) == 2
+
+    clinic.propose("revoke-model", "risky")
+    assert client.get(f"responses/{job}").status_code == 403
+    client.post(f"responses/{job}/cancel", json={})
+    assert "/cancel" in provider.requests[-1]
 
 
 def test_no_override_or_spelling_reaches_a_revoked_model(clinic, provider, start, tmp_path):
