@@ -267,6 +267,14 @@ def check_stop(receipt, entries, ledger, founding, changes):
     for entry in changes:
         if entry.operation == "node_added" and entry.seq > decision.seq:
             members.pop(entry.data["member"]["keys"]["node"], None)
+    statements = [one for one in statements if one["member"] in members]
+    then = {node: one.name for node, one in founders(founding).items()} if changes else {}
+    for entry in changes:
+        if entry.operation == "node_added" and entry.seq < decision.seq:
+            then[entry.data["member"]["keys"]["node"]] = entry.data["member"]["name"]
+        elif entry.operation == "node_removed" and entry.seq < decision.seq:
+            then.pop(entry.data["node"], None)
+    members |= {node: {"name": name, "key": None} for node, name in then.items() if node not in members}
     for node, member in members.items():
         own = [one for one in statements if one["member"] == node]
         if not own and member["key"] in voting_keys or predates(own, decision.seq) or predates(statements, decision.seq):

@@ -42,8 +42,8 @@ impl Caveat {
                  receipt."
             }
             Self::Superseded => {
-                "The members have changed since this receipt's date, and the newer group that you know did not sign \
-                 it. Former members could have backdated it."
+                "The members or their keys have changed since this receipt's date, and the newer group that you know \
+                 did not sign it. Whoever holds the earlier keys could have backdated it."
             }
             Self::Ballots => {
                 "A change of members was accepted on its ballots. They prove that a majority signed approvals, not \
@@ -217,7 +217,12 @@ pub(super) fn establish(
     }
     // Only a receipt that holds by itself is evidence of a second history.
     let mut trust = from(AnchorKind::Founders, &founders)?;
-    if evidence.last.entry >= position.entry || as_of > position.changed_at {
+    let entries = evidence.history.entries.iter();
+    let mut decisions = entries.filter_map(|entry| member_decision(&entry.event));
+    if evidence.last.entry >= position.entry
+        || as_of > position.changed_at
+        || decisions.any(|id| !position.decided.contains(&id))
+    {
         return Err(conflict());
     }
     trust.caveats.push(Caveat::Superseded);
@@ -252,10 +257,12 @@ fn from_group(
     let position = known.position.as_ref();
     let relies_on_ballots =
         succession.approved_changes > 0 || position.is_some_and(|it| it.relies_on_ballots);
+    let relies_on_ledger_id =
+        anchor == AnchorKind::Founders || position.is_some_and(|it| it.relies_on_ledger_id);
     let caveats = [
         (Caveat::Minority, !own.is_settled()),
         (Caveat::Ballots, relies_on_ballots),
-        (Caveat::LedgerIdOnly, anchor == AnchorKind::Founders),
+        (Caveat::LedgerIdOnly, relies_on_ledger_id),
     ];
     Ok(Trust {
         anchor,
@@ -272,7 +279,7 @@ fn from_group(
             .into_iter()
             .filter_map(|(caveat, applies)| applies.then_some(caveat))
             .collect(),
-        newest_group: newest_group(evidence, position, relies_on_ballots),
+        newest_group: newest_group(evidence, position, relies_on_ballots, relies_on_ledger_id),
     })
 }
 
@@ -300,6 +307,7 @@ fn newest_group(
     evidence: &Evidence<'_>,
     before: Option<&Position>,
     relies_on_ballots: bool,
+    relies_on_ledger_id: bool,
 ) -> Option<KnownGroup> {
     let last = evidence.last;
     let entries = || evidence.history.entries.iter();
@@ -322,6 +330,7 @@ fn newest_group(
             decided: decided.chain(known).collect(),
             voting_keys,
             relies_on_ballots,
+            relies_on_ledger_id,
         }),
     })
 }

@@ -49,6 +49,8 @@ pub(super) struct Position {
     pub(super) voting_keys: BTreeMap<NodeId, PublicKey>,
     /// True if the way here relied on ballots.
     pub(super) relies_on_ballots: bool,
+    /// True if the way here started with the founders.
+    pub(super) relies_on_ledger_id: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,6 +85,7 @@ impl KnownGroup {
                     .filter_map(|(node, member)| Some((node, member.voting_key()?.clone())))
                     .collect(),
                 relies_on_ballots: false,
+                relies_on_ledger_id: false,
             });
         }
         Self {

@@ -193,12 +193,15 @@ impl StopReceipt {
             name: member.name.to_string(),
             has_machine_key: !is_voting_key(member, founding, history),
         });
+        let mut members: Vec<_> = members.collect();
+        members.extend(departed(&self.group, founding, history, decision.seq));
         let stop = DecidedStop {
             proposal,
             at: decision.timestamp,
             entry: Some(decision.seq),
         };
-        let statements: Vec<_> = self.confirmations.iter().map(Signed::content).collect();
+        let mut statements: Vec<_> = self.confirmations.iter().map(Signed::content).collect();
+        statements.retain(|statement| !joined_later(statement.member));
         Ok(VerifiedStop {
             ledger,
             proposal,
@@ -207,9 +210,41 @@ impl StopReceipt {
             cause,
             decided_at: decision.timestamp,
             as_of,
-            members: GroupOutcome::of(stop, members, &statements, None),
+            members: GroupOutcome::of(stop, members.into_iter(), &statements, None),
         })
     }
+}
+
+/// Those who were members at the entry `decision` and have left since. The receipt can't hold their confirmations, but
+/// removing a member that did not stop must not make the stop look complete.
+fn departed(
+    group: &GroupSummary,
+    founding: &Founding,
+    history: &[Entry],
+    decision: u64,
+) -> Vec<Confirmer> {
+    // The first version does not show when a founder left.
+    if history.is_empty() {
+        return Vec::new();
+    }
+    let founders = founding.founders.iter();
+    let mut members: Vec<_> = founders
+        .map(|founder| (founder.node(), &founder.name))
+        .collect();
+    for entry in history.iter().filter(|entry| entry.seq < decision) {
+        match &entry.event {
+            Event::NodeAdded { member, .. } => members.push((member.keys.node, &member.name)),
+            Event::NodeRemoved { node, .. } => members.retain(|(member, _)| member != node),
+            _ => {}
+        }
+    }
+    members.retain(|(node, _)| group.members.iter().all(|member| member.node != *node));
+    let members = members.into_iter().map(|(node, name)| Confirmer {
+        node,
+        name: name.to_string(),
+        has_machine_key: true,
+    });
+    members.collect()
 }
 
 /// The digests of weights in a grant's scope, without the values that only describe their file names.

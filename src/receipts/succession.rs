@@ -123,7 +123,10 @@ pub(super) fn follow(
         endorsement: trusted.endorsement(evidence.last, verifier)?,
         rotations,
         cosigned_groups: cosigned_groups
-            + usize::from(!are_same(&trusted.members, &evidence.last.members)),
+            + usize::from(
+                evidence.last.entry > trusted.entry
+                    && !are_same(&trusted.members, &evidence.last.members),
+            ),
         approved_changes,
     })
 }

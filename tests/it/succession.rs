@@ -495,6 +495,22 @@ fn a_former_majority_is_believed_only_by_someone_who_knows_no_later_group() {
 }
 
 #[test]
+fn a_longer_invented_history_conflicts_with_the_real_one() {
+    let mut world = World::new(SignatureMode::StandIn, &[1]);
+    let mut invented = world.clone();
+    world.admit(2);
+    let real = world.receipt(&[1]);
+    invented.group.wait_days(1);
+    for _ in 0..10 {
+        invented.group.rotate(0).unwrap();
+    }
+    assert_eq!(
+        world.verdict(&real, &invented.memory().unwrap()),
+        "receipt.conflict"
+    );
+}
+
+#[test]
 fn a_list_from_an_earlier_release_is_not_led_back_to_an_earlier_group() {
     let mut world = World::new(SignatureMode::StandIn, &[1; 3]);
     world.admit(10);

@@ -152,7 +152,11 @@ impl CommandReport for ShownReceipt {
             ("given", text::time(self.granted_at)),
             (
                 "status of the grant",
-                format!("{}, {} UTC", self.status.name(), text::time(self.as_of)),
+                format!(
+                    "{}, as of {} UTC",
+                    self.status.name(),
+                    text::time(self.as_of)
+                ),
             ),
         ];
         lines.extend(self.trust.fields());

@@ -77,7 +77,16 @@ fn a_founder_who_invents_a_history_is_caught_by_what_the_auditor_remembers() {
         .ok(&format!("receipt show invented.json {verify}"))
         .stdout;
     assert!(first.contains("could invent a history"), "{first}");
-    place.ok(&format!("receipt show real.json {verify}"));
+    // The founder's own machine has the real ledger.
+    place
+        .run(&format!(
+            "check {TRIAGE} --kind model --receipt invented.json"
+        ))
+        .exits(12);
+    for _ in 0..2 {
+        let shown = place.json(&format!("receipt show real.json {verify}"));
+        assert_eq!(shown["trust"]["caveats"], json!(["ledger-id-only"]));
+    }
     for command in [
         "receipt show",
         "receipt verify",
@@ -142,6 +151,26 @@ fn a_stop_receipt_names_the_weights_that_were_stopped_and_no_others() {
     }
     let check = place.run(&format!("check {TRIAGE} --kind model --receipt stop.json"));
     assert!(check.exits(12).stderr.contains("proves a stop"));
+}
+
+#[test]
+fn a_stop_receipt_lists_those_who_were_members_at_the_stop() {
+    let place = Place::founded();
+    place.pass(&format!("authorize-model {TRIAGE}"));
+    let stop = place.pass(&format!("revoke-model {TRIAGE}"));
+    place.ok("key new eve");
+    place.pass("add-node eve");
+    place.pass("remove-node cid");
+    place.ok(&format!(
+        "receipt create --stop {stop} --as dan --out stop.json"
+    ));
+    let shown = place.json("receipt show stop.json");
+    let members = shown["members"].as_array().unwrap();
+    assert_eq!(
+        json!(Vec::from_iter(members.iter().map(|it| &it["member"]))),
+        json!(["ada", "bea", "dan", "cid"])
+    );
+    assert_eq!(members[3]["outcome"], "unconfirmed");
 }
 
 #[test]

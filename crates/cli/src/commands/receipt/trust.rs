@@ -10,6 +10,7 @@ use crate::exit::ExitReason;
 use crate::session::CliSession;
 use crate::statement_file::read_text;
 use crate::style::{bad, dim, escaped};
+use althing::ledger::LedgerView;
 use althing::receipts::stop::StopReceiptError;
 use althing::receipts::{
     Caveat, KnownGroup, NoAnswer, ReceiptError, ReceiptFile, ReceiptFileError, Trust, TrustAnchor,
@@ -76,7 +77,10 @@ pub fn verify(
     let ledger = group.unwrap_or_else(|| receipt.ledger());
     let memory = session.memory().dir();
     let memory = memory.map(|dir| dir.join("groups").join(format!("{ledger}.json")));
-    let remembered = memory.as_deref().map(load).transpose()?.flatten();
+    let remembered = match own_group(ledger, session)? {
+        Some(own) => Some(own),
+        None => memory.as_deref().map(load).transpose()?.flatten(),
+    };
     let anchor = match (members, remembered.clone()) {
         (Some(file), _) => TrustAnchor::Members(read_members(file)?),
         (None, Some(known)) => TrustAnchor::Remembered(known),
@@ -107,6 +111,21 @@ pub fn verify(
         )));
     }
     Ok(verified)
+}
+
+/// The members in this machine's own copy of the ledger, which no receipt can overrule.
+fn own_group(ledger: LedgerId, session: &CliSession) -> Result<Option<KnownGroup>, CliError> {
+    let dir = session.ledger_dir();
+    let pinned = session.memory().of_path(dir)?;
+    let Some(pinned) = pinned.filter(|pinned| pinned.ledger == ledger) else {
+        return Ok(None);
+    };
+    // A receipt has to work while the ledger is gone or damaged.
+    let Ok(view) = LedgerView::open_checked(dir, &MlDsaVerifier, pinned.checked()) else {
+        return Ok(None);
+    };
+    let is_current = view.state.ledger == ledger && view.head.seq >= pinned.seq;
+    Ok(is_current.then(|| KnownGroup::of(&view.state)))
 }
 
 fn read_members(file: &Path) -> Result<KnownGroup, CliError> {
