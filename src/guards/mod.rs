@@ -17,7 +17,7 @@ use crate::rules::{Command, State};
 use crate::values::time::Timestamp;
 
 pub use hosting::has_own_server;
-pub use replacements::same_again;
+pub use replacements::{is_defeated, same_again};
 pub use revocations::{is_leftover, overtaken_revocations};
 
 /// Why a proposal, or an approval of it, is refused.
@@ -83,7 +83,8 @@ impl Hazard {
         hosting::keep_host(state, &proposal.action)?;
         revocations::end_something(state, &proposal.action, signed_at)?;
         revocations::spare_new_grant(state, proposal)?;
-        replacements::keep_replaced(state, &proposal.action, &proposal.parameters)
+        replacements::keep_replaced(state, &proposal.action, &proposal.parameters)?;
+        replacements::stay_defeated(state, vote)
     }
 
     /// # Errors

@@ -71,30 +71,61 @@ pub(super) fn avoid_rival(
     action: &Action,
     parameters: &Map<String, Value>,
 ) -> Result<(), Hazard> {
-    let Some((_, terms)) = action.grants() else {
-        return Ok(());
-    };
-    if terms.replaces.is_empty() {
-        return Ok(());
-    }
-    let restates = restated(state, action, parameters).is_some();
-    let is_rival = |open: &&ProposalState| {
-        let other = &open.content;
-        let granted = other.action.grants();
-        granted.is_some_and(|(_, other)| !other.replaces.is_disjoint(&terms.replaces))
-            && (restates || restated(state, &other.action, &other.parameters).is_some())
-            && !is_outgrown(state, open)
-    };
-    match state.proposals.open().find(is_rival) {
+    let mut rivals = rivals(state, action, parameters);
+    match rivals.find(|rival| !is_defeated(state, rival)) {
         Some(rival) => Err(Hazard::contested(
             format!(
                 "vote {} changes the same approval, and both would stay in force",
                 rival.id.short()
             ),
-            "decide or withdraw that vote first, then start again from the current approval; a freeze or revocation need not wait",
+            "approve or reject that vote first, then start again from the current approval; a freeze or revocation need not wait",
         )),
         None => Ok(()),
     }
+}
+
+/// A defeated vote makes way for a rival. Members who then changed their minds would put both in force.
+pub(super) fn stay_defeated(state: &State, vote: &ProposalState) -> Result<(), Hazard> {
+    let mut rivals = rivals(state, &vote.content.action, &vote.content.parameters);
+    match rivals.find(|rival| rival.opened_at > vote.opened_at && is_defeated(state, vote)) {
+        Some(rival) => Err(Hazard::contested(
+            format!(
+                "this was rejected, and vote {} has taken its place",
+                rival.id.short()
+            ),
+            "vote on that one; if it is rejected too, this can be proposed again",
+        )),
+        None => Ok(()),
+    }
+}
+
+/// The open votes that replace a grant that `action` replaces too, where one of the two only changes its facts.
+fn rivals<'a>(
+    state: &'a State,
+    action: &'a Action,
+    parameters: &Map<String, Value>,
+) -> impl Iterator<Item = &'a ProposalState> {
+    let restates = restated(state, action, parameters).is_some();
+    state.proposals.open().filter(move |open| {
+        let other = &open.content;
+        let both = action.grants().zip(other.action.grants());
+        both.is_some_and(|((_, one), (_, other))| !one.replaces.is_disjoint(&other.replaces))
+            && (restates || restated(state, &other.action, &other.parameters).is_some())
+            && !is_outgrown(state, open)
+    })
+}
+
+/// Returns whether an open vote can pass only if a member takes back a rejection.
+#[must_use]
+pub fn is_defeated(state: &State, open: &ProposalState) -> bool {
+    let tally = state.tally(open);
+    let at_best = tally.total.saturating_sub(tally.reject);
+    let today = state
+        .constitution
+        .rules(&state.policy, &open.content.action);
+    let rules = open.rules.iter().chain(&today);
+    let mut shares = rules.flat_map(|rule| [rule.weight, rule.assent]).flatten();
+    tally.reject > 0 && shares.any(|share| !share.is_met(at_best, tally.total))
 }
 
 /// The grant that a proposal repeats in order to change its facts.

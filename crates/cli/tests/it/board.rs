@@ -340,6 +340,32 @@ fn a_change_of_facts_never_undoes_a_narrowing() {
 }
 
 #[test]
+fn a_rejected_change_of_facts_makes_way_for_a_narrowing() {
+    let place = Place::founded();
+    let grant = place.pass("authorize-model scribe");
+    place.file("list.csv", "name,owner\nscribe,Radiology\n");
+    assert_eq!(imported(&place, "list.csv"), "changed scribe");
+    let facts = place.json("proposal list --status open")["proposals"][0]["proposal_id"].clone();
+    let facts = facts.as_str().unwrap();
+    for member in ["ada", "bea"] {
+        place.ok(&format!("vote {facts} reject --as {member}"));
+    }
+
+    let narrowing = format!("authorize-model scribe --scope environment=test --replaces {grant}");
+    let narrowing = place.propose(&narrowing);
+    let revived = place
+        .run(&format!("vote {facts} approve --as bea"))
+        .exits(3);
+    assert!(revived.stderr.contains("has taken its place"));
+    for member in ["ada", "bea", "dan"] {
+        place.ok(&format!("vote {narrowing} approve --as {member}"));
+    }
+    place
+        .run("check scribe --context environment=prod")
+        .exits(3);
+}
+
+#[test]
 fn a_replacement_does_not_silently_escape_the_revocation_of_its_grant() {
     let place = Place::founded();
     let grant = place.pass("authorize-model scribe");

@@ -91,7 +91,7 @@ fn consequences(source: &PageSource<'_>, proposal: &ProposalState, card: &Card) 
     let state = &source.state;
     let has_failed = match proposal.ended {
         Some(_) => !card.consequences.is_empty(),
-        None => progress::is_defeated(state, proposal),
+        None => althing::guards::is_defeated(state, proposal),
     };
     let subject = system_of(&proposal.content.action);
     let revocation = subject.and_then(|subject| review::revocation(state, subject, state.at));

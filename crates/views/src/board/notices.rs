@@ -511,7 +511,7 @@ impl<'a> Timeline<'a> {
         if outcome != Outcome::Rejected || !would_continue(state, proposal) {
             return None;
         }
-        if !event.is_past && !progress::is_defeated(state, proposal) {
+        if !event.is_past && !althing::guards::is_defeated(state, proposal) {
             return None;
         }
         let (_, terms) = proposal.content.action.grants()?;
@@ -535,12 +535,7 @@ impl<'a> Timeline<'a> {
         }
         .to_owned();
         self.offer_revocation(&mut notice, &terms.subject);
-        if event.is_past {
-            notice.offer("Review it again", review::link(grant));
-        } else {
-            notice.detail +=
-                " Until this vote closes, it can be frozen or revoked, but not limited.";
-        }
+        notice.offer("Review it again", review::link(grant));
         Some(notice)
     }
 

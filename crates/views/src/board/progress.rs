@@ -100,13 +100,6 @@ pub fn awaited(state: &State, proposal: &ProposalState) -> Vec<NodeId> {
     awaited.map(|vote| vote.voter.id).collect()
 }
 
-/// Whether an open vote can pass only if a member takes back a rejection.
-pub fn is_defeated(state: &State, proposal: &ProposalState) -> bool {
-    let tally = state.tally(proposal);
-    let (needed, _) = thresholds(state, proposal, tally.total);
-    tally.reject > 0 && needed > tally.total.saturating_sub(tally.reject)
-}
-
 /// What becomes of an open vote if nobody else votes, and why it is still open if it has enough approvals.
 pub fn outlook(state: &State, proposal: &ProposalState) -> String {
     let tally = state.tally(proposal);
