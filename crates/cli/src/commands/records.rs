@@ -23,6 +23,7 @@ use althing::records::{
     VerifyLogError,
 };
 use althing::rules::Command;
+use althing::rules::statements::RecordsAnchor;
 use althing::values::digest::Digest;
 use althing::values::id::NodeId;
 use althing::values::key::PublicKey;
@@ -173,11 +174,11 @@ pub fn run(
         RecordsCommand::Export(asked) => find::export(asked, session, output)?,
         RecordsCommand::Verify { owner, logs } => {
             let dirs = logs.dirs(session)?;
-            for (dir, (name, verified)) in dirs.iter().zip(verify_all(&dirs, owner, session)?) {
+            for (dir, log) in dirs.iter().zip(verify_all(&dirs, owner, session)?) {
                 let key_warnings = check_keys(dir, session);
                 output.show(&VerifyReport {
                     key_warnings,
-                    ..VerifyReport::of(name, &verified)
+                    ..VerifyReport::of(&log)
                 })?;
             }
         }
@@ -190,17 +191,26 @@ pub fn run(
     Ok(ExitReason::Ok)
 }
 
+/// A log that has passed verification.
+struct VerifiedLog {
+    name: Slug,
+    audit: RecordAudit,
+    /// Its member's anchors in the ledger, including those of records that were pruned since.
+    anchors: Vec<RecordsAnchor>,
+}
+
 impl VerifyReport {
-    fn of(log: Slug, audit: &RecordAudit) -> Self {
-        let verified = &audit.verified;
-        let anchor = verified.anchors.iter().max_by_key(|it| it.size);
+    fn of(log: &VerifiedLog) -> Self {
+        let (audit, verified) = (&log.audit, &log.audit.verified);
+        let anchors = verified.anchors.iter().chain(&log.anchors);
+        let anchor = anchors.max_by_key(|it| it.size);
         let RecordCounts {
             denied,
             late,
             recalled,
         } = verified.counts;
         Self {
-            log,
+            log: log.name.clone(),
             records: verified.head.seq,
             head: verified.head.hash,
             root: verified.tree.root,
@@ -231,12 +241,12 @@ fn check_keys(dir: &Path, session: &CliSession) -> Vec<String> {
     findings
 }
 
-/// Verifies logs against the anchors of their member, and returns them with their names.
+/// Verifies logs against the anchors of their member.
 fn verify_all(
     dirs: &[PathBuf],
     asked: &RecordsOwnerArgs,
     session: &CliSession,
-) -> Result<Vec<(Slug, RecordAudit)>, CliError> {
+) -> Result<Vec<VerifiedLog>, CliError> {
     let present = session.state(PastArgs::default())?;
     let state = &*present.settled();
     let nodes: Vec<NodeId> = match &asked.member {
@@ -252,8 +262,17 @@ fn verify_all(
     };
     let verify = |dir: &Path, name: Option<&Slug>| -> Result<_, CliError> {
         let log = RecordLog::at(dir);
-        let verified = log.audit(state, &nodes, name)?;
-        Ok((name.cloned().map_or_else(|| log.name(state), Ok)?, verified))
+        let audit = log.audit(state, &nodes, name)?;
+        let name = name.cloned().map_or_else(|| log.name(state), Ok)?;
+        let anchors = nodes
+            .iter()
+            .filter_map(|node| state.records.get(node)?.get(&name))
+            .filter(|anchor| audit.verified.continues(anchor));
+        Ok(VerifiedLog {
+            anchors: anchors.cloned().collect(),
+            name,
+            audit,
+        })
     };
     let all = dirs.iter().enumerate().map(|(index, dir)| {
         verify(dir, asked.log.as_ref().filter(|_| index == 0)).map_err(|mut error| {
@@ -267,13 +286,11 @@ fn verify_all(
         .filter_map(|node| state.records.get(node))
         .flat_map(|logs| logs.keys())
     {
-        let is_included = |(_, log): &(Slug, RecordAudit)| {
-            log.verified
-                .anchors
-                .iter()
-                .any(|anchor| anchor.log == *name)
+        let is_included = |log: &VerifiedLog| {
+            let mut anchors = log.audit.verified.anchors.iter();
+            log.name == *name || anchors.any(|anchor| anchor.log == *name)
         };
-        if !all.iter().any(|log| log.0 == *name || is_included(log)) {
+        if !all.iter().any(is_included) {
             session.warn(&format!(
                 "this member also anchors the log `{name}`, which is not included"
             ));

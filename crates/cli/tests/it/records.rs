@@ -349,7 +349,9 @@ fn old_months_are_deleted_and_everything_else_still_verifies() {
         place.json("records prune --before 2021-01-01T00:00:00Z --now 2021-02-01T00:00:00Z")["deleted"],
         11
     );
-    assert_eq!(place.json("records verify")["deleted"], 16);
+    let after = place.json("records verify");
+    assert_eq!(after["deleted"], 16);
+    assert_eq!(after["anchored_at"], before["anchored_at"]);
     place
         .run_with("record prediction --subject did:example:x", b"{}")
         .exits(0);

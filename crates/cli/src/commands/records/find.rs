@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use clap::{Args, ValueEnum};
 use indexmap::IndexSet;
 
-use super::{LogsArgs, RecordsOwnerArgs, verify_all};
+use super::{LogsArgs, RecordsOwnerArgs, VerifiedLog, verify_all};
 use crate::error::CliError;
 use crate::output::CliOutput;
 use crate::resolve;
@@ -82,7 +82,7 @@ pub fn export(
 ) -> Result<(), CliError> {
     let verified = verify_all(&export.find.logs.dirs(session)?, &export.owner, session)?;
     let mut selection = Selection::new(&export.find, session)?;
-    for (log, (name, audit)) in selection.logs.iter_mut().zip(verified) {
+    for (log, VerifiedLog { name, audit, .. }) in selection.logs.iter_mut().zip(verified) {
         let verified = audit.verified;
         log.retractions = audit.retractions;
         log.last = verified.head.seq;
