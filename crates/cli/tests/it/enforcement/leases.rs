@@ -264,10 +264,14 @@ fn no_stop_is_lost_across_an_outage_of_the_server() {
     );
     eventually(|| group.status()["leases"] == json!([]));
     assert_eq!(group.outcome()[0], "stopped");
-    assert_eq!(
-        [group.events("started").len(), group.events("stopped").len()],
-        [count; 2]
-    );
+    // A server that is killed just after it wrote a record writes it again, with the same run.
+    let runs = |kind| {
+        let events = group.events(kind).into_iter();
+        let runs = events.map(|event| event["run"].as_str().unwrap().to_owned());
+        std::collections::BTreeSet::from_iter(runs)
+    };
+    assert_eq!(runs("started").len(), count);
+    assert_eq!(runs("stopped"), runs("started"));
 }
 
 #[test]
