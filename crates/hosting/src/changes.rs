@@ -17,8 +17,19 @@ const SECOND_LOOK: Duration = Duration::from_millis(10);
 pub struct Changes {
     dir: PathBuf,
     events: Option<OwnedFd>,
-    /// Grows after each event, until it exceeds the caller's limit.
+    /// Grows after each new entry, until it exceeds the caller's limit.
     pause: Duration,
+}
+
+/// What the kernel has reported, the most demanding last.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(
+    not(target_os = "linux"),
+    allow(dead_code, reason = "only Linux reports")
+)]
+enum Change {
+    Marker,
+    Entries,
 }
 
 impl Changes {
@@ -35,12 +46,14 @@ impl Changes {
         let Some(events) = &self.events else {
             return threads::sleep(limit.min(POLL));
         };
-        if kernel::wait(events, limit.min(self.pause)) {
-            // A failover replaces the directory of the entries.
-            kernel::watch(events, &self.dir);
-            self.pause = SECOND_LOOK;
-        } else {
+        let Some(change) = kernel::wait(events, limit.min(self.pause)) else {
             self.pause = self.pause.saturating_mul(4);
+            return;
+        };
+        // A failover replaces the directory of the entries.
+        kernel::watch(events, &self.dir);
+        if change == Change::Entries {
+            self.pause = SECOND_LOOK;
         }
     }
 }
@@ -55,6 +68,7 @@ mod kernel {
     use rustix::event::{PollFd, PollFlags, Timespec, poll};
     use rustix::fs::inotify::{self, CreateFlags, Reader, WatchFlags};
 
+    use super::Change;
     use althing::side_files::ATTENDANT;
 
     pub(super) fn open() -> Option<OwnedFd> {
@@ -69,34 +83,40 @@ mod kernel {
             && inotify::add_watch(events, dir.join("ledger"), names | WatchFlags::MODIFY).is_ok()
     }
 
-    /// Returns whether something that matters changed within `timeout`.
-    pub(super) fn wait(events: &OwnedFd, timeout: Duration) -> bool {
+    /// `None` if nothing that matters changed within `timeout`.
+    pub(super) fn wait(events: &OwnedFd, timeout: Duration) -> Option<Change> {
         let (started, mut buffer) = (Instant::now(), [MaybeUninit::uninit(); 4096]);
         while let Some(left) = timeout.checked_sub(started.elapsed()) {
             let left = Timespec::try_from(left).ok();
             if poll(&mut [PollFd::new(events, PollFlags::IN)], left.as_ref()) == Ok(0) {
                 break;
             }
-            let (mut reader, mut matters) = (Reader::new(events, &mut buffer), false);
+            let (mut reader, mut change) = (Reader::new(events, &mut buffer), None);
             while let Ok(event) = reader.next() {
-                matters |= event.file_name().is_none_or(|name| {
-                    let name = name.to_string_lossy();
-                    name.ends_with(".jsonl")
-                        || name.starts_with("local.v")
-                        || ["ledger", ATTENDANT.name()].contains(&&*name)
+                // An event without a name may say that others were lost.
+                change = change.max(match event.file_name() {
+                    Some(name) => change_of(&name.to_string_lossy()),
+                    None => Some(Change::Entries),
                 });
             }
-            if matters {
-                return true;
+            if change.is_some() {
+                return change;
             }
         }
-        false
+        None
+    }
+
+    fn change_of(name: &str) -> Option<Change> {
+        if name.ends_with(".jsonl") || name == "ledger" {
+            return Some(Change::Entries);
+        }
+        (name.starts_with("local.v") || name == ATTENDANT.name()).then_some(Change::Marker)
     }
 }
 
 #[cfg(not(target_os = "linux"))]
 mod kernel {
-    use super::{Duration, OwnedFd, Path};
+    use super::{Change, Duration, OwnedFd, Path};
 
     pub(super) const fn open() -> Option<OwnedFd> {
         None
@@ -106,7 +126,7 @@ mod kernel {
         false
     }
 
-    pub(super) const fn wait(_: &OwnedFd, _: Duration) -> bool {
-        false
+    pub(super) const fn wait(_: &OwnedFd, _: Duration) -> Option<Change> {
+        None
     }
 }

@@ -31,6 +31,9 @@ const TICK: Duration = Duration::from_millis(100);
 /// The longest time between two rounds while nothing is under way.
 const IDLE: Duration = Duration::from_secs(60);
 
+/// How long the confirmation of a pending stop waits, while that stop is still on its way to other members.
+const HEAD_START: Duration = Duration::from_millis(500);
+
 type Warn = Arc<dyn Fn(&NodeError) + Send + Sync>;
 
 struct Work {
@@ -182,7 +185,12 @@ impl Drop for BackgroundWorker {
 fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
     let (mut seen, mut due, mut reported) = (None, Instant::now(), None);
     let mut keeper = node.instance().map(|_| CheckpointKeeper::default());
+    let mut seen_stops = stamp(&PENDING_STOPS.path(node.dir()));
     loop {
+        let stops = stamp(&PENDING_STOPS.path(node.dir()));
+        if std::mem::replace(&mut seen_stops, stops) != seen_stops && !signal.pause(HEAD_START) {
+            return;
+        }
         let started = Instant::now();
         let files =
             [LEASES, CONFIRMATIONS, PENDING_STOPS].map(|file| stamp(&file.path(node.dir())));
