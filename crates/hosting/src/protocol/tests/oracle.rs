@@ -142,27 +142,49 @@ impl Oracle {
         all: &[Observation],
         now: Timestamp,
     ) -> Result<(), Violation> {
-        for (stop, proposal) in &self.proposals {
-            let Some(signed_at) = self.signed_by_majority(*stop, &all[0].state) else {
-                continue;
-            };
-            for (index, seen) in all.iter().enumerate() {
-                let is_kept = self.uncovered(*stop, seen, now).is_none()
-                    || self.has_ended(
-                        *stop,
-                        signed_at.max(voting_day_end(proposal)),
-                        &seen.state,
-                        now,
-                    );
-                require(is_kept, 2, || {
-                    format!(
-                        "installation {index} ignores {:?}, which a majority signed",
-                        proposal.action
-                    )
-                })?;
+        for stop in self.proposals.keys() {
+            for seen in all {
+                self.check_enforced(*stop, &all[0].state, seen, now)?;
             }
         }
         Ok(())
+    }
+
+    /// Invariant 2: one exchange passes on a complete stop, however many incomplete ones the sender has.
+    pub(super) fn check_handed_over(
+        &self,
+        sender: &Observation,
+        receiver: &Observation,
+        now: Timestamp,
+    ) -> Result<(), Violation> {
+        // Several complete stops may not fit into one message.
+        match (&sender.pending[..], &sender.unrecordable[..]) {
+            ([stop], []) => self.check_enforced(*stop, &receiver.state, receiver, now),
+            _ => Ok(()),
+        }
+    }
+
+    /// Requires an installation to deny for a stop, if a majority of the members in `group` signed it.
+    fn check_enforced(
+        &self,
+        stop: ProposalId,
+        group: &State,
+        seen: &Observation,
+        now: Timestamp,
+    ) -> Result<(), Violation> {
+        let proposal = &self.proposals[&stop];
+        let Some(signed_at) = self.signed_by_majority(stop, group) else {
+            return Ok(());
+        };
+        let since = signed_at.max(voting_day_end(proposal));
+        let is_kept = self.uncovered(stop, seen, now).is_none()
+            || self.has_ended(stop, since, &seen.state, now);
+        require(is_kept, 2, || {
+            format!(
+                "the installation of {} ignores {:?}, which a majority signed",
+                seen.member, proposal.action
+            )
+        })
     }
 
     /// Invariants 4, 6 and 9, long after the faults have ended.

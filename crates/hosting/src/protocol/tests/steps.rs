@@ -143,7 +143,15 @@ pub(super) fn random(seed: u64) -> (&'static [u64], Vec<Step>) {
     let groups: [&[u64]; 5] = [&[1; 3], &[1; 4], &[1; 5], &[3, 2, 1, 2], &[1, 2, 2, 4]];
     let weights = dice.pick(&groups);
     let length = 6 + dice.below(20);
-    (weights, (0..length).map(|_| dice.step()).collect())
+    // Independent steps seldom complete a vote, so every other schedule is made of whole episodes.
+    if seed.is_multiple_of(2) {
+        return (weights, (0..length).map(|_| dice.step()).collect());
+    }
+    let mut schedule = Vec::new();
+    while schedule.len() < length + 8 {
+        schedule.extend(dice.episode(weights.len() - 1));
+    }
+    (weights, schedule)
 }
 
 /// SplitMix64, so that a seed means the same schedule in every build.
@@ -176,6 +184,81 @@ impl Dice {
             Matter::Grant,
             Matter::Renew,
         ])
+    }
+
+    /// A few steps that belong together, in a group with `honest` honest members.
+    fn episode(&mut self, honest: usize) -> Vec<Step> {
+        let member = 1 + self.below(honest - 1);
+        match self.below(20) {
+            0..6 => self.vote_away_from_host(member, honest),
+            6..11 => {
+                let matter = self.pick(&[
+                    Matter::Grant,
+                    Matter::Renew,
+                    Matter::Revoke,
+                    Matter::Admit,
+                    Matter::RemoveRogue,
+                ]);
+                vec![Step::Pass(matter)]
+            }
+            11 => vec![Step::Pass(Matter::Revoke), Step::Pass(Matter::Grant)],
+            12..14 => {
+                let to = self.pick(&[Recipient::Peer(member), Recipient::Ledger]);
+                let approval = |proposal| Step::RogueVote {
+                    to,
+                    proposal,
+                    decision: Decision::Approve,
+                    offset: 0,
+                };
+                (0..4).map(approval).collect()
+            }
+            14 => vec![Step::Wait {
+                seconds: self.pick(&[25 * 3_600, 10 * 86_400]),
+            }],
+            15 if self.below(4) == 0 => vec![Step::Flood { to: member }],
+            15..17 => vec![Step::Exchange {
+                one: member,
+                other: 0,
+            }],
+            _ => vec![self.step()],
+        }
+    }
+
+    /// One member proposes a stop and collects approvals, of which the host may hear afterwards.
+    fn vote_away_from_host(&mut self, member: usize, honest: usize) -> Vec<Step> {
+        let seconds = 3 * 86_400;
+        let matter = self.pick(&[
+            Matter::Freeze { seconds },
+            Matter::FreezeAnotherModel,
+            Matter::Revoke,
+            Matter::Revoke,
+            Matter::RevokeNewestGrant,
+        ]);
+        let (proposal, decision) = (0, Decision::Approve);
+        let approval = |member| Step::Vote {
+            member,
+            proposal,
+            decision,
+        };
+        let mut steps = vec![Step::Propose { member, matter }, approval(member)];
+        for other in (1..honest).filter(|other| *other != member) {
+            if self.below(4) > 0 {
+                let exchange = Step::Exchange { one: member, other };
+                steps.extend([exchange, approval(other), exchange]);
+            }
+        }
+        if self.below(3) == 0 {
+            steps.push(Step::RogueVote {
+                to: Recipient::Peer(member),
+                proposal,
+                decision,
+                offset: 0,
+            });
+        }
+        if self.below(3) == 0 {
+            steps.push(Step::Sync { member });
+        }
+        steps
     }
 
     fn step(&mut self) -> Step {

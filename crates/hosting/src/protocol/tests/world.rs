@@ -131,7 +131,7 @@ impl World {
                 self.fetch(HOST);
             }
             Step::Flood { to } => self.flood(to),
-            Step::Exchange { one, other } => self.exchange(one % count, other % count),
+            Step::Exchange { one, other } => return self.hand_over(one % count, other % count),
             Step::Sync { member } => self.sync(member % count),
             Step::FillDisk { member } => {
                 let installation = &mut self.installations[member % count];
@@ -418,6 +418,14 @@ impl World {
         later.now = later.now.saturating_add(Seconds::new(23 * 3_600).unwrap());
         later.check()?;
         later.oracle.check_stopped(&later.observe(), later.now)
+    }
+
+    fn hand_over(&mut self, one: usize, other: usize) -> Result<(), Violation> {
+        let sender = self.observe().swap_remove(one);
+        self.exchange(one, other);
+        self.check()?;
+        let receiver = self.observe().swap_remove(other);
+        self.oracle.check_handed_over(&sender, &receiver, self.now)
     }
 
     fn exchange_all(&mut self) {
