@@ -1,4 +1,4 @@
-"""Checks the manual's links and error-code reference. `cargo test` runs its quick start."""
+"""Checks the manual's links and error-code reference. `cargo test` runs the quick start, and .ci/manual the rest."""
 
 import re
 import subprocess
@@ -39,9 +39,9 @@ class Manual(unittest.TestCase):
         ]
         self.assertEqual(broken, [])
 
-    def test_every_page_is_in_a_table_of_contents(self):
-        tables = [ROOT / "README.md", ROOT / "docs/specification/README.md"]
-        self.assertEqual(set(MANUAL) - {target for table in tables for target, _ in links(table)}, set())
+    def test_every_page_is_in_the_table_of_contents(self):
+        contents = ROOT / "docs/SUMMARY.md"
+        self.assertEqual(set(MANUAL) - {contents} - {target for target, _ in links(contents)}, set())
 
     def test_the_error_reference_is_current_and_complete(self):
         page = generate()

@@ -1,0 +1,247 @@
+"""Runs the commands that the manual shows, and compares what they print with the page.
+
+    ALTHING=target/debug/althing python3 tests/manual/examples.py [--update] [PAGE...]
+
+Without pages it runs all but the tutorial, which downloads a model. `--update` rewrites output that no longer matches.
+
+Each page gets one shell in an empty directory, with its own home directory and free ports.
+
+- In a `console` block, a line that starts with `$ ` is a command, and the lines after it are its output.
+- In output, `…` stands for any text, or on a line of its own for any lines. Ids, times and durations may differ.
+- An id that a page copies from earlier output into a command is replaced by the id of this run.
+- A block marked `file=NAME` is saved under that name.
+- `<!-- continues PAGE -->` first runs that page, in the same shell.
+"""
+
+import argparse
+import os
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+TUTORIAL = ROOT / "docs/tutorial.md"
+TIMEOUT_SECONDS = 30
+
+BLOCK = re.compile(r"^```(?P<info>[^\n]*)\n(?P<body>.*?)^```$", re.M | re.S)
+STEP = re.compile(r"^\$ (?P<command>(?:.*\\\n)*.*)\n(?P<output>(?:(?!\$ ).*\n)*)", re.M)
+PORT = re.compile(r"(?:(?<=localhost:)|(?<=127\.0\.0\.1:)|(?<=--port ))\d{4}\b")
+JOB_NOTICE = re.compile(r"^\[\d+\][+-]? +(Done|Exit|Terminated).*\n", re.M)
+
+ID = r"\b[0-9a-f]{8,}(?:-[0-9a-f]{4,12})*\b"
+VARYING = [
+    r"\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d(?::\d\d(?:\.\d+)?)?Z?)?",
+    r"\d\d:\d\d:\d\d",
+    r"\b\d+(?:\.\d+)? m?s\b",
+]
+
+# These only look at what a background process does, so they are repeated until it has done it.
+OBSERVES = re.compile(r"(on \S+ )?(althing (status|leases$|cluster status)|cat |tail )")
+
+# Job control gives each background job a process group, as in a terminal, so that all of it can be stopped.
+SHELL_SETUP = """set -m -o pipefail
+stop_jobs() {
+    for job in $(jobs -p); do
+        kill -- -$job
+        while kill -0 -- -$job; do sleep 0.1; done
+    done
+}
+trap stop_jobs EXIT
+"""
+
+
+class Mismatch(Exception):
+    pass
+
+
+def line_pattern(line, ids):
+    """A regular expression for one line of shown output. Appends the line's ids to `ids`, one for each group."""
+    pattern = ""
+    for part in re.split("(" + "|".join([*VARYING, ID, "…", " +"]) + ")", line.rstrip()):
+        varying = [kind for kind in VARYING if re.fullmatch(kind, part)]
+        if varying:
+            pattern += varying[0]
+        elif re.fullmatch(ID, part):
+            ids.append(part)
+            pattern += f"([0-9a-f-]{{{len(part)}}})"
+        elif part == "…":
+            pattern += ".*"
+        elif part.isspace():
+            pattern += " +"
+        else:
+            pattern += re.escape(part)
+    return pattern + " *\n"
+
+
+def match(shown, printed):
+    """Maps the ids in `shown` to those in `printed`, or returns None if the two differ in anything else."""
+    ids = []
+    lines = shown.splitlines()
+    pattern = "".join("(?:.*\n)*?" if line == "…" else line_pattern(line, ids) for line in lines)
+    found = re.fullmatch(pattern, printed)
+    return dict(zip(ids, found.groups(), strict=True)) if found else None
+
+
+def free_port():
+    with socket.socket() as listener:
+        listener.bind(("127.0.0.1", 0))
+        return str(listener.getsockname()[1])
+
+
+def wait_for_port(port):
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while time.monotonic() < deadline:
+        with socket.socket() as client:
+            if client.connect_ex(("127.0.0.1", int(port))) == 0:
+                return
+        time.sleep(0.1)
+    raise Mismatch(f"nothing listens on port {port}")
+
+
+def translate_ids(text, ids):
+    """Replaces each id in the text that `ids` knows, whole or by its start."""
+
+    def translated(found):
+        for old, new in ids.items():
+            if old.startswith(found[0]):
+                return new[: len(found[0])]
+        return found[0]
+
+    return re.sub(ID, translated, text)
+
+
+class Reader:
+    """Follows pages in one shell."""
+
+    def __init__(self, directory, program):
+        self.output = directory / "output"
+        self.ids = {}
+        self.ports = {}
+        for name in "bin", "home", "work":
+            (directory / name).mkdir()
+        (directory / "bin/althing").symlink_to(program)
+        (directory / "work/examples").symlink_to(ROOT / "examples")
+        environment = {name: value for name, value in os.environ.items() if not name.startswith(("ALTHING", "XDG_"))}
+        environment["PATH"] = f"{directory / 'bin'}:{os.environ['PATH']}"
+        environment["HOME"] = environment["TMPDIR"] = str(directory / "home")
+        self.shell = subprocess.Popen(
+            ["bash"],
+            cwd=directory / "work",
+            env=environment,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            text=True,
+            start_new_session=True,
+        )
+        self.shell.stdin.write(SHELL_SETUP)
+
+    def close(self):
+        self.shell.communicate(timeout=TIMEOUT_SECONDS)
+
+    def localized(self, text):
+        """The text with the ids and ports of this run."""
+        return PORT.sub(lambda port: self.ports.setdefault(port[0], free_port()), translate_ids(text, self.ids))
+
+    def execute(self, command):
+        # A background job keeps writing to the file that it started with.
+        self.output.unlink(missing_ok=True)
+        self.shell.stdin.write(f"{{ {command}\n}} >'{self.output}' 2>&1 </dev/null; echo $?\n")
+        self.shell.stdin.flush()
+        status = self.shell.stdout.readline()
+        if not status:
+            sys.exit(f"the shell ended at: {command}")
+        printed = JOB_NOTICE.sub("", self.output.read_text())
+        for shown, actual in self.ports.items():
+            printed = printed.replace(f":{actual}", f":{shown}")
+        if printed and not printed.endswith("\n"):
+            printed += "\n"
+        return int(status), printed
+
+    def step(self, command, shown, update, previous_status):
+        """Runs one command. Returns its exit status, and the output that the page should show."""
+        local = self.localized(command).replace("$?", str(previous_status))
+        deadline = time.monotonic() + (3 if update else TIMEOUT_SECONDS)
+        status, printed = self.execute(local)
+        while match(shown, printed) is None and OBSERVES.match(command) and time.monotonic() < deadline:
+            time.sleep(0.5)
+            status, printed = self.execute(local)
+        if command.endswith("&"):
+            # The last port is the one that the job listens on.
+            for port in PORT.findall(command)[-1:]:
+                wait_for_port(self.ports[port])
+
+        if match(shown, printed) is None and update:
+            shown = translate_ids(printed, {actual: known for known, actual in self.ids.items()})
+            shown = re.sub(" +\n", "\n", shown)
+        ids = match(shown, printed)
+        if ids is None:
+            raise Mismatch(f"$ {command}\n--- the page shows\n{shown}--- it printed\n{printed}")
+        if status != 0 and not shown.replace("…", "").strip():
+            raise Mismatch(f"$ {command}\nexited with {status}, which the page hides:\n{printed}")
+        self.ids.update(ids)
+        return status, shown
+
+    def console(self, body, update):
+        text = ""
+        status = 0
+        for step in STEP.finditer(body):
+            status, shown = self.step(step["command"], step["output"], update, status)
+            text += f"$ {step['command']}\n{shown}"
+        return text
+
+    def follow(self, page, update=False):
+        """Runs a page, and returns its text with current output."""
+        text = page.read_text()
+        for earlier in re.findall(r"<!-- continues (\S+) -->", text):
+            self.follow(page.parent / earlier)
+
+        def block(found):
+            if found["info"] == "console":
+                return f"```console\n{self.console(found['body'], update)}```"
+            for name in re.findall(r"file=(\S+)", found["info"]):
+                self.execute(f"cat > {name} <<'END_OF_FILE'\n{self.localized(found['body'])}END_OF_FILE")
+            return found[0]
+
+        return BLOCK.sub(block, text)
+
+
+def program():
+    found = shutil.which(os.environ.get("ALTHING", "althing"))
+    if not found:
+        sys.exit("set ALTHING to the program, such as target/debug/althing")
+    return Path(found).resolve()
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--update", action="store_true")
+    parser.add_argument("pages", nargs="*", type=Path)
+    arguments = parser.parse_args()
+    guides = [page for page in ROOT.glob("docs/**/*.md") if "```console\n" in page.read_text() and page != TUTORIAL]
+
+    failures = 0
+    for page in arguments.pages or sorted(guides):
+        with tempfile.TemporaryDirectory() as directory:
+            reader = Reader(Path(directory), program())
+            try:
+                text = reader.follow(page, arguments.update)
+                if arguments.update:
+                    page.write_text(text)
+                print(f"ok      {os.path.relpath(page)}", flush=True)
+            except Mismatch as mismatch:
+                failures += 1
+                print(f"FAILED  {os.path.relpath(page)}\n{mismatch}", flush=True)
+                print(reader.execute("tail -v -n 5 *.log 2>/dev/null")[1])
+            finally:
+                reader.close()
+    sys.exit(1 if failures else 0)
+
+
+if __name__ == "__main__":
+    main()
