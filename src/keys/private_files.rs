@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{StatVfsMountFlags, statvfs};
 
-use crate::storage::files;
+use crate::storage::{files, shared_volume};
 
 /// The mode of a private directory.
 const DIR_MODE: u32 = 0o700;
@@ -49,7 +49,7 @@ fn check_mode(path: &Path, metadata: &Metadata, mode: u32) -> Result<(), Private
 
 /// Checks that a directory is private; a missing one holds nothing that could leak.
 pub(crate) fn check_dir(path: &Path) -> Result<(), PrivateFileError> {
-    match files::examine_dir(path) {
+    match shared_volume::reclaim_dir(path) {
         Ok(metadata) => check_mode(path, &metadata, DIR_MODE),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(io_error(path)(error)),
@@ -87,14 +87,14 @@ pub(super) fn open_append(path: &Path) -> Result<File, PrivateFileError> {
 pub(crate) fn checked(path: &Path, opened: io::Result<File>) -> Result<File, PrivateFileError> {
     let file = opened.map_err(io_error(path))?;
     // The mode of what was opened, not of what the path names by now.
-    let metadata = file.metadata().map_err(io_error(path))?;
+    let metadata = shared_volume::reclaim(&file, path).map_err(io_error(path))?;
     check_mode(path, &metadata, FILE_MODE)?;
     Ok(file)
 }
 
 /// Checks that no other user can replace the keys in a directory; a missing one has none.
 pub(super) fn check_key_dir(path: &Path) -> Result<(), PrivateFileError> {
-    let metadata = match files::examine_dir(path) {
+    let metadata = match shared_volume::reclaim_dir(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         metadata => metadata.map_err(io_error(path))?,
     };
@@ -109,8 +109,9 @@ pub(super) fn check_key_dir(path: &Path) -> Result<(), PrivateFileError> {
 
 /// Opens a private key. Its group may read it, which is how secret mounts give a service access.
 pub(super) fn open_key(path: &Path) -> Result<File, PrivateFileError> {
-    let file = files::open(&files::resolve(path)).map_err(io_error(path))?;
-    let metadata = file.metadata().map_err(io_error(path))?;
+    let real = files::resolve(path);
+    let file = files::open(&real).map_err(io_error(path))?;
+    let metadata = shared_volume::reclaim(&file, &real).map_err(io_error(path))?;
     if metadata.mode() & FOREIGN_BITS != GROUP_READ_BIT {
         check_mode(path, &metadata, FILE_MODE)?;
     }

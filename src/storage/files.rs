@@ -105,7 +105,7 @@ fn permissions(mode: u32) -> Mode {
     Mode::from_raw_mode((mode & 0o7777) as RawMode)
 }
 
-fn open_dir(path: &Path) -> io::Result<OwnedFd> {
+pub(super) fn open_dir(path: &Path) -> io::Result<OwnedFd> {
     let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     openat(CWD, path, flags, Mode::empty()).map_err(|error| match fs::symlink_metadata(path) {
         Ok(found) if !found.is_dir() => unexpected(path, "a directory", kind(found.file_type())),

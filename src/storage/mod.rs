@@ -29,6 +29,8 @@ pub(crate) mod reader;
 pub(crate) mod recovery;
 mod seals;
 mod settling;
+#[doc(hidden)]
+pub mod shared_volume;
 mod tail;
 pub mod upstream;
 mod writing;

@@ -226,6 +226,8 @@ pub enum CliCommand {
     /// Run a Byzantine fault-tolerant cluster.
     #[command(after_long_help = help!("  althing cluster setup --listen 0.0.0.0:26000 --peer node.borealis.example:26000\n  althing cluster status\n  althing cluster init --nodes 4 demo\n  althing cluster run demo/node1\n\nFor more: althing-cluster --help"))]
     Cluster(commands::cluster::ClusterArgs),
+    /// Copy this program, as an init container does for a model's pod.
+    CopyProgram(commands::copy_program::CopyProgramArgs),
     /// Print a completion script for a shell.
     Completions(commands::completions::CompletionsArgs),
     /// Print the manual page.

@@ -110,7 +110,17 @@ fn usage_error(usage: &clap::Error) -> ExitCode {
 }
 
 fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
-    let session = &CliSession::new(&args.global)?;
+    let needs_no_installation = match &args.command {
+        CliCommand::Run(_) | CliCommand::Mcp(_) => enforcement::server::server_url().is_some(),
+        CliCommand::Check(check) => check.server().is_some(),
+        CliCommand::CopyProgram(_) => true,
+        _ => false,
+    };
+    let session = &if needs_no_installation {
+        CliSession::remote(&args.global)?
+    } else {
+        CliSession::new(&args.global)?
+    };
     if matches!(
         args.command,
         CliCommand::Join(_)
@@ -178,6 +188,7 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         CliCommand::Completions(it) => {
             commands::completions::completions(&it, &mut CliArgs::command(), output)
         }
+        CliCommand::CopyProgram(it) => commands::copy_program::run(&it),
         CliCommand::Man(it) => commands::completions::man(&it, &CliArgs::command(), output),
     }
 }

@@ -92,6 +92,16 @@ impl CliSession {
         })
     }
 
+    /// The surroundings of a command that only asks a server. It has no ledger and no keys, so it needs no home.
+    pub fn remote(global: &GlobalArgs) -> Result<Self, CliError> {
+        let nowhere = Some(PathBuf::from("/nonexistent"));
+        Self::new(&GlobalArgs {
+            ledger: nowhere.clone(),
+            keys: nowhere,
+            ..global.clone()
+        })
+    }
+
     /// The ledger's directory, whatever there is.
     pub fn ledger_dir(&self) -> &Path {
         &self.ledger

@@ -1,20 +1,21 @@
 //! HTTP clients: TLS roots, proxies and webhooks.
 
 mod private;
+mod proxy;
 mod resolver;
+mod roots;
 
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ureq::Agent;
 use ureq::config::Config;
 use ureq::http::Uri;
-use ureq::tls::{Certificate, RootCerts, TlsConfig};
-use ureq::unversioned::transport::DefaultConnector;
+use ureq::unversioned::transport::{ConnectProxyConnector, Connector, TcpConnector};
 
 use crate::connection::HostError;
 use private::PublicOnly;
 use resolver::{SystemResolver, literal_address};
+use roots::CurrentRoots;
 
 /// How long the other side may stay silent.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -93,7 +94,7 @@ impl HttpReceiver {
 /// A client for an address that [`parse`] accepts.
 pub(crate) fn connect(url: &str) -> Result<(Agent, Uri), HostError> {
     let uri = parse(url)?;
-    let agent = Agent::with_parts(config(&uri), DefaultConnector::default(), SystemResolver);
+    let agent = Agent::with_parts(config(&uri)?, connector(), SystemResolver);
     Ok((agent, uri))
 }
 
@@ -103,15 +104,12 @@ pub(crate) fn connect_to_peer(url: &str, allows_private: bool) -> Result<(Agent,
         return connect(url);
     }
     let uri = parse(url)?;
-    let config = config(&uri);
+    let config = config(&uri)?;
     let resolver = PublicOnly::for_peer(&uri, &config).ok_or_else(|| HostError::Address {
         url: url.to_owned(),
         problem: private::REFUSED,
     })?;
-    Ok((
-        Agent::with_parts(config, DefaultConnector::default(), resolver),
-        uri,
-    ))
+    Ok((Agent::with_parts(config, connector(), resolver), uri))
 }
 
 pub(crate) fn is_loopback(uri: &Uri) -> bool {
@@ -150,39 +148,25 @@ pub(crate) fn parse(url: &str) -> Result<Uri, HostError> {
     Ok(uri)
 }
 
-/// Follows no redirection, which could lead a login elsewhere, and trusts the authorities that the system trusts.
-fn config(uri: &Uri) -> Config {
-    let mut agent = Agent::config_builder()
+/// Follows no redirection, which could lead a login elsewhere.
+fn config(uri: &Uri) -> Result<Config, HostError> {
+    // A proxy can't reach this machine's loopback interface, and would see tokens in plain text.
+    let proxy = if is_loopback(uri) {
+        None
+    } else {
+        proxy::for_https(uri, |name| std::env::var(name).ok())?
+    };
+    Ok(Agent::config_builder()
         .http_status_as_error(false)
         .max_redirects(0)
         .user_agent(concat!("althing/", env!("CARGO_PKG_VERSION")))
-        .timeout_connect(Some(CONNECT));
-    if is_loopback(uri) {
-        // A proxy can't reach this machine's loopback interface, and would see tokens in plain text.
-        agent = agent.proxy(None);
-    }
-    if uri.scheme_str() != Some("https") {
-        return agent.build();
-    }
-    let provider = rustls::crypto::aws_lc_rs::default_provider();
-    let tls = TlsConfig::builder()
-        .root_certs(trusted_roots())
-        .unversioned_rustls_crypto_provider(Arc::new(provider))
-        .build();
-    agent.tls_config(tls).build()
+        .timeout_connect(Some(CONNECT))
+        .proxy(proxy)
+        .build())
 }
 
-/// The system's authorities. They are kept for a second, so that connecting to every peer reads them once.
-fn trusted_roots() -> RootCerts {
-    static LOADED: Mutex<Option<(Instant, RootCerts)>> = Mutex::new(None);
-    let mut loaded = crate::lock(&LOADED);
-    loaded.take_if(|(at, _)| at.elapsed() > Duration::from_secs(1));
-    let load = || {
-        let found = rustls_native_certs::load_native_certs().certs.into_iter();
-        let roots: Vec<_> = found
-            .map(|root| Certificate::from_der(&root).to_owned())
-            .collect();
-        (Instant::now(), RootCerts::from(roots))
-    };
-    loaded.get_or_insert_with(load).1.clone()
+fn connector() -> impl Connector {
+    ().chain(ConnectProxyConnector::default())
+        .chain(TcpConnector::default())
+        .chain(CurrentRoots)
 }

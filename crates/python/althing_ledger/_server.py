@@ -146,19 +146,33 @@ def _is_valid(url: SplitResult) -> bool:
         return False
 
 
+def _connection(scheme: str, server: str) -> HTTPConnection:
+    """Reads the certificate authorities each time, so that the process outlives their replacement."""
+    if scheme != "https":
+        return HTTPConnection(server, timeout=TIMEOUT)
+    ca_file = os.environ.get("ALTHING_CA_FILE")
+    if not ca_file:
+        return HTTPSConnection(server, timeout=TIMEOUT)
+    context = ssl.create_default_context()
+    try:
+        context.load_verify_locations(ca_file)
+    except OSError as error:
+        raise Rejected(f"ALTHING_CA_FILE: expected PEM certificates in {ca_file}: {error}") from error
+    return HTTPSConnection(server, timeout=TIMEOUT, context=context)
+
+
 def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
     location, token = _endpoint()
     url = urlsplit(location)
     if not _is_valid(url):
         raise InvalidURL(f"found {address()!r}")
-    connect = HTTPSConnection if url.scheme == "https" else HTTPConnection
     headers = {"Content-Type": "application/json"}
     if token:
         if not (token.isascii() and token.isprintable()):  # The error of http.client would quote the token.
             raise Rejected("ALTHING_TOKEN: expected only the token, in printable ASCII on one line")
         headers |= {"X-Althing-Token": token} if target.startswith("/v1/gate") else {"Authorization": f"Bearer {token}"}
     # A connection for each request costs 0.1 ms here, and none is ever stale or shared after a fork.
-    with closing(connect(url.netloc, timeout=TIMEOUT)) as connection:
+    with closing(_connection(url.scheme, url.netloc)) as connection:
         connection.request(method, url.path + target, line, headers)
         response = connection.getresponse()
         answer = None

@@ -28,6 +28,7 @@ use crate::{
     MailSettings, ServeError, ServerConfig, ServerOptions, following, leases, mail, records,
     routes, tls, webhook,
 };
+use althing::storage::{files, shared_volume};
 
 /// The most bytes that the head of a request takes.
 const HEAD_BYTES: usize = 32 << 10;
@@ -94,6 +95,7 @@ impl Listener {
             grace,
         } = self;
         let service = Arc::new(service);
+        shared_volume::reclaim_files_in(&files::resolve(&service.dir))?;
         let follower = service
             .node
             .follow_with(|trouble| tracing::warn!(trouble, "replication needs attention"));

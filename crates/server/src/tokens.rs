@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::TokenScope;
 use althing::ledger::clock::system_time;
-use althing::storage::files;
+use althing::storage::{files, shared_volume};
 use althing::values::label::Label;
 use althing::{Digest, Timestamp};
 
@@ -229,7 +229,8 @@ fn read_private<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, TokenErro
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         file => file.map_err(io_error(path))?,
     };
-    if file.metadata().map_err(io_error(path))?.mode() & 0o077 != 0 {
+    let metadata = shared_volume::reclaim(&file, path).map_err(io_error(path))?;
+    if metadata.mode() & 0o077 != 0 {
         return Err(TokenError::Permissions(path.to_owned()));
     }
     let text = io::read_to_string(io::Read::take(file, MAX_BYTES)).map_err(io_error(path))?;

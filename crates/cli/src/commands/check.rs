@@ -1,4 +1,6 @@
-//! `althing check`: may this subject act, here and now? The ledger answers, or a receipt.
+//! `althing check`: may this subject act, here and now? The ledger answers, or a server, or a receipt.
+
+mod remote;
 
 use std::path::{Path, PathBuf};
 
@@ -8,6 +10,7 @@ use serde::Serialize;
 use super::receipt::{self, trust::TrustView};
 use crate::args::{each_pair, parse_ledger};
 use crate::artifact;
+use crate::enforcement::server::{server_url, token_without_server};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
@@ -20,7 +23,7 @@ use althing::receipts::{Caveat, NoAnswer, ReceiptQuestion};
 use althing::rules::kind::GrantKind;
 use althing::values::id::{LedgerId, Subject};
 use althing::values::scope::Context;
-use althing::values::time::Seconds;
+use althing::values::time::{Seconds, Timestamp};
 use althing_views::answer::AnswerView;
 use althing_views::authorizations::{CheckView, GrantView};
 use althing_views::moment::MomentViews as _;
@@ -38,6 +41,8 @@ use althing_views::{View, text};
 
 Exit code 0 means allowed and 3 means denied. Any other code means that the answer is
 unavailable: treat it as a denial.
+
+If ALTHING_URL is set and --ledger is not given, that server is asked, with ALTHING_TOKEN.
 
 --receipt verifies a grant offline. The receipt must lead from the founders of --group, or from
 those listed in --members, to the members who signed it."
@@ -81,9 +86,20 @@ pub struct CheckArgs {
         conflicts_with = "group"
     )]
     members: Option<PathBuf>,
+    /// Read the token for ALTHING_URL from this file.
+    #[arg(long, value_name = "FILE", conflicts_with = "receipt")]
+    token_file: Option<PathBuf>,
 }
 
 impl CheckArgs {
+    /// The server that answers this check, if one does.
+    pub fn server(&self) -> Option<String> {
+        if self.receipt.is_some() || remote::local_option().is_some() {
+            return None;
+        }
+        server_url()
+    }
+
     fn context(&self) -> Result<Context, CliError> {
         context_of(&self.context, self.artifact.as_deref())
     }
@@ -109,19 +125,19 @@ impl CommandReport for CheckView {
     const SCHEMA: &'static str = <Self as View>::SCHEMA;
 
     fn text(&self) -> String {
-        let answer = if self.allowed {
-            good("allowed")
-        } else {
-            bad("denied")
-        };
-        let as_of = format!(
-            "as of {} UTC, entry {}",
-            text::time(self.at),
-            self.as_of_seq
-        );
-        let sentence = escaped(&self.sentence);
-        format!("{}: {sentence}\n{}\n", bold(&answer), dim(&as_of))
+        verdict_text(self.allowed, &self.sentence, self.at, self.as_of_seq)
     }
+}
+
+fn verdict_text(allowed: bool, sentence: &str, at: Timestamp, entry: u64) -> String {
+    let answer = if allowed {
+        good("allowed")
+    } else {
+        bad("denied")
+    };
+    let as_of = format!("as of {} UTC, entry {entry}", text::time(at));
+    let sentence = escaped(sentence);
+    format!("{}: {sentence}\n{}\n", bold(&answer), dim(&as_of))
 }
 
 impl CommandReport for WhyView {
@@ -191,6 +207,17 @@ pub fn run(
         let answer = ask_receipt(asked, file, &context, session)?;
         output.report(&answer);
         return Ok(exit(answer.check.allowed));
+    }
+    if let Some(url) = asked.server() {
+        return remote::check(asked, &url, &context, output);
+    }
+    if let Some(option) = server_url().and(remote::local_option()) {
+        session.warn(&format!(
+            "ALTHING_URL is ignored, because {option} needs a local ledger"
+        ));
+    }
+    if asked.token_file.is_some() {
+        return Err(token_without_server());
     }
     let found = moment(asked.past, asked.group, session)?;
     let (kind, subject) = match asked.kind {

@@ -77,6 +77,9 @@ pub struct InitArgs {
     /// Forget the pinned head of a ledger that you deliberately removed from this location.
     #[arg(long, conflicts_with = "out")]
     forget: bool,
+    /// Do nothing if the directory already holds a ledger.
+    #[arg(long, conflicts_with_all = ["out", "invited"])]
+    if_missing: bool,
 }
 
 #[derive(Serialize)]
@@ -119,6 +122,16 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
+    if init.if_missing {
+        if session.upstream().is_some() {
+            // A database without a ledger is not set up yet, and founding reports any other failure.
+            let _ = session.catch_up();
+        }
+        if let Some(existing) = super::if_missing::existing(session, None)? {
+            output.report(&existing);
+            return Ok(ExitReason::Ok);
+        }
+    }
     if init.out.is_none() {
         session.check_vacant()?;
     }

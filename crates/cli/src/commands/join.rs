@@ -14,6 +14,7 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{bold, escaped, fields, plural};
+use althing::authorization::{Installation, Role};
 use althing::values::id::LedgerId;
 use althing_hosting::internal::{ClusterRole, EnforcementPoints, JoinOptions};
 use althing_hosting::{CopyError, HostError, MachineKey, NodeError};
@@ -49,6 +50,9 @@ pub struct JoinArgs {
     /// Accept the host's history even though it lacks signed entries. The local one is set aside.
     #[arg(long)]
     discard_history: bool,
+    /// Do nothing if the directory has joined already.
+    #[arg(long, conflicts_with = "discard_history")]
+    if_missing: bool,
 }
 
 #[derive(Serialize)]
@@ -98,6 +102,14 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
+    // A first join that was interrupted leaves a copy.
+    if join.if_missing
+        && Installation::at(session.ledger_dir()).role() != Role::Copy
+        && let Some(existing) = super::if_missing::existing(session, join.group)?
+    {
+        output.report(&existing);
+        return Ok(ExitReason::Ok);
+    }
     if join.discard_history {
         session.confirm_loss(
             "Replace this replica's history with the host's, even if it lacks signed entries?",
@@ -161,7 +173,7 @@ fn explain(error: CopyError) -> CliError {
         CopyError::Host(HostError::Unreachable { problem, .. })
             if problem.contains("certificate") =>
         {
-            "for a private CA, set SSL_CERT_FILE to its certificate"
+            "for a private CA, set ALTHING_CA_FILE or SSL_CERT_FILE to its certificate"
         }
         CopyError::Host(HostError::Unreachable { .. } | HostError::Malformed { .. }) => {
             "check the address, and whether the host runs `althing serve` there"

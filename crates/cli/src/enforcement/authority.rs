@@ -1,7 +1,6 @@
 //! Where a wrapper gets decisions and leaves evidence: a local ledger, or the server in `ALTHING_URL`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::env;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -10,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::denied_starts;
-use super::server::Server;
+use super::server::{Server, is_given, server_url, token_without_server};
 use super::warnings::warn;
 use crate::error::CliError;
 use crate::exit::ExitReason;
@@ -90,20 +89,16 @@ impl Authority {
     }
 
     fn open(session: &CliSession, token_file: Option<&Path>) -> Result<Self, CliError> {
-        let url = env::var("ALTHING_URL").ok().filter(|url| !url.is_empty());
-        if let Some(url) = url.filter(|_| !is_given("--ledger")) {
+        if let Some(url) = server_url() {
             if is_given("--max-staleness") {
                 let message =
                     "with ALTHING_URL, the server decides: give --max-staleness to `althing serve`";
                 return Err(CliError::usage("usage", message));
             }
-            let url = crate::address::url(&url).unwrap_or(url);
             return Server::new(&url, token_file, session.memory().dir()).map(Self::Remote);
         }
         if token_file.is_some() {
-            let message =
-                "--token-file is for the server in ALTHING_URL: set that, and leave --ledger out";
-            return Err(CliError::usage("usage", message));
+            return Err(token_without_server());
         }
         session.sync_briefly()?;
         let node = session.node_for_records()?;
@@ -268,9 +263,10 @@ impl Authority {
     }
 }
 
-fn query(
+/// The parameters of a check.
+pub fn query(
     kind: Option<GrantKind>,
-    subject: &Subject,
+    subject: &impl ToString,
     context: &Context,
 ) -> Vec<(&'static str, String)> {
     let mut query = vec![("subject", subject.to_string())];
@@ -281,10 +277,4 @@ fn query(
             .filter_map(|key| Some(("context", format!("{key}={}", context.get(key)?)))),
     );
     query
-}
-
-/// Whether an option is on the command line itself. The parsed arguments don't tell it from an environment variable.
-fn is_given(option: &str) -> bool {
-    let mut own = env::args_os().take_while(|argument| argument != "--");
-    own.any(|argument| argument.to_string_lossy().split('=').next() == Some(option))
 }

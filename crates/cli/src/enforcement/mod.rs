@@ -1,13 +1,13 @@
 //! Wrappers that enforce the group's decisions on unmodified programs.
 
-mod authority;
+pub mod authority;
 mod denied_starts;
 pub mod helpers;
 mod lease;
 pub mod mcp;
 mod process;
 pub mod run;
-mod server;
+pub mod server;
 mod signals;
 mod terminal;
 pub mod warnings;

@@ -23,6 +23,26 @@ use althing_hosting::{HostError, ServiceClient};
 /// How long the server may take to store leases.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The address in `ALTHING_URL`, unless the command line names a ledger.
+pub fn server_url() -> Option<String> {
+    let url = env::var("ALTHING_URL").ok()?;
+    if url.is_empty() || is_given("--ledger") {
+        return None;
+    }
+    Some(crate::address::url(&url).unwrap_or(url))
+}
+
+/// Whether an option is on the command line itself. The parsed arguments don't tell it from an environment variable.
+pub fn is_given(option: &str) -> bool {
+    let mut own = env::args_os().take_while(|argument| argument != "--");
+    own.any(|argument| argument.to_string_lossy().split('=').next() == Some(option))
+}
+
+pub fn token_without_server() -> CliError {
+    let message = "--token-file is for the server in ALTHING_URL: set that, and leave --ledger out";
+    CliError::usage("usage", message)
+}
+
 pub struct Server {
     client: ServiceClient,
     token_file: Option<PathBuf>,

@@ -181,11 +181,13 @@ fn unused_name(path: &Path) -> PathBuf {
     names.find(|name| !name.exists()).unwrap_or_default()
 }
 
-fn id_at(upstream: &dyn Upstream) -> Result<Option<LedgerId>, CliError> {
+/// The id of the ledger in a database.
+pub fn id_at(upstream: &dyn Upstream) -> Result<Option<LedgerId>, CliError> {
     Ok(first_line(upstream)?.and_then(|line| id_of(&line)))
 }
 
-fn id_in(dir: &Path) -> Option<LedgerId> {
+/// The id of the ledger in a directory.
+pub fn id_in(dir: &Path) -> Option<LedgerId> {
     let (_, line) = LedgerFiles::of_dir(dir).find(1).ok()??;
     id_of(line.trim_ascii_end())
 }

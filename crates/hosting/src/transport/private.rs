@@ -23,9 +23,8 @@ impl PublicOnly {
     /// `None` if the address is private on its face.
     pub(super) fn for_peer(uri: &Uri, config: &Config) -> Option<Self> {
         let literal = literal_address(uri);
-        let proxy = config.proxy().filter(|proxy| !proxy.is_no_proxy(uri));
         (!super::is_loopback(uri) && literal.is_none_or(is_public)).then(|| Self {
-            proxy: proxy.map(|proxy| proxy.uri().clone()),
+            proxy: config.proxy().map(|proxy| proxy.uri().clone()),
         })
     }
 }

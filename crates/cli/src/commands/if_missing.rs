@@ -1,0 +1,48 @@
+//! `--if-missing`, for a command that sets an installation up at every start of its container.
+
+use serde::Serialize;
+
+use crate::error::CliError;
+use crate::exit::ExitReason;
+use crate::output::CommandReport;
+use crate::session::CliSession;
+use crate::style::escaped;
+use crate::upstream::local_data::id_in;
+use althing::LedgerId;
+
+/// The ledger that made a command unnecessary.
+#[derive(Serialize)]
+pub(super) struct ExistingLedger {
+    ledger: LedgerId,
+    directory: String,
+}
+
+impl CommandReport for ExistingLedger {
+    const SCHEMA: &'static str = "althing.existing/1";
+
+    fn text(&self) -> String {
+        let directory = escaped(&self.directory);
+        format!(
+            "{directory} already holds the ledger {}; nothing was changed\n",
+            self.ledger
+        )
+    }
+}
+
+/// Finds the session's ledger without contacting anyone. Fails if it is another one than `group`.
+pub(super) fn existing(
+    session: &CliSession,
+    group: Option<LedgerId>,
+) -> Result<Option<ExistingLedger>, CliError> {
+    let Some(ledger) = id_in(session.ledger_dir()) else {
+        return Ok(None);
+    };
+    if let Some(group) = group.filter(|group| *group != ledger) {
+        let message = format!("expected the ledger {group}, found {ledger}");
+        return Err(CliError::new(ExitReason::Mismatch, "ledger.other", message));
+    }
+    Ok(Some(ExistingLedger {
+        ledger,
+        directory: session.ledger_name(),
+    }))
+}

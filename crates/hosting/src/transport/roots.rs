@@ -1,0 +1,85 @@
+//! The certificate authorities that clients trust. They are read again for new connections, so that a process outlives
+//! the replacement of its server's CA.
+
+use std::io;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use ureq::config::Config;
+use ureq::tls::{Certificate, RootCerts, TlsConfig};
+use ureq::unversioned::transport::{ConnectionDetails, Connector, RustlsConnector, Transport};
+
+/// Names further authorities. Unlike `SSL_CERT_FILE`, it means nothing to a wrapped model that inherits it.
+const CA_FILE: &str = "ALTHING_CA_FILE";
+
+/// Long enough that connecting to every peer reads the files once.
+const KEPT_FOR: Duration = Duration::from_secs(1);
+
+/// Adds TLS to a connection.
+#[derive(Debug)]
+pub(super) struct CurrentRoots;
+
+impl<In: Transport> Connector<In> for CurrentRoots {
+    type Out = Box<dyn Transport>;
+
+    fn connect(
+        &self,
+        details: &ConnectionDetails<'_>,
+        chained: Option<In>,
+    ) -> Result<Option<Self::Out>, ureq::Error> {
+        if !details.needs_tls() {
+            return Ok(chained.map(|plain| Box::new(plain) as Self::Out));
+        }
+        let provider = rustls::crypto::aws_lc_rs::default_provider();
+        let tls = TlsConfig::builder()
+            .root_certs(trusted_roots()?)
+            .unversioned_rustls_crypto_provider(Arc::new(provider))
+            .build();
+        let config = Config::builder().proxy(None).tls_config(tls).build();
+        let details = ConnectionDetails {
+            config: &config,
+            addrs: details.addrs.clone(),
+            current_time: Arc::clone(&details.current_time),
+            run_connector: Arc::clone(&details.run_connector),
+            register_shutdown: Arc::clone(&details.register_shutdown),
+            ..*details
+        };
+        // A connector keeps the roots of its first connection, so each connection gets its own.
+        let secured = RustlsConnector::default().connect(&details, chained)?;
+        Ok(secured.map(|secured| Box::new(secured) as Self::Out))
+    }
+}
+
+fn trusted_roots() -> io::Result<RootCerts> {
+    static LOADED: Mutex<Option<(Instant, RootCerts)>> = Mutex::new(None);
+    let mut loaded = crate::lock(&LOADED);
+    if let Some((at, roots)) = &*loaded
+        && at.elapsed() < KEPT_FOR
+    {
+        return Ok(roots.clone());
+    }
+    let roots = load()?;
+    *loaded = Some((Instant::now(), roots.clone()));
+    Ok(roots)
+}
+
+fn load() -> io::Result<RootCerts> {
+    let mut found = rustls_native_certs::load_native_certs().certs;
+    if let Some(file) = std::env::var_os(CA_FILE).filter(|file| !file.is_empty()) {
+        let file = Path::new(&file);
+        let own = rustls_native_certs::load_certs_from_paths(Some(file), None);
+        if own.certs.is_empty() {
+            let problem = match own.errors.first() {
+                Some(error) => error.to_string(),
+                None => format!("expected PEM certificates in {}", file.display()),
+            };
+            return Err(io::Error::other(format!("{CA_FILE}: {problem}")));
+        }
+        found.extend(own.certs);
+    }
+    let roots = found
+        .iter()
+        .map(|root| Certificate::from_der(root).to_owned());
+    Ok(RootCerts::from(roots))
+}
