@@ -15,6 +15,8 @@ mod denials;
 pub mod guards;
 pub mod keys;
 pub mod ledger;
+#[doc(hidden)]
+pub mod log_writer;
 pub mod names;
 pub mod receipts;
 mod recorded;

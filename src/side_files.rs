@@ -16,6 +16,8 @@ use crate::storage::files;
 pub const HOST: SideFile = SideFile::bare("host.json");
 /// A cluster node's settings. Its presence makes the directory a cluster node.
 pub const CLUSTER: SideFile = SideFile::bare("cluster.toml");
+/// A cluster node's key directory, or a link to it.
+pub const NODE_KEYS: SideFile = SideFile::bare("keys");
 /// The socket of a running cluster node.
 pub const NODE_SOCKET: SideFile = SideFile::bare("node.sock");
 /// The last checkpoint of the host or the cluster, with every signature that was seen.

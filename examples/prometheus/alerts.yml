@@ -66,6 +66,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} enforcement points under {{ $labels.instance }} are lost. See `althing leases`."
+      # Shorten these two for certificates that last less than a month.
+      - alert: AlthingCertificateExpiresSoon
+        expr: althing_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+      - alert: AlthingCertificateExpires
+        expr: althing_tls_certificate_expiry_timestamp_seconds - time() < 2 * 86400
+        labels: {severity: critical}
+        annotations:
+          summary: "Renew the TLS certificate of {{ $labels.instance }} now, or its replicas will hear of no stop."
+      - alert: AlthingDiskAlmostFull
+        expr: althing_disk_available_bytes < clamp_max(althing_disk_size_bytes / 10, 5 * 2^30)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.directory }} directory of {{ $labels.instance }} has {{ $value | humanize1024 }}B left."
       - alert: AlthingClusterNoQuorum
         expr: althing_cluster_quorum == 0
         for: 1m

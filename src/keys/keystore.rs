@@ -174,6 +174,25 @@ impl KeyStore {
         }
     }
 
+    /// The directory whose subdirectory `journal` holds the signing journals.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn journal_dir(&self) -> &Path {
+        self.journal_dir.as_deref().unwrap_or(&self.dir)
+    }
+
+    /// The file that [`open_journal`](Self::open_journal) would continue, or else create.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn journal_path(&self, key: &PublicKey) -> PathBuf {
+        let own = SigningJournal::path_in(self.journal_dir(), key);
+        let inherited = SigningJournal::path_in(&self.dir, key);
+        if !own.exists() && inherited.exists() {
+            return inherited;
+        }
+        own
+    }
+
     /// The directory, where [signing journals](super::SigningJournal) live too.
     #[must_use]
     pub fn dir(&self) -> &Path {

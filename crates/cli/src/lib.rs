@@ -19,7 +19,6 @@ mod enforcement;
 mod error;
 mod exit;
 mod first_release;
-mod log_writer;
 mod output;
 mod overview;
 mod problem;

@@ -87,7 +87,7 @@ pub mod internal {
     };
     pub use crate::node::{ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::peers::{PeerRequest, StopFeed, SyncMessage};
-    pub use crate::place::{check_room, is_node_running};
+    pub use crate::place::{check_room, is_node_running, link_node_keys};
     pub use crate::protocol::exchange::Summary;
     pub use crate::protocol::role::Reason;
     pub use crate::protocol::stops::open_stop;

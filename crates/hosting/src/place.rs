@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::threads;
 use althing::authorization::quorum::is_attested;
 use althing::authorization::{Installation, host_signature};
-use althing::side_files::{self, CHECKPOINT, CLUSTER, HOST, NODE_SOCKET, SideFile};
+use althing::side_files::{self, CHECKPOINT, CLUSTER, HOST, NODE_KEYS, NODE_SOCKET, SideFile};
 use althing::storage::files;
 use althing::{Checkpoint, State, Timestamp};
 
@@ -63,6 +63,20 @@ pub(crate) fn change_role(dir: &Path, followed: Option<&str>) -> io::Result<()> 
 #[must_use]
 pub fn is_node_running(dir: &Path) -> bool {
     UnixStream::connect(NODE_SOCKET.path(dir)).is_ok()
+}
+
+/// Gives the cluster node in `dir` its keys. It is a link and not a copy, because two journals would let a key
+/// contradict itself.
+pub fn link_node_keys(dir: &Path, keys: &Path) -> io::Result<()> {
+    let link = NODE_KEYS.path(dir);
+    let keys = keys.canonicalize()?;
+    if link.canonicalize().is_ok_and(|found| found == keys) {
+        return Ok(());
+    }
+    if link.is_symlink() {
+        std::fs::remove_file(&link)?;
+    }
+    std::os::unix::fs::symlink(keys, &link)
 }
 
 /// Fails if `dir` has no room for a decision of its cluster. A node exits on any failed write, without saying why.

@@ -298,7 +298,9 @@ async fn listen(config: &ServerConfig, desk: &Arc<FoundingDesk>) -> Result<(), S
                 let _seat = seat;
                 match tls {
                     None => answer(stream, &desk, router).await,
-                    Some(tls) => answer(tls.accept(stream).await.ok()?, &desk, router).await,
+                    Some(tls) => {
+                        answer(tls.acceptor.accept(stream).await.ok()?, &desk, router).await
+                    }
                 }
             }));
         }

@@ -68,7 +68,8 @@ pub(crate) async fn alert(service: Arc<Service>, mail: Option<MailSettings>) {
     .await;
 }
 
-async fn repeat(mut work: impl FnMut() + Send + 'static) {
+/// Runs `work`, which may block, about once a second.
+pub(crate) async fn repeat(mut work: impl FnMut() + Send + 'static) {
     loop {
         sleep(INTERVAL).await;
         let done = spawn_blocking(move || {

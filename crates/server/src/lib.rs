@@ -51,6 +51,7 @@ mod peers;
 mod proofs;
 mod public_url;
 mod records;
+mod resources;
 mod routes;
 mod schemas;
 mod service;

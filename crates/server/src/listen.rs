@@ -17,16 +17,16 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-use tokio_rustls::TlsAcceptor;
 
 use crate::access::{PeerAddress, block};
 use crate::connections::{ConnectionSeat, Connections};
 use crate::health;
 use crate::service::Service;
+use crate::tls::ServedCertificate;
 use crate::webhook::Webhook;
 use crate::{
     MailSettings, ServeError, ServerConfig, ServerOptions, following, leases, mail, records,
-    routes, tls, webhook,
+    resources, routes, tls, webhook,
 };
 use althing::storage::{files, shared_volume};
 
@@ -42,7 +42,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// The socket, and everything else that can fail before the ledger is opened.
 pub(crate) struct Listener {
     listener: TcpListener,
-    tls: Option<watch::Receiver<TlsAcceptor>>,
+    tls: Option<watch::Receiver<ServedCertificate>>,
     terminated: Signal,
     interrupted: Signal,
     connections: Connections,
@@ -81,7 +81,7 @@ impl Listener {
 
     pub(crate) async fn run(
         self,
-        service: Service,
+        mut service: Service,
         listening: impl FnOnce(SocketAddr),
     ) -> Result<(), ServeError> {
         let Self {
@@ -94,6 +94,7 @@ impl Listener {
             mail,
             grace,
         } = self;
+        service.certificate.clone_from(&tls);
         let service = Arc::new(service);
         shared_volume::reclaim_files_in(&files::resolve(&service.dir))?;
         let follower = service
@@ -104,6 +105,7 @@ impl Listener {
         // They end where this is dropped.
         let mut besides = JoinSet::new();
         besides.spawn(health::alert(Arc::clone(&service), mail.clone()));
+        besides.spawn(resources::warn(Arc::clone(&service), mail.clone()));
         besides.spawn(following::approve_identical_stops(Arc::clone(&service)));
         besides.spawn(leases::keep_gates(Arc::clone(&service)));
         besides.spawn(records::anchor_monthly(Arc::clone(&service)));
@@ -168,7 +170,7 @@ fn allowed(wanted: usize) -> usize {
 
 /// Common parts of all connections.
 struct Front {
-    tls: Option<watch::Receiver<TlsAcceptor>>,
+    tls: Option<watch::Receiver<ServedCertificate>>,
     router: Router,
     service: Arc<Service>,
     connections: Arc<Connections>,
@@ -208,7 +210,10 @@ impl Front {
         peer: PeerAddress,
         seat: Arc<ConnectionSeat>,
     ) -> impl Future<Output = ()> + Send + use<> {
-        let tls = self.tls.as_ref().map(|current| current.borrow().clone());
+        let tls = self
+            .tls
+            .as_ref()
+            .map(|current| current.borrow().acceptor.clone());
         let (patience, address) = (self.service.patience, peer.0);
         let client = Speaker {
             peer,

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use crate::resources::Resources;
 use althing::authorization::{Authorizer, Health};
 use althing::receipts::confirmation::Outcome;
 use althing::values::time::Seconds;
@@ -235,6 +236,28 @@ pub(crate) fn health(authorizer: &Authorizer, report: &althing_hosting::NodeRepo
         "Revocations and freezes that a failover dropped, which still apply here.",
         authorizer.dropped().len(),
     );
+    out
+}
+
+/// The certificate's expiry and the disks' free space.
+pub(crate) fn resources(resources: &Resources) -> String {
+    let help = "Space that the server may still use on the disk of each directory.";
+    let mut available = header("althing_disk_available_bytes", "gauge", help);
+    let help = "Size of the disk of each directory.";
+    let mut size = header("althing_disk_size_bytes", "gauge", help);
+    for disk in &resources.disks {
+        let labels = format!("{{directory=\"{}\"}}", disk.directory);
+        available += &format!("althing_disk_available_bytes{labels} {}\n", disk.available);
+        size += &format!("althing_disk_size_bytes{labels} {}\n", disk.size);
+    }
+    let mut out = available + &size;
+    if let Some(validity) = resources.certificate {
+        out += &gauge(
+            "tls_certificate_expiry_timestamp_seconds",
+            "When the first certificate of the served chain expires.",
+            validity.until.as_micros() / 1_000_000,
+        );
+    }
     out
 }
 

@@ -27,6 +27,15 @@ const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 /// The longest id that is taken from a client.
 const MAX_ID_BYTES: usize = 64;
 
+/// Routes that wrappers, gateways and replicas post to.
+const REPEATED: [&str; 5] = [
+    records::ROUTE,
+    records::traces::ROUTE,
+    crate::leases::ROUTE,
+    "/v1/gate",
+    "/v1/checkpoint",
+];
+
 /// Names, times and counts a request.
 pub(crate) fn observe(
     news: Arc<LedgerNews>,
@@ -84,14 +93,18 @@ fn log(request: &RequestLabels, problem: Option<&HttpError>, took: Duration) {
         .map(|it| it.detail.as_str())
     {
         Some(detail) => tracing::error!(method, route, status, micros, code, detail, "failed"),
-        // Each has left its own line among the records, or is one of a stream of renewals.
-        None if status == 200
-            && [records::ROUTE, records::traces::ROUTE, crate::leases::ROUTE].contains(&route) =>
-        {
+        None if is_routine(request) => {
             tracing::debug!(method, route, status, micros, "answered");
         }
         None => tracing::info!(method, route, status, micros, code, "answered"),
     }
+}
+
+/// Returns whether a request only read something, or is one of the many that programs repeat all day.
+fn is_routine(request: &RequestLabels) -> bool {
+    let route = request.route.as_str();
+    let is_repeated = REPEATED.contains(&route) || route.starts_with("/v1/peers/");
+    request.status < 400 && (request.method != "POST" || is_repeated)
 }
 
 /// The client's id, if it is a plain word, or a new one.

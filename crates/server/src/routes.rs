@@ -24,6 +24,7 @@ use crate::metrics;
 use crate::observe::observe;
 use crate::pages;
 use crate::records::traces;
+use crate::resources::Resources;
 use crate::service::{Asker, Service};
 use crate::shares::ShareGuard;
 use althing::ledger::Moment;
@@ -58,6 +59,9 @@ pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
     let service = Arc::clone(&asker.service);
     let text = service.news.metrics.text(*service.news.head.borrow());
     let mut text = text.map_err(|error| HttpError::internal("server.metrics", error))?;
+    let measured = Arc::clone(&service);
+    let resources = move || Ok(metrics::resources(&Resources::of(&measured)));
+    text += &asker.read(resources).await?;
     if let Ok(authorizer) = service.authorizer_or_last().await {
         let (now, reader) = (Moment::of(authorizer.clone()), asker.clone());
         let waiting = move || {

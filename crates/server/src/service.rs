@@ -64,6 +64,8 @@ pub(crate) struct Service {
     pub(crate) cookies: LoginCookies,
     pub(crate) patience: Duration,
     pub(crate) url: PublicUrl,
+    /// `None` without TLS.
+    pub(crate) certificate: Option<watch::Receiver<crate::tls::ServedCertificate>>,
     /// True once the service ends.
     pub(crate) ending: watch::Sender<bool>,
     /// The latest authorizer, for those who wait for a denial.
@@ -170,6 +172,7 @@ impl Service {
             .map_err(io::Error::other)?,
             url: config.url,
             patience: config.patience,
+            certificate: None,
             ending: watch::Sender::new(false),
             answers: watch::Sender::new(None),
             waiting_leases: Semaphore::new((config.connections / 2).min(Semaphore::MAX_PERMITS)),

@@ -12,16 +12,50 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::{self, crypto};
+use x509_cert::Certificate;
+use x509_cert::der::Decode as _;
+use x509_cert::time::Time;
 
 use crate::{ServeError, TlsFiles};
+use althing::Timestamp;
 
 const POLL: Duration = Duration::from_secs(1);
 
+/// The certificate chain that new connections get.
+#[derive(Clone)]
+pub(crate) struct ServedCertificate {
+    pub(crate) acceptor: TlsAcceptor,
+    /// That of the chain's certificate which expires first; `None` if none can be parsed.
+    pub(crate) validity: Option<Validity>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Validity {
+    pub(crate) from: Timestamp,
+    pub(crate) until: Timestamp,
+}
+
+impl Validity {
+    fn of(certificate: &CertificateDer<'_>) -> Option<Self> {
+        let certificate = Certificate::from_der(certificate).ok()?;
+        let validity = certificate.tbs_certificate.validity;
+        let timestamp = |time: Time| {
+            let micros = u64::try_from(time.to_unix_duration().as_micros()).ok();
+            let time = micros.and_then(Timestamp::from_micros);
+            time.unwrap_or(Timestamp::MAX)
+        };
+        Some(Self {
+            from: timestamp(validity.not_before),
+            until: timestamp(validity.not_after),
+        })
+    }
+}
+
 /// Loads the certificate, and watches it until the receiver is dropped.
-pub(crate) fn watched(files: &TlsFiles) -> Result<watch::Receiver<TlsAcceptor>, ServeError> {
+pub(crate) fn watched(files: &TlsFiles) -> Result<watch::Receiver<ServedCertificate>, ServeError> {
     // Contents are compared, because mounted secrets change through symbolic links.
     let mut loaded = fs::read(&files.certificate).ok();
-    let ((current, receiver), files) = (watch::channel(acceptor(files)?), files.clone());
+    let ((current, receiver), files) = (watch::channel(load(files)?), files.clone());
     tokio::spawn(async move {
         let mut refused = None;
         while !current.is_closed() {
@@ -30,7 +64,7 @@ pub(crate) fn watched(files: &TlsFiles) -> Result<watch::Receiver<TlsAcceptor>, 
             if found == loaded {
                 continue;
             }
-            match block_in_place(|| acceptor(&files)) {
+            match block_in_place(|| load(&files)) {
                 Ok(renewed) => {
                     current.send_replace(renewed);
                     loaded = found;
@@ -48,7 +82,7 @@ pub(crate) fn watched(files: &TlsFiles) -> Result<watch::Receiver<TlsAcceptor>, 
     Ok(receiver)
 }
 
-fn acceptor(files: &TlsFiles) -> Result<TlsAcceptor, ServeError> {
+fn load(files: &TlsFiles) -> Result<ServedCertificate, ServeError> {
     let problem = |path: &PathBuf, problem: &dyn ToString| ServeError::Tls {
         path: path.clone(),
         problem: problem.to_string(),
@@ -57,6 +91,8 @@ fn acceptor(files: &TlsFiles) -> Result<TlsAcceptor, ServeError> {
     let TlsFiles { certificate, key } = files;
     let chain = CertificateDer::pem_slice_iter(&read(certificate)?).collect::<Result<Vec<_>, _>>();
     let chain = chain.map_err(|error| problem(certificate, &error))?;
+    let validities = chain.iter().filter_map(Validity::of);
+    let validity = validities.min_by_key(|validity| validity.until);
     let private = PrivateKeyDer::from_pem_slice(&read(key)?);
     let private = private.map_err(|error| problem(key, &error))?;
     let provider = Arc::new(crypto::aws_lc_rs::default_provider());
@@ -64,5 +100,8 @@ fn acceptor(files: &TlsFiles) -> Result<TlsAcceptor, ServeError> {
         .with_safe_default_protocol_versions()
         .and_then(|it| it.with_no_client_auth().with_single_cert(chain, private));
     let config = config.map_err(|error| problem(certificate, &error))?;
-    Ok(TlsAcceptor::from(Arc::new(config)))
+    Ok(ServedCertificate {
+        acceptor: TlsAcceptor::from(Arc::new(config)),
+        validity,
+    })
 }

@@ -1,6 +1,5 @@
-//! The journal's file. It is read in full, only appended to, and refused if it is replaced while in use.
+//! The journal's file. It is only appended to, and refused if it is replaced while in use.
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::FileExt as _;
@@ -15,26 +14,14 @@ use crate::storage::{files, hard_links};
 use crate::values::key::Signature;
 
 use super::JournalError;
+use super::index::JournalIndex;
 
 /// A journal on disk and what of it was read.
 #[derive(Debug)]
 pub(super) struct JournalFile {
     path: PathBuf,
     file: File,
-    /// The place of the last line of each scope.
-    last: BTreeMap<String, JournalPosition>,
-    /// Distance that the file has been read, in bytes: to the end of a line.
-    end: u64,
-    /// Number of these lines.
-    lines: u64,
-}
-
-/// The place of a line in a journal.
-#[derive(Debug, Clone, Copy)]
-struct JournalPosition {
-    line: u64,
-    offset: u64,
-    length: usize,
+    index: JournalIndex,
 }
 
 /// One line. `statement` is the raw text when reading and the statement itself when writing (KEY-5).
@@ -52,13 +39,9 @@ type ReadEntry = JournalEntry<Box<RawValue>>;
 
 impl JournalFile {
     pub(super) fn open(path: PathBuf) -> Result<Self, JournalError> {
-        Ok(Self {
-            file: private_files::open_append(&path)?,
-            path,
-            last: BTreeMap::new(),
-            end: 0,
-            lines: 0,
-        })
+        let file = private_files::open_append(&path)?;
+        let index = JournalIndex::load(&path, &file);
+        Ok(Self { path, file, index })
     }
 
     /// Waits for its other users, and takes in what they wrote.
@@ -80,7 +63,7 @@ impl JournalFile {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(self.replaced()),
             opened => private_files::checked(&self.path, opened)?,
         };
-        if !have_same_start(&self.file, &copy, self.end) {
+        if !have_same_start(&self.file, &copy, self.index.end) {
             return Err(self.replaced());
         }
         copy.sync_data().map_err(|error| self.io_error(error))?;
@@ -102,17 +85,19 @@ impl JournalFile {
     fn catch_up(&mut self) -> Result<(), JournalError> {
         let metadata = self.file.metadata();
         let length = metadata.map_err(|error| self.io_error(error))?.len();
-        if length < self.end {
+        if length < self.index.end {
             return Err(self.replaced());
         }
-        if length == self.end {
+        if length == self.index.end {
             return Ok(());
         }
         self.read_new_lines()?;
         // Whoever wrote these lines may have died before they were durable.
         self.cut_off()
             .and_then(|()| self.file.sync_data())
-            .map_err(|error| self.io_error(error))
+            .map_err(|error| self.io_error(error))?;
+        self.index.save_if_due(&self.path, &self.file);
+        Ok(())
     }
 
     fn is_current(&self) -> io::Result<bool> {
@@ -128,32 +113,28 @@ impl JournalFile {
             source,
         };
         let mut reader = BufReader::new(&self.file);
-        reader.seek(SeekFrom::Start(self.end)).map_err(io_error)?;
+        reader
+            .seek(SeekFrom::Start(self.index.end))
+            .map_err(io_error)?;
         let mut line = Vec::new();
         while next_line(&mut reader, &mut line).map_err(io_error)? {
             let scope = serde_json::from_slice::<ReadEntry>(&line)
                 .map(|entry| entry.scope)
                 .or_else(|error| first_release::journal_scope(&line).ok_or(error))
-                .map_err(|error| self.malformed(self.lines + 1, error))?;
-            note(
-                &mut self.last,
-                &mut self.lines,
-                &mut self.end,
-                scope,
-                line.len(),
-            );
+                .map_err(|error| self.malformed(self.index.lines + 1, error))?;
+            self.index.note(scope, line.len());
         }
         Ok(())
     }
 
     /// Removes what follows the last complete line.
     fn cut_off(&self) -> io::Result<()> {
-        self.file.set_len(self.end)
+        self.file.set_len(self.index.end)
     }
 
     /// The last entry of a scope, with the number of its line.
     pub(super) fn last(&self, scope: &str) -> Result<Option<(u64, ReadEntry)>, JournalError> {
-        let Some(place) = self.last.get(scope) else {
+        let Some(place) = self.index.last.get(scope) else {
             return Ok(None);
         };
         let mut line = vec![0; place.length];
@@ -162,14 +143,18 @@ impl JournalFile {
             .seek(SeekFrom::Start(place.offset))
             .and_then(|_| file.read_exact(&mut line));
         read.map_err(|error| self.io_error(error))?;
-        let entry = serde_json::from_slice(&line);
-        let entry = entry.map_err(|error| self.malformed(place.line, error))?;
+        let entry: ReadEntry =
+            serde_json::from_slice(&line).map_err(|error| self.malformed(place.line, error))?;
+        if entry.scope != scope {
+            return Err(self.malformed(place.line, "the line has changed since it was written"));
+        }
         Ok(Some((place.line, entry)))
     }
 
     /// The scopes that begin with some text.
     pub(super) fn scopes<'a>(&'a self, start: &'a str) -> impl Iterator<Item = &'a str> {
         let scopes = self
+            .index
             .last
             .range(start.to_owned()..)
             .map(|(scope, _)| scope.as_str());
@@ -192,15 +177,9 @@ impl JournalFile {
         };
         let line = serde_json::to_string(&entry).map_err(|error| self.io_error(error.into()))?;
         let line = line + "\n";
-        append_or_leave(&self.file, self.end, &line).map_err(|error| self.io_error(error))?;
-        let scope = scope.to_owned();
-        note(
-            &mut self.last,
-            &mut self.lines,
-            &mut self.end,
-            scope,
-            line.len(),
-        );
+        append_or_leave(&self.file, self.index.end, &line).map_err(|error| self.io_error(error))?;
+        self.index.note(scope.to_owned(), line.len());
+        self.index.save_if_due(&self.path, &self.file);
         Ok(())
     }
 
@@ -230,23 +209,6 @@ fn have_same_start(one: &File, other: &File, length: u64) -> bool {
         });
         one.is_some() && one == other
     })
-}
-
-fn note(
-    last: &mut BTreeMap<String, JournalPosition>,
-    lines: &mut u64,
-    end: &mut u64,
-    scope: String,
-    length: usize,
-) {
-    *lines += 1;
-    let position = JournalPosition {
-        line: *lines,
-        offset: *end,
-        length,
-    };
-    last.insert(scope, position);
-    *end += length as u64;
 }
 
 /// Longer than any line of a journal.

@@ -14,6 +14,7 @@
 mod consensus;
 mod error;
 mod file;
+mod index;
 mod tree_heads;
 
 use std::io::Read as _;
@@ -75,6 +76,11 @@ impl SigningJournal {
         };
         inherit().map_err(private_files::io_error(&earlier))?;
         Self::open(dir, public_key)
+    }
+
+    /// The file of a key's journal under `dir`.
+    pub(super) fn path_in(dir: &Path, public_key: &PublicKey) -> PathBuf {
+        files::resolve(&dir.join(JOURNAL_DIR)).join(file_name(public_key))
     }
 
     /// Signs the statement that `next` derives from the key's last statement in the same scope, such as

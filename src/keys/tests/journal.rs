@@ -175,6 +175,56 @@ fn a_damaged_line_stops_all_signing() {
     }
 }
 
+/// A journal of over a mebibyte: `p` has reached 1, and `q` 400. Returns its text.
+fn long_journal(dir: &TempDir) -> String {
+    let mut journal = open(dir).unwrap();
+    assert_eq!(number(&mut journal, "p"), Ok(1));
+    for expected in 1..=400 {
+        assert_eq!(number(&mut journal, "q"), Ok(expected));
+    }
+    fs::read_to_string(journal_path(dir)).unwrap()
+}
+
+#[test]
+fn a_long_journal_is_read_only_after_its_index() {
+    let dir = tempfile::tempdir().unwrap();
+    let good = long_journal(&dir);
+    // Reading this superseded line would fail.
+    let damaged = good.replacen("\"scope\":\"q\"", "\"SCOPE\":\"q\"", 1);
+    fs::write(journal_path(&dir), &damaged).unwrap();
+    let mut journal = open(&dir).unwrap();
+    assert_eq!(number(&mut journal, "p"), Ok(2));
+    assert_eq!(number(&mut journal, "q"), Ok(401));
+    // The last line of a scope still has to be intact.
+    let moved = good.replacen("\"scope\":\"p\"", "\"scope\":\"r\"", 1);
+    fs::write(journal_path(&dir), moved).unwrap();
+    assert_eq!(
+        number(&mut open(&dir).unwrap(), "p"),
+        Err("journal.malformed")
+    );
+}
+
+#[test]
+fn an_index_that_is_damaged_or_of_another_journal_is_ignored() {
+    let dir = tempfile::tempdir().unwrap();
+    let good = long_journal(&dir);
+    let index_path = journal_path(&dir).with_extension("index.json");
+    let index = fs::read_to_string(&index_path).unwrap();
+    let shorter: String = good.split_inclusive('\n').take(3).collect();
+    let other = good.replace("\"scope\":\"q\"", "\"scope\":\"r\"");
+    for (journal, index, scope, expected) in [
+        (&good, index.replace("\"p\"", "\"o\""), "p", 2),
+        (&good, index[..40].to_owned(), "p", 2),
+        (&shorter, index.clone(), "q", 3),
+        (&other, index.clone(), "r", 401),
+        (&other, index.clone(), "q", 1),
+    ] {
+        fs::write(journal_path(&dir), journal).unwrap();
+        fs::write(&index_path, index).unwrap();
+        assert_eq!(number(&mut open(&dir).unwrap(), scope), Ok(expected));
+    }
+}
+
 #[test]
 fn a_journal_that_is_swapped_under_us_is_refused() {
     type Tamper = fn(&PathBuf);

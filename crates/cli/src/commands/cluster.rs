@@ -17,7 +17,8 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::session::CliSession;
 use althing::authorization::{Installation, Role};
-use althing_hosting::internal::{check_room, is_node_running};
+use althing::side_files::NODE_KEYS;
+use althing_hosting::internal::{check_room, is_node_running, link_node_keys};
 
 const POLL: Duration = Duration::from_millis(20);
 
@@ -54,21 +55,35 @@ fn not_started(error: &io::Error) -> CliError {
     failure
 }
 
+/// The server's log settings, which its node uses too.
+pub struct NodeLog {
+    pub level: String,
+    pub format: &'static str,
+}
+
 /// The cluster node that a server has started. It exits when its standard input closes, so it never outlives the server.
 pub struct AttachedNode {
     dir: PathBuf,
+    log: NodeLog,
     child: Child,
 }
 
 impl AttachedNode {
-    /// Starts the node, if `dir` is a cluster node's and none runs there, and waits until it has opened the ledger.
-    pub fn start(dir: &Path) -> Result<Option<Self>, CliError> {
+    /// Starts the node, if the ledger directory is a cluster node's and none runs there, and waits until it has opened the ledger.
+    pub fn start(session: &CliSession, log: NodeLog) -> Result<Option<Self>, CliError> {
+        let dir = session.ledger_dir();
         if Installation::at(dir).role() != Role::ClusterNode || is_node_running(dir) {
             return Ok(None);
         }
+        // The link to the keys dangles after the directories were moved.
+        let keys = session.keys().dir();
+        if !NODE_KEYS.exists(dir) && keys.exists() {
+            link_node_keys(dir, keys).map_err(|error| CliError::file(dir, &error))?;
+        }
         let mut node = Self {
             dir: dir.to_owned(),
-            child: spawn_node(dir).map_err(|error| not_started(&error))?,
+            child: spawn_node(dir, &log).map_err(|error| not_started(&error))?,
+            log,
         };
         while !is_node_running(dir) {
             match node.exit_status() {
@@ -116,7 +131,7 @@ impl AttachedNode {
             }
             if check_room(&self.dir).is_err() {
                 was_full = true;
-            } else if was_full && let Ok(child) = spawn_node(&self.dir) {
+            } else if was_full && let Ok(child) = spawn_node(&self.dir, &self.log) {
                 (self.child, was_full) = (child, false);
             } else {
                 let _ = signal_hook::low_level::raise(signal_hook::consts::SIGTERM);
@@ -126,9 +141,12 @@ impl AttachedNode {
     }
 }
 
-fn spawn_node(dir: &Path) -> io::Result<Child> {
+fn spawn_node(dir: &Path, log: &NodeLog) -> io::Result<Child> {
     let mut command = Command::new(program());
     command.args(["run", "--attached", "--"]).arg(dir);
+    // Not as options, which a node of an earlier release would refuse.
+    command.env("ALTHING_LOG", &log.level);
+    command.env("ALTHING_LOG_FORMAT", log.format);
     // A terminal's signals are for the server, which ignores SIGHUP and needs the node while it drains.
     command.process_group(0);
     command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()

@@ -9,12 +9,13 @@ use clap::{Args, ValueEnum};
 use serde::Serialize;
 use tracing_subscriber::filter::LevelFilter;
 
-use super::cluster::AttachedNode;
+use super::cluster::{AttachedNode, NodeLog};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::bold;
+use althing::log_writer;
 use althing_server::{
     AccessMode, MailAddress, MailSettings, ProxyLogin, ProxyRule, PublicUrl, ServeError,
     ServerConfig, ServerOptions, TlsFiles, serve_node,
@@ -93,7 +94,12 @@ pub struct ServeArgs {
     )]
     log: LevelFilter,
     /// The log format.
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(
+        long,
+        value_name = "FORMAT",
+        env = "ALTHING_LOG_FORMAT",
+        default_value = "text"
+    )]
     log_format: LogFormat,
     #[command(flatten)]
     records: super::records::LogSettingsArgs,
@@ -147,7 +153,15 @@ pub fn run(
     session.expect_own_clock()?;
     let is_listening = AtomicBool::new(false);
     let run = || run_server(serve, session, output, &is_listening);
-    match AttachedNode::start(session.ledger_dir())? {
+    let log_format = match serve.log_format {
+        LogFormat::Text => "text",
+        LogFormat::Json => "json",
+    };
+    let log = NodeLog {
+        level: serve.log.to_string(),
+        format: log_format,
+    };
+    match AttachedNode::start(session, log)? {
         Some(node) => node.supervise(&is_listening, run)?,
         None => run()?,
     }
@@ -242,8 +256,10 @@ fn config(serve: &ServeArgs, session: &CliSession) -> Result<ServerConfig, CliEr
     })
 }
 
-fn log(serve: &ServeArgs) -> crate::log_writer::Drain {
-    let (writer, drain) = crate::log_writer::start(16_384);
+fn log(serve: &ServeArgs) -> log_writer::Drain {
+    let (writer, drain) = log_writer::start(16_384, |lines| {
+        tracing::warn!(lines, "log lines were dropped because nobody read them");
+    });
     let subscriber = tracing_subscriber::fmt()
         .with_max_level(serve.log)
         .with_writer(move || writer.clone())

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use crate::log_writer::{self, LogWriter};
 use crate::style::escaped;
+use althing::log_writer::{self, LogWriter};
 
 /// How long the last error may take to be written.
 const LAST_WORDS: Duration = Duration::from_secs(5);
@@ -19,7 +19,7 @@ static QUEUE: OnceLock<LogWriter> = OnceLock::new();
 pub fn queued(
     wrapper: impl FnOnce() -> Result<ExitReason, CliError>,
 ) -> Result<ExitReason, CliError> {
-    let (writer, _drain) = log_writer::start(256);
+    let (writer, _drain) = log_writer::start(256, drop);
     QUEUE.get_or_init(|| writer);
     wrapper().inspect_err(|error| {
         // A supervisor has to see the exit.

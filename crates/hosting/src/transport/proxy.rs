@@ -138,7 +138,10 @@ mod tests {
         for value in ["socks5://ada:secret@a:1", "http://ada:secret@a b"] {
             let error = chosen("ledger.example", &format!("ALL_PROXY={value}")).unwrap_err();
             let text = error.to_string();
-            assert!(text.contains("ALL_PROXY") && !text.contains("secret"), "{text}");
+            assert!(
+                text.contains("ALL_PROXY") && !text.contains("secret"),
+                "{text}"
+            );
         }
     }
 }

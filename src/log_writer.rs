@@ -1,5 +1,13 @@
 //! Standard error for servers and wrappers. A reader that stalls must not hold them up, so lines are queued, and
 //! dropped when the queue is full.
+//!
+//! This is shared between Althing's own programs and is not part of the stable API.
+
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "it has a thread of its own"
+)]
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -13,6 +21,7 @@ enum Message {
     Flush(SyncSender<()>),
 }
 
+/// Queues what is written to it, a line at a time.
 #[derive(Clone)]
 pub struct LogWriter {
     queue: SyncSender<Message>,
@@ -22,13 +31,14 @@ pub struct LogWriter {
 /// Gives the queue a moment to empty when it is dropped.
 pub struct Drain(SyncSender<Message>);
 
-pub fn start(lines: usize) -> (LogWriter, Drain) {
+/// Starts a queue for so many lines. `report_dropped` is told how many were lost, once the reader is back.
+pub fn start(lines: usize, report_dropped: fn(u64)) -> (LogWriter, Drain) {
     let ((queue, queued), dropped) = (sync_channel(lines), Arc::<AtomicU64>::default());
     let count = Arc::clone(&dropped);
     // Without the thread every line is dropped, which is better than not serving.
     let _ = thread::Builder::new()
         .name("log".into())
-        .spawn(move || write_all(queued, &count));
+        .spawn(move || write_all(queued, &count, report_dropped));
     (
         LogWriter {
             queue: queue.clone(),
@@ -38,14 +48,14 @@ pub fn start(lines: usize) -> (LogWriter, Drain) {
     )
 }
 
-fn write_all(queued: Receiver<Message>, dropped: &AtomicU64) {
+fn write_all(queued: Receiver<Message>, dropped: &AtomicU64, report_dropped: fn(u64)) {
     for message in queued {
         match message {
             Message::Line(line) => drop(io::stderr().write_all(&line)),
             Message::Flush(done) => drop(done.send(())),
         }
         if let lines @ 1.. = dropped.swap(0, Relaxed) {
-            tracing::warn!(lines, "log lines were dropped because nobody read them");
+            report_dropped(lines);
         }
     }
 }
