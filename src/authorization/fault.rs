@@ -5,9 +5,9 @@ use crate::rules::State;
 use crate::values::text::named_enum;
 
 named_enum! {
-    /// A fault that replication [reports](super::Installation::report), the most serious first.
+    /// A fault that replication [reports](super::Installation::report).
     ///
-    /// The last five leave grants usable. The others make them unavailable, so report those only on a verified
+    /// The five from `MissingKey` to `Omitted` leave grants usable. The others make them unavailable, so report those only on a verified
     /// signature or a local fact: otherwise anyone could halt the group.
     #[non_exhaustive]
     Fault, "the name of a fault",
@@ -34,6 +34,8 @@ named_enum! {
         Unreachable = "unreachable",
         /// The host answers, but has not recorded a valid statement for ten seconds.
         Omitted = "omitted",
+        /// This installation was restored from a backup, and its peers have not reported what it has missed.
+        Restored = "restored",
     }
 }
 
@@ -47,6 +49,11 @@ impl Fault {
                 | Self::Unreachable
                 | Self::Omitted
         )
+    }
+
+    /// Sorts the most serious first.
+    pub(super) const fn rank(self) -> (bool, Self) {
+        (!self.makes_unavailable(), self)
     }
 
     /// Returns whether the fault consists of missing entries, so that having them ends it.
@@ -92,6 +99,10 @@ impl Fault {
                 "host.omitted",
                 "the host answers, but does not record a valid statement",
             ),
+            Self::Restored => (
+                "restore.waiting",
+                "this installation was restored from a backup, and its peers have not reported yet",
+            ),
             Self::ClockSkew => ("host.clock", "the time is in doubt"),
             Self::Unreachable => (
                 "host.unreachable",
@@ -120,6 +131,9 @@ impl Fault {
             }
             Self::Omitted => {
                 "ask the host's operator to check `althing status` there; if it goes on, start a failover with `althing host stand`"
+            }
+            Self::Restored => {
+                "keep `althing serve` running; on a host, `althing host resume` stops waiting for a replica that is gone, and `althing override` keeps existing grants usable meanwhile"
             }
             Self::LoginRefused => "check this replica's machine key or read token",
             Self::ClockSkew => "synchronize the clocks of the host and its replicas",

@@ -263,7 +263,9 @@ impl Monitor {
                 size: 0,
                 detail: format!("the file {name}"),
             }));
-        snapshot.faults.sort_by_key(|reported| reported.fault);
+        snapshot
+            .faults
+            .sort_by_key(|reported| reported.fault.rank());
         snapshot.blocks.sort_by_key(|block| block.digest);
         if let Some(text) = &facts.checkpoint
             && let Ok(checkpoint) = Checkpoint::parse(text.as_bytes())

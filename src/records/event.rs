@@ -46,6 +46,8 @@ named_enum! {
         Confirmed = "confirmed",
         /// An operator marked an import as mistaken. See [`Retraction`](super::Retraction).
         Retracted = "retracted",
+        /// The records were restored from a backup. See [`RecordRestore`](super::RecordRestore).
+        Restored = "restored",
     }
 }
 

@@ -6,11 +6,12 @@ use super::anchors::AnchorMemory;
 use super::book::RecordBook;
 use super::erasures;
 use super::persons::PersonKeys;
+use super::restores::Restores;
 use super::settings::Settings;
 use super::verifying::verify_chain;
 use super::{
-    LOG, OpenedRecord, RecordAudit, RecordMark, RecordQuery, RecordsError, StoredRecord,
-    VerifiedRecords, restored, spelling,
+    LOG, OpenedRecord, RecordAudit, RecordMark, RecordQuery, RecordRestore, RecordsError,
+    StoredRecord, VerifiedRecords, restored, spelling,
 };
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
@@ -48,7 +49,8 @@ impl RecordLog {
         }
     }
 
-    /// Returns the log's name: the one that was set, that of its latest anchor, or [`LOG`].
+    /// Returns the log's name: the one that was set, that of its latest anchor, or [`LOG`]. After a restore, it ends
+    /// with the time of the restore.
     ///
     /// # Errors
     /// [`RecordsError`] if the settings cannot be read.
@@ -62,8 +64,31 @@ impl RecordLog {
             )
         };
         let name = Settings::load(&self.ledger)?.name.or_else(anchored);
-        name.map_or_else(|| LOG.parse(), Ok)
-            .map_err(|error| AppendError::Io(std::io::Error::other(error)).into())
+        let name = name
+            .map_or_else(|| LOG.parse(), Ok)
+            .map_err(|error| AppendError::Io(std::io::Error::other(error)))?;
+        Restores::load(&self.ledger)?.current_name(&name)
+    }
+
+    /// As [`name`](Self::name), for a log that the user may have called `given`.
+    #[doc(hidden)]
+    pub fn name_or(&self, given: Option<&Slug>, state: &State) -> Result<Slug, RecordsError> {
+        match given {
+            Some(given) => Restores::load(&self.ledger)?.current_name(given),
+            None => self.name(state),
+        }
+    }
+
+    /// Notes that the directory was restored from a backup of `backup_at`, or from a snapshot. Anchors of records that
+    /// it lacks are then reported as a loss, and no longer fail verification.
+    #[doc(hidden)]
+    pub fn note_restore(
+        &self,
+        backup_at: Option<Timestamp>,
+        wait: LockTimeout,
+        now: Timestamp,
+    ) -> Result<RecordRestore, RecordsError> {
+        Restores::add(&self.ledger, backup_at, wait, now)
     }
 
     /// Names the log. Each machine of a member needs its own name, so that anchors do not collide.
@@ -109,7 +134,8 @@ impl RecordLog {
         Ok(self.audit(state, owners, name)?.verified)
     }
 
-    /// As [`verify`](Self::verify), and also counts the records that are neither granted nor violations.
+    /// As [`verify`](Self::verify), and also counts the records that are neither granted nor violations, and
+    /// reports what restores have lost.
     ///
     /// # Errors
     /// [`VerifyLogError`].
@@ -119,26 +145,28 @@ impl RecordLog {
         owners: &[NodeId],
         name: Option<&Slug>,
     ) -> Result<RecordAudit, VerifyLogError> {
-        let audit = verify_chain(&self.ledger, state)?;
+        let mut audit = verify_chain(&self.ledger, state)?;
         let (verified, memory) = (&audit.verified, AnchorMemory::load(&self.ledger));
+        let mut restores = Restores::load(&self.ledger)?;
+        let own = self.name_or(name, state)?;
+        let is_own = |anchor: &&RecordsAnchor| restores.is_same_log(&own, &anchor.log);
         let remembered = memory.latest(state, &verified.anchors);
-        let remembered = remembered.filter(|anchor| name.is_none_or(|name| *name == anchor.log));
-        let own = self.name(state)?;
-        let signed = owners
-            .iter()
-            .filter_map(|node| state.records.get(node)?.get(name.unwrap_or(&own)));
+        let remembered = remembered.filter(|anchor| name.is_none() || is_own(anchor));
+        let logs = owners.iter().filter_map(|node| state.records.get(node));
+        let signed = logs.flat_map(|logs| logs.values()).filter(is_own);
         let inherited = self.inherited(state)?;
-        let inherited = inherited
-            .iter()
-            .filter(|anchor| anchor.log == *name.unwrap_or(&own));
-        if let Some(anchor) = signed
+        let unmatched: Vec<_> = signed
             .chain(remembered)
-            .chain(inherited)
-            .find(|anchor| !verified.continues(anchor))
-        {
-            return Err(VerifyLogError::Anchor(Box::new(anchor.clone())));
+            .chain(inherited.iter().filter(is_own))
+            .filter(|anchor| !verified.continues(anchor))
+            .collect();
+        for anchor in unmatched {
+            if !restores.explain(anchor) {
+                return Err(VerifyLogError::Anchor(Box::new(anchor.clone())));
+            }
         }
         memory.update(&self.ledger, state, verified);
+        audit.restores = restores.0;
         Ok(audit)
     }
 

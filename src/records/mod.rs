@@ -37,6 +37,7 @@ mod repeats;
 mod report;
 mod reported;
 mod restored;
+mod restores;
 mod retraction;
 mod row;
 mod row_context;
@@ -80,6 +81,7 @@ pub use preview::{MappingDraft, Survey};
 pub use proof::prove;
 pub use report::{CallGroup, LogReport, LogWarning};
 pub use reported::{Prediction, PredictionLog, RecordedPrediction};
+pub use restores::RecordRestore;
 #[doc(hidden)]
 pub use retraction::Retracted;
 pub use retraction::{Retraction, RetractionError};

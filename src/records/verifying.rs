@@ -22,7 +22,9 @@ use super::deletion::start_of_rest;
 use super::judgement::{RecentAnswers, grant_kinds};
 use super::retraction::each_record;
 use super::search::reader;
-use super::{RecordLog, RecordMark, RecordsError, Retraction, StoredRecord, VerifyLogError};
+use super::{
+    RecordLog, RecordMark, RecordRestore, RecordsError, Retraction, StoredRecord, VerifyLogError,
+};
 use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
 use crate::chain::lines::ReadLineError;
 use crate::chain::verify::{ChainVerifier, VerifyError};
@@ -68,6 +70,8 @@ pub struct RecordAudit {
     pub unjudged: u64,
     /// The imports that were marked as mistaken.
     pub retractions: Vec<Retraction>,
+    /// The restores from backups, with what each has lost.
+    pub restores: Vec<RecordRestore>,
 }
 
 /// Numbers of records that somebody should look at.
@@ -132,6 +136,7 @@ pub(super) fn verify_chain(ledger: &Path, state: &State) -> Result<RecordAudit, 
         },
         unjudged: all.unjudged.saturating_sub(retracted.unjudged),
         retractions: joined.retractions,
+        restores: Vec::new(),
     })
 }
 

@@ -201,6 +201,10 @@ pub enum CliCommand {
     Receipt(commands::receipt::ReceiptCommand),
     /// Export the history as JSON, HTML or segment files.
     Export(commands::export::ExportLedgerArgs),
+    /// Write one verified archive of this installation.
+    Backup(commands::backup::BackupArgs),
+    /// Restore an installation from its archive.
+    Restore(commands::restore::RestoreArgs),
     /// Import a ledger from a directory.
     Import(commands::import::ImportArgs),
     /// Compare two ledgers and locate a fork.

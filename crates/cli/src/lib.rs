@@ -12,6 +12,7 @@
 mod address;
 mod args;
 mod artifact;
+mod backup;
 mod commands;
 #[cfg(test)]
 mod documented;
@@ -123,6 +124,8 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
     if matches!(
         args.command,
         CliCommand::Join(_)
+            | CliCommand::Backup(_)
+            | CliCommand::Restore(_)
             | CliCommand::Host(_)
             | CliCommand::Serve(_)
             | CliCommand::Run(_)
@@ -174,6 +177,8 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         CliCommand::Checkpoint(it) => commands::checkpoint::run(&it, session, output),
         CliCommand::Receipt(it) => commands::receipt::run(&it, session, output),
         CliCommand::Export(it) => commands::export::run(&it, session, output),
+        CliCommand::Backup(it) => commands::backup::run(&it, session, output),
+        CliCommand::Restore(it) => commands::restore::run(&it, session, output),
         CliCommand::Import(it) => commands::import::run(&it, session, output),
         CliCommand::Diff(it) => commands::diff::run(&it, output),
         CliCommand::Migrate(args) => first_release::migrate::run(&args, session, output),

@@ -16,7 +16,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("Audit", "verify report checkpoint replay diff export"),
     (
         "Operate",
-        "serve token host override rotate-key import repair migrate cluster copy-program",
+        "serve token backup restore host override rotate-key import repair migrate cluster copy-program",
     ),
 ];
 

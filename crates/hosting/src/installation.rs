@@ -2,4 +2,5 @@
 
 pub(crate) mod guards;
 pub(crate) mod pins;
+pub(crate) mod restored;
 pub(crate) mod roster;

@@ -115,8 +115,8 @@ const MONTH: Seconds = Seconds::days(30);
 pub(crate) async fn anchor_monthly(service: Arc<Service>) {
     loop {
         let pause = match anchor_if_due(&service).await {
-            // A host that has just started signs nothing by itself.
-            Err(error) if error.code == "host.starting" => 10,
+            // A host that has just started or was restored signs nothing by itself.
+            Err(error) if ["host.starting", "restore.waiting"].contains(&error.code) => 10,
             Err(HttpError { code, detail, .. }) => {
                 tracing::warn!(code, detail, "the records could not be anchored");
                 3_600

@@ -1,6 +1,7 @@
 //! One file a command.
 
 pub mod authorization;
+pub mod backup;
 pub mod browser_founding;
 pub mod check;
 pub mod checkpoint;
@@ -35,6 +36,7 @@ pub mod records;
 pub mod repair;
 pub mod replay;
 pub mod report;
+pub mod restore;
 pub mod rotate_key;
 pub mod serve;
 mod signing;

@@ -19,8 +19,8 @@ use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use crate::style::{fields, good, plural};
 use althing::records::{
-    Preset, RecordAudit, RecordCounts, RecordDeletion, RecordLog, RecordsError, Retraction,
-    VerifyLogError,
+    Preset, RecordAudit, RecordCounts, RecordDeletion, RecordLog, RecordRestore, RecordsError,
+    Retraction, VerifyLogError,
 };
 use althing::rules::Command;
 use althing::rules::statements::RecordsAnchor;
@@ -130,6 +130,31 @@ struct VerifyReport {
     anchored_at: Option<Timestamp>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     key_warnings: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    restores: Vec<RestoreView>,
+}
+
+#[derive(Serialize)]
+struct RestoreView {
+    restored_at: Timestamp,
+    backup_at: Option<Timestamp>,
+    kept: u64,
+    /// The number of records that had been anchored, if some of them were lost.
+    anchored: Option<u64>,
+    sentence: String,
+}
+
+impl RestoreView {
+    fn of(restore: &RecordRestore) -> Self {
+        let sizes = restore.lost_anchors().iter().map(|anchor| anchor.size);
+        Self {
+            restored_at: restore.restored_at(),
+            backup_at: restore.backup_at(),
+            kept: restore.kept(),
+            anchored: sizes.max(),
+            sentence: restore.to_string(),
+        }
+    }
 }
 
 impl CommandReport for VerifyReport {
@@ -159,7 +184,11 @@ impl CommandReport for VerifyReport {
             |at| format!("up to record {}, on {} UTC", self.anchored, text::time(at)),
         );
         lines.push(("signed into the ledger", anchored));
-        format!("{}\n{}", good("the records are intact"), fields(&lines))
+        let mut text = format!("{}\n{}", good("the records are intact"), fields(&lines));
+        for restore in &self.restores {
+            text += &format!("note: {}\n", restore.sentence);
+        }
+        text
     }
 }
 
@@ -223,6 +252,7 @@ impl VerifyReport {
             anchored: anchor.map_or(0, |it| it.size),
             anchored_at: anchor.map(|it| it.anchored_at),
             key_warnings: Vec::new(),
+            restores: audit.restores.iter().map(RestoreView::of).collect(),
         }
     }
 }
@@ -263,7 +293,7 @@ fn verify_all(
     let verify = |dir: &Path, name: Option<&Slug>| -> Result<_, CliError> {
         let log = RecordLog::at(dir);
         let audit = log.audit(state, &nodes, name)?;
-        let name = name.cloned().map_or_else(|| log.name(state), Ok)?;
+        let name = log.name_or(name, state)?;
         let anchors = nodes
             .iter()
             .filter_map(|node| state.records.get(node)?.get(&name))
@@ -287,7 +317,9 @@ fn verify_all(
         .flat_map(|logs| logs.keys())
     {
         let is_included = |log: &VerifiedLog| {
-            let mut anchors = log.audit.verified.anchors.iter();
+            let restores = log.audit.restores.iter();
+            let lost = restores.flat_map(RecordRestore::lost_anchors);
+            let mut anchors = log.audit.verified.anchors.iter().chain(lost);
             log.name == *name || anchors.any(|anchor| anchor.log == *name)
         };
         if !all.iter().any(is_included) {
@@ -304,7 +336,7 @@ impl From<VerifyLogError> for CliError {
         match error {
             VerifyLogError::Records(error) => error.into(),
             error => Self::new(ExitReason::Mismatch, "records.other", error.to_string())
-                .hint("if this is another machine's log, give it its own name with --log; otherwise it was altered"),
+                .hint("if this is another machine's log, give it its own name with --log; if the disk was put back from a snapshot, run `althing restore --in-place`; otherwise it was altered"),
         }
     }
 }
@@ -368,7 +400,7 @@ fn sign_head(
         let log = RecordLog::at(session.dir()?);
         let node = signer.member(state)?;
         let verified = log.verify(state, &[node], anchor.log.as_ref())?;
-        let name = anchor.log.clone().map_or_else(|| log.name(state), Ok)?;
+        let name = log.name_or(anchor.log.as_ref(), state)?;
         session.confirm(&format!(
             "You sign the head of {}.\n",
             plural(verified.tree.size as usize, "record")

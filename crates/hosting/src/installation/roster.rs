@@ -158,6 +158,16 @@ impl Roster {
         })
     }
 
+    /// What people call the replica with this key.
+    pub(crate) fn name_of(&self, key: &str, state: &State) -> String {
+        let token = self.0.get(key).and_then(|seen| seen.token.as_ref());
+        match (token, key.parse()) {
+            (Some(token), _) => format!("token {token}"),
+            (None, Ok(member)) => state.members.name_of(member),
+            (None, Err(_)) => key.to_owned(),
+        }
+    }
+
     /// Returns whether a member other than the host has a replica.
     pub(crate) fn has_members(&self, state: &State) -> bool {
         let mut members = self.current(state).filter_map(|(_, member)| member);
@@ -186,15 +196,13 @@ impl Roster {
                 .map_while(|part| part.parse::<u64>().ok())
                 .collect::<Vec<_>>()
         };
-        let named = self.current(state).filter_map(|(key, member)| {
+        let named = self.current(state).filter_map(|(key, _)| {
             let Seen {
-                token,
                 version,
                 unversioned_at,
                 ..
             } = &self.0[key];
-            let name = member.map(|member| state.members.name_of(member));
-            let name = name.or_else(|| Some(format!("token {}", token.as_ref()?)))?;
+            let name = self.name_of(key, state);
             if unversioned_at.is_some_and(|at| seconds(now) < seconds(at) + STILL_RUNNING) {
                 return Some(format!("{name} (a process of 0.1.0 beside a newer one)"));
             }

@@ -18,7 +18,7 @@ use crate::error::CopyError;
 use crate::leases::{self, MAX_LEASES, Start, Stop, Stored};
 use crate::place::Lock;
 use crate::threads;
-use althing::authorization::{Authorizer, Role};
+use althing::authorization::{Authorizer, Fault, Role};
 use althing::receipts::confirmation::{Confirmation, PointCount};
 use althing::records::{EventKind, RecordEvent};
 use althing::side_files::{CONFIRMING, CONFIRMING_LOCK, HOST_TOKEN, LEASES};
@@ -115,7 +115,7 @@ impl Signer<'_> {
         }
         self.node.confirming.has_news.store(true, Relaxed);
         // An installation without records must not start a second log under its member's name.
-        let has_records = self.node.dir().join("records").exists();
+        let has_records = self.node.dir().join("records/ledger").exists();
         if let Some(count) = content
             .stop
             .filter(|count| count.running > 0 || has_records)
@@ -419,9 +419,13 @@ impl Node {
         Ok(is_unfinished)
     }
 
-    /// `None` for a copy, and for the cache of a database: other machines run the member's models unknown to it.
+    /// `None` for a copy, and for the cache of a database: other machines run the member's models unknown to it. Also
+    /// while a restored installation waits for its peers.
     fn signer<'a>(&'a self, state: &'a State, progress: &Progress) -> Option<Signer<'a>> {
         if self.is_cache || self.role() == Role::Copy {
+            return None;
+        }
+        if self.local().has(Fault::Restored) {
             return None;
         }
         // The lock is never replaced, so a copy or a restore has another, and can't overwrite what the original says. A

@@ -1,5 +1,6 @@
 //! Gathering the facts that decide whether this installation may write. [`admit`] decides.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::SeqCst;
 
 use super::parts::Replication;
@@ -7,6 +8,7 @@ use super::{Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
 use crate::installation::guards::{self, TrustedClock};
+use crate::installation::restored;
 use crate::installation::roster::{ReplicaId, Roster};
 use crate::lock;
 use crate::place::{self, Lock};
@@ -25,6 +27,8 @@ pub(super) struct Gate {
     is_hosting: bool,
     /// A server's wait for its replicas, while it lasts.
     start: Option<Start>,
+    /// The known replicas that have not reported since the start. Only a restored host waits for them without a limit.
+    awaited: BTreeSet<String>,
     /// Tells commands in other processes that the kept ballots are in. It is marked while replicas may be ahead.
     serving: Option<Lock>,
     /// `None` for a host whose clock no replica has confirmed.
@@ -33,6 +37,25 @@ pub(super) struct Gate {
     is_trusted: Option<bool>,
     /// Loaded by a server only.
     pub(super) roster: Roster,
+}
+
+impl Gate {
+    /// A wait for every known replica.
+    fn new_start(&self, state: &State, at: Timestamp) -> Start {
+        let known = || {
+            self.roster
+                .current(state)
+                .filter(|(_, member)| *member != Some(state.host.node))
+        };
+        Start {
+            at,
+            unreported: known().map(|(key, _)| key.clone()).collect(),
+            undelivered: known()
+                .filter(|(_, member)| member.is_some())
+                .map(|(key, _)| key.clone())
+                .collect(),
+        }
+    }
 }
 
 impl Replication<'_> {
@@ -119,6 +142,7 @@ impl Node {
             && self.claim(role, &view.state)?
         {
             self.start_hosting(&view, true);
+            self.end_restore_if_reported(&view);
             (facts.is_entitled, facts.doubt) = (true, self.doubt(commands, &view)?);
             facts.phase = self.phase(&view.state);
             if self.server.is_some() {
@@ -141,6 +165,7 @@ impl Node {
             Reason::Offline => "nothing is recorded offline".to_owned(),
             Reason::ClusterNode => "this is a cluster node's ledger, and it has no host".to_owned(),
             Reason::Behind => "the host lacks entries that it signed earlier".to_owned(),
+            Reason::Restored => "this installation was restored from a backup, and signs nothing until its peers have reported".to_owned(),
             Reason::Clock => {
                 let last = lock(&self.gate).trusted_at.map_or(state.now, |at| at.max(state.now));
                 format!("the host's clock has advanced by more than a day since {last}, and no replica has confirmed it")
@@ -178,8 +203,8 @@ impl Node {
                 self.heard_from(member, at, view);
             }
         }
-        Ok(if guards::is_behind(self.dir(), &view.state) {
-            Some(Reason::Behind)
+        Ok(if let Some(reason) = self.missing_history(&view.state) {
+            Some(reason)
         } else if !self.trusts_clock(view) {
             Some(Reason::Clock)
         } else {
@@ -187,11 +212,43 @@ impl Node {
         })
     }
 
-    pub(super) fn check_history(&self, state: &State) -> Result<(), NodeError> {
-        match guards::is_behind(self.dir(), state) {
-            true => Err(self.declined(Reason::Behind, state)),
-            false => Ok(()),
+    /// Why the host's history is or may be incomplete.
+    fn missing_history(&self, state: &State) -> Option<Reason> {
+        if guards::is_behind(self.dir(), state) {
+            Some(Reason::Behind)
+        } else if self.local().has(Fault::Restored) {
+            Some(Reason::Restored)
+        } else {
+            None
         }
+    }
+
+    pub(super) fn check_history(&self, state: &State) -> Result<(), NodeError> {
+        match self.missing_history(state) {
+            Some(reason) => Err(self.declined(reason, state)),
+            None => Ok(()),
+        }
+    }
+
+    /// Ends a restored host's wait once no known replica is ahead of it. Only a server hears from replicas.
+    fn end_restore_if_reported(&self, view: &LedgerView) {
+        if self.server.is_none() || !self.local().has(Fault::Restored) {
+            return;
+        }
+        let mut gate = lock(&self.gate);
+        if !gate.awaited.is_empty() {
+            let name = |key: &String| gate.roster.name_of(key, &view.state);
+            let names: Vec<_> = gate.awaited.iter().map(name).collect();
+            restored::await_peers(self.dir(), view, &names);
+            return;
+        }
+        // The replicas could not deliver their kept ballots meanwhile, so the usual start begins only now.
+        let mut start = gate.new_start(&view.state, self.now());
+        start.unreported.clear();
+        gate.start = Some(start);
+        self.local().clear(Fault::Restored);
+        drop(gate);
+        self.consult_journal(view);
     }
 
     pub(super) fn phase(&self, state: &State) -> Phase {
@@ -246,7 +303,10 @@ impl Node {
     pub(super) fn start_hosting(&self, view: &LedgerView, waits: bool) {
         let mut gate = lock(&self.gate);
         if std::mem::replace(&mut gate.is_hosting, true) {
-            gate.start.take_if(|_| !waits);
+            if !waits {
+                gate.start = None;
+                gate.awaited.clear();
+            }
             return;
         }
         // Without replicas only a long silence needs confirming. A command asks its user, but a server can't.
@@ -258,22 +318,14 @@ impl Node {
         (gate.trusted_at, gate.is_trusted) =
             (trusted.or(needs_word.then_some(view.state.now)), None);
         let has_replicas = guards::has_replicas(self.dir());
-        let known = || {
-            gate.roster
-                .current(&view.state)
-                .filter(|(_, member)| *member != Some(view.state.host.node))
-        };
-        let start = Start {
-            at: self.now(),
-            unreported: known().map(|(key, _)| key.clone()).collect(),
-            undelivered: known()
-                .filter(|(_, member)| member.is_some())
-                .map(|(key, _)| key.clone())
-                .collect(),
-        };
+        let start = gate.new_start(&view.state, self.now());
+        if waits {
+            gate.awaited.clone_from(&start.unreported);
+        }
         gate.start = (waits && has_replicas && self.server.is_some()).then_some(start);
         drop(gate);
-        if has_replicas {
+        // A server without replicas would otherwise answer and mail from a restored ledger until it first signs.
+        if has_replicas || self.server.is_some() {
             self.consult_journal(view);
         }
         if self.server.is_some() {
@@ -293,7 +345,7 @@ impl Node {
             // If another process has appended and signed meanwhile, the fault no longer applies.
             self.local().report(Fault::HostBehind, &signed, &detail);
         }
-        if self.server.is_none() {
+        if self.server.is_none() || !guards::has_replicas(self.dir()) {
             return;
         }
         // Signing shows whether the journal knows a fork or an election. The old date leaves room for kept ballots.
@@ -320,6 +372,7 @@ impl Node {
         let mut gate = lock(&self.gate);
         if std::mem::take(&mut gate.is_hosting) {
             (gate.start, gate.serving) = (None, None);
+            gate.awaited.clear();
             self.is_entitled.store(false, SeqCst);
             self.ledger.pause_deadlines(true);
             self.ledger.rest();
@@ -336,11 +389,11 @@ impl Node {
         let (mut gate, now) = (lock(&self.gate), self.now());
         gate.roster.note(self.dir(), replica, version, now);
         let here = self.ledger.last_view().map(|view| view.head.seq);
-        if let Some(start) = gate
-            .start
-            .as_mut()
-            .filter(|_| entries.is_some() && entries <= here)
-        {
+        if entries.is_none() || entries > here {
+            return;
+        }
+        gate.awaited.remove(&replica.key());
+        if let Some(start) = &mut gate.start {
             start.unreported.remove(&replica.key());
         }
     }

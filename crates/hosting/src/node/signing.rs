@@ -102,8 +102,12 @@ impl Node {
     /// The date for a statement that this installation signs.
     ///
     /// # Errors
-    /// If its clock is known to be wrong. A ballot dated far ahead would outrank the member's later ones.
+    /// If its clock is known to be wrong. A ballot dated far ahead would outrank the member's later ones. Also
+    /// after a restore, until its peers have reported.
     pub fn signing_time(&self) -> Result<Timestamp, NodeError> {
+        if self.local().has(Fault::Restored) {
+            return Err(self.declined(Reason::Restored, &self.latest_view()?.state));
+        }
         let now = self.ledger.now();
         if self.options.given_time.is_some() || self.options.is_offline {
             return Ok(now);

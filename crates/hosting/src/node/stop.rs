@@ -141,6 +141,8 @@ impl StopSigning<'_> {
             Err(error) if error.code() == SKEWED || error.reason() == Some(Reason::Clock) => {
                 self.node.ledger.now()
             }
+            // Nor must a restore: the peer that it waits for may be the reason for the stop.
+            Err(error) if error.reason() == Some(Reason::Restored) => self.node.ledger.now(),
             time => time?,
         };
         // With an earlier date, it would count as lifted already, or would spare the latest grant.

@@ -51,6 +51,8 @@ pub enum Reason {
         /// What to do instead.
         hint: &'static str,
     },
+    /// The installation was restored, and is waiting for its peers.
+    Restored,
 }
 
 impl Reason {
@@ -65,6 +67,7 @@ impl Reason {
             Self::Clock => "clock.unconfirmed",
             Self::Standing => "host.standing",
             Self::Starting => "host.starting",
+            Self::Restored => "restore.waiting",
             Self::NoCheckpoint => "host.trouble",
             Self::Ahead => "entries.after",
             Self::OtherCandidacy => "host.other-candidacy",
@@ -94,6 +97,9 @@ impl Reason {
             Self::Starting => {
                 "keep `althing serve` running on the host, or end the wait with `althing host confirm-time` there"
             }
+            Self::Restored => {
+                "keep `althing serve` running; on a host, `althing host resume` stops waiting for a replica that is gone"
+            }
             Self::NoMember => {
                 "use the member's current machine key, or a read token: `althing join URL --token-file FILE`"
             }
@@ -107,7 +113,12 @@ impl Reason {
     pub const fn is_temporary(self) -> bool {
         matches!(
             self,
-            Self::Behind | Self::Clock | Self::Standing | Self::Starting | Self::NoCheckpoint
+            Self::Behind
+                | Self::Clock
+                | Self::Standing
+                | Self::Starting
+                | Self::Restored
+                | Self::NoCheckpoint
         )
     }
 }

@@ -195,6 +195,7 @@ impl Replica {
         change_role(&self.settings.dir, None)?;
         self.copy.local().clear(Fault::HostBehind);
         self.copy.local().clear(Fault::Fork);
+        self.copy.local().clear(Fault::Restored);
         Ok(view)
     }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::text::{plural, time};
-use althing::records::{RecordLog, RecordsError, StoredRecord, VerifyLogError};
+use althing::records::{RecordLog, RecordRestore, RecordsError, StoredRecord, VerifyLogError};
 use althing::rules::statements::RecordsAnchor;
 use althing::storage::LedgerFiles;
 use althing::{NodeId, State, Timestamp};
@@ -24,15 +24,24 @@ impl Integrity {
     #[must_use]
     pub fn of(dir: &Path, state: &State, owner: Option<NodeId>, since: Timestamp) -> Self {
         let (log, mut found) = (RecordLog::at(dir), Self::default());
-        let verified = match log.verify(state, owner.as_slice(), None) {
-            Ok(verified) => Some(verified),
-            Err(VerifyLogError::Records(RecordsError::None(_))) => None,
+        let (verified, restores) = match log.audit(state, owner.as_slice(), None) {
+            Ok(audit) => (Some(audit.verified), audit.restores),
+            Err(VerifyLogError::Records(RecordsError::None(_))) => (None, Vec::new()),
             Err(error) => {
                 found.failure = Some(format!(
                     "the records fail verification, so nothing is counted: {error}"
                 ));
                 return found;
             }
+        };
+        for restore in &restores {
+            if restore.restored_at() > since {
+                found.warnings.push(restore.to_string());
+            }
+        }
+        let is_lost = |anchor: &RecordsAnchor| {
+            let mut lost = restores.iter().flat_map(RecordRestore::lost_anchors);
+            lost.any(|lost| lost == anchor)
         };
         let held = verified.iter().flat_map(|verified| &verified.anchors);
         let anchor = held.clone().max_by_key(|anchor| anchor.size);
@@ -49,7 +58,7 @@ impl Integrity {
         };
         let anchors = state.records.values().flat_map(|logs| logs.values());
         let missing: Vec<String> = anchors
-            .filter(|other| is_own(other) && !is_here(other))
+            .filter(|other| is_own(other) && !is_here(other) && !is_lost(other))
             .map(|other| {
                 format!(
                     "`{}` of {} ({})",

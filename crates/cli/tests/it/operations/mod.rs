@@ -1,7 +1,10 @@
-//! Routine operations: tokens, backups, mounted keys and witnesses.
+//! Routine operations: tokens, backups, containers, mounted keys, certificates and witnesses.
 
 mod backups;
+mod containers;
 mod keys;
+mod restores;
+mod service;
 mod tokens;
 mod witnesses;
 
@@ -10,7 +13,7 @@ use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
@@ -64,15 +67,23 @@ pub fn decide(place: &Place, action: &str) {
 
 /// Waits until `check` exits with `code`: a replica waits only briefly for a busy host.
 fn await_check(place: &Place, options: &str, code: i32) {
+    wait_until(&format!("`check` exits with {code}"), || {
+        run_now(place, &format!("check {TRIAGE} --kind model {options}")).code == code
+    });
+}
+
+#[track_caller]
+fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(60);
-    loop {
-        let checked = run_now(place, &format!("check {TRIAGE} --kind model {options}"));
-        if checked.code == code {
-            return;
-        }
-        assert!(Instant::now() < deadline, "{checked:#?}");
+    while !is_so() {
+        assert!(Instant::now() < deadline, "waited in vain until {what}");
         std::thread::sleep(Duration::from_millis(100));
     }
+}
+
+/// An address that a server can be started at more than once.
+fn lasting_address() -> String {
+    format!("127.0.0.1:{}", althing::testing::free_ports(1))
 }
 
 /// A running `althing serve`, killed on drop.
@@ -83,8 +94,16 @@ pub struct Server {
 
 impl Server {
     pub fn start(place: &Place, options: &str) -> Self {
-        let mut command = place.command(&format!("serve --listen 127.0.0.1:0 --log off {options}"));
-        let child = command.stderr(Stdio::inherit()).spawn().unwrap();
+        Self::start_at(place, "127.0.0.1:0", options)
+    }
+
+    fn start_at(place: &Place, address: &str, options: &str) -> Self {
+        let mut command = place.command(&format!("serve --listen {address} --log off {options}"));
+        Self::spawn(command.stderr(Stdio::inherit()))
+    }
+
+    fn spawn(command: &mut Command) -> Self {
+        let child = command.spawn().unwrap();
         let mut server = Self {
             child,
             address: String::new(),
@@ -95,13 +114,18 @@ impl Server {
             .unwrap();
         let address = line
             .split_whitespace()
-            .find_map(|word| word.strip_prefix("http://"));
+            .find_map(|word| Some(word.split_once("://")?.1));
         server.address = address.expect("the server prints its address").to_owned();
         server
     }
 
     /// Sends a request such as `GET /readyz`; returns the status and the JSON body.
     pub fn request(&self, request: &str, token: &str, body: &str) -> (u16, Value) {
+        let (status, body) = self.request_text(request, token, body);
+        (status, serde_json::from_str(&body).unwrap())
+    }
+
+    fn request_text(&self, request: &str, token: &str, body: &str) -> (u16, String) {
         let mut stream = TcpStream::connect(&self.address).unwrap();
         let request = format!(
             "{request} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\
@@ -112,10 +136,7 @@ impl Server {
         let mut response = String::new();
         stream.read_to_string(&mut response).unwrap();
         let (head, body) = response.split_once("\r\n\r\n").unwrap();
-        (
-            head[9..12].parse().unwrap(),
-            serde_json::from_str(body).unwrap(),
-        )
+        (head[9..12].parse().unwrap(), body.to_owned())
     }
 }
 

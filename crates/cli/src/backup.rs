@@ -1,0 +1,37 @@
+//! Backups: one archive with everything that an installation can't fetch again.
+
+pub mod archive;
+pub mod install;
+pub mod snapshot;
+
+use std::path::Path;
+
+use crate::error::CliError;
+use crate::session::CliSession;
+use crate::style::escaped;
+use althing::State;
+use althing::records::{RecordLog, RecordsError, VerifyLogError};
+use althing::storage::LedgerReader;
+
+/// The archive's directories.
+const LEDGER: &str = "ledger";
+const KEYS: &str = "keys";
+const JOURNALS: &str = "journal";
+
+/// The directory of the machine keys, below [`KEYS`].
+const MACHINES: &str = "machines";
+
+/// Verifies the records in a ledger directory, and returns their number. An anchor that they don't match is only a
+/// warning: such records are still worth keeping.
+pub fn verify_records(dir: &Path, state: &State, session: &CliSession) -> Result<u64, CliError> {
+    match RecordLog::at(dir).verify(state, &[], None) {
+        Ok(verified) => Ok(verified.head.seq),
+        Err(VerifyLogError::Records(RecordsError::None(_))) => Ok(0),
+        Err(VerifyLogError::Records(error)) => Err(error.into()),
+        Err(error) => {
+            session.warn(&escaped(&error.to_string()));
+            let records = LedgerReader::open_last_file(&dir.join("records"))?;
+            Ok(records.tip().map_or(0, |tip| tip.head.seq))
+        }
+    }
+}

@@ -1,0 +1,412 @@
+//! The archive, which is a gzipped tar file.
+//!
+//! ```text
+//! backup.json    the header
+//! journal/       the signing journals
+//! keys/          the key directory, if it was asked for
+//! ledger/        the ledger directory
+//! SHA256SUMS     the hash of every file before it, for `sha256sum --check`
+//! ```
+
+use std::cell::Cell;
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::path::{Component, Path, PathBuf};
+
+use flate2::Compression;
+use flate2::read::GzDecoder;
+use flate2::write::GzEncoder;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use tar::EntryType;
+use zeroize::Zeroizing;
+
+use super::{JOURNALS, KEYS, LEDGER};
+use crate::error::CliError;
+use crate::exit::ExitReason;
+use althing::storage::files;
+use althing::{Digest, LedgerId, Timestamp};
+
+const FORMAT: &str = "althing/backup/v1";
+const HEADER: &str = "backup.json";
+const SUMS: &str = "SHA256SUMS";
+
+/// The most bytes of the header, and of whatever tar puts between two files, which is read into memory.
+const MAX_METADATA_BYTES: u64 = 1 << 20;
+
+/// What an archive says about itself.
+#[derive(Serialize, Deserialize)]
+pub struct Header {
+    format: String,
+    pub ledger: LedgerId,
+    pub created_at: Timestamp,
+    /// True if the ledger directory is the local data of a database.
+    pub is_database: bool,
+}
+
+impl Header {
+    pub fn new(ledger: LedgerId, created_at: Timestamp, is_database: bool) -> Self {
+        Self {
+            format: FORMAT.to_owned(),
+            ledger,
+            created_at,
+            is_database,
+        }
+    }
+
+    fn parse(bytes: &[u8]) -> Result<Self, CliError> {
+        #[derive(Deserialize)]
+        struct Version {
+            format: String,
+        }
+        let Version { format } = serde_json::from_slice(bytes).map_err(damaged)?;
+        if format != FORMAT {
+            let message = format!("expected a backup of the format {FORMAT}, found {format:?}");
+            return Err(CliError::new(ExitReason::Failure, "backup.newer", message)
+                .hint("restore it with the version of Althing that made it, or a later one"));
+        }
+        serde_json::from_slice(bytes).map_err(damaged)
+    }
+}
+
+/// A file or directory to be archived.
+pub struct Item {
+    pub name: String,
+    pub mode: u32,
+    pub content: Content,
+}
+
+pub enum Content {
+    Directory,
+    Bytes(Zeroizing<Vec<u8>>),
+    /// The first bytes of a file that is only ever appended to.
+    Start {
+        path: PathBuf,
+        length: u64,
+    },
+}
+
+/// Writes an archive.
+pub fn write(output: impl Write, header: &Header, items: &[Item]) -> io::Result<()> {
+    let mut writer = Writer {
+        tar: tar::Builder::new(GzEncoder::new(output, Compression::fast())),
+        modified: header.created_at.as_micros() / 1_000_000,
+        sums: String::new(),
+    };
+    writer.add_bytes(HEADER, 0o600, &serde_json::to_vec(header)?)?;
+    for item in items {
+        match &item.content {
+            Content::Directory => {
+                let mut entry = writer.entry(EntryType::Directory, item.mode, 0);
+                writer
+                    .tar
+                    .append_data(&mut entry, &item.name, io::empty())?;
+            }
+            Content::Bytes(bytes) => writer.add_bytes(&item.name, item.mode, bytes)?,
+            Content::Start { path, length } => {
+                let file = files::open(path).map_err(|_| changed(&item.name))?;
+                writer.add(&item.name, item.mode, *length, file)?;
+            }
+        }
+    }
+    let sums = writer.sums.clone();
+    writer.add_bytes(SUMS, 0o600, sums.as_bytes())?;
+    writer.tar.into_inner()?.finish()?.flush()
+}
+
+/// The error for something that was replaced or deleted during a backup, as by a failover or `records prune`.
+pub fn changed(name: &str) -> io::Error {
+    io::Error::other(format!("{name} was replaced during the backup; try again"))
+}
+
+struct Writer<W: Write> {
+    tar: tar::Builder<GzEncoder<W>>,
+    modified: u64,
+    sums: String,
+}
+
+impl<W: Write> Writer<W> {
+    fn entry(&self, kind: EntryType, mode: u32, length: u64) -> tar::Header {
+        let mut entry = tar::Header::new_gnu();
+        entry.set_entry_type(kind);
+        entry.set_mode(mode);
+        entry.set_size(length);
+        entry.set_mtime(self.modified);
+        entry.set_uid(0);
+        entry.set_gid(0);
+        entry
+    }
+
+    fn add_bytes(&mut self, name: &str, mode: u32, bytes: &[u8]) -> io::Result<()> {
+        self.add(name, mode, bytes.len() as u64, bytes)
+    }
+
+    fn add(&mut self, name: &str, mode: u32, length: u64, content: impl Read) -> io::Result<()> {
+        let mut entry = self.entry(EntryType::Regular, mode, length);
+        let mut content = Hashed::new(content.take(length));
+        self.tar.append_data(&mut entry, name, &mut content)?;
+        if content.length != length {
+            return Err(changed(name));
+        }
+        self.sums += &content.sum_line(name);
+        Ok(())
+    }
+}
+
+/// Reads a whole archive and checks every hash. With `target`, it is unpacked into that empty directory, whose contents
+/// are worthless after an error.
+pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError> {
+    let allowance = Cell::new(MAX_METADATA_BYTES);
+    let mut archive = tar::Archive::new(Rationed {
+        inner: GzDecoder::new(input),
+        allowance: &allowance,
+    });
+    let mut header = None;
+    let mut sums = String::new();
+    let mut is_complete = false;
+    for entry in archive.entries().map_err(damaged)? {
+        let entry = entry.map_err(damaged)?;
+        let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        let kind = entry.header().entry_type();
+        let mode = entry.header().mode().map_err(damaged)?;
+        allowance.set(entry.size().saturating_add(MAX_METADATA_BYTES));
+        let mut content = Hashed::new(entry);
+        if header.is_none() && name == HEADER {
+            header = Some(Header::parse(&read_up_to(
+                &mut content,
+                MAX_METADATA_BYTES,
+            )?)?);
+        } else if header.is_none() || is_complete {
+            return Err(unexpected(&name));
+        } else if name == SUMS {
+            if read_up_to(&mut content, sums.len() as u64 + 1)? != sums.as_bytes() {
+                return Err(damaged(
+                    "a file does not have the hash that was noted for it",
+                ));
+            }
+            is_complete = true;
+        } else if !is_in_a_known_directory(&name) || !(kind.is_dir() || kind.is_file()) {
+            return Err(unexpected(&name));
+        } else if let Some(target) = target {
+            unpack(&mut content, &target.join(&name), kind, mode)?;
+        }
+        io::copy(&mut content, &mut io::sink()).map_err(damaged)?;
+        if kind.is_file() {
+            sums += &content.sum_line(&name);
+        }
+        allowance.set(MAX_METADATA_BYTES);
+    }
+    // The gzip checksum, which also covers names and modes, comes last.
+    io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(damaged)?;
+    match header {
+        Some(header) if is_complete => Ok(header),
+        _ => Err(damaged("it ends early")),
+    }
+}
+
+fn is_in_a_known_directory(name: &str) -> bool {
+    let path = Path::new(name);
+    let mut parts = path.components();
+    parts.all(|part| matches!(part, Component::Normal(_)))
+        && [LEDGER, KEYS, JOURNALS]
+            .iter()
+            .any(|dir| path.starts_with(dir))
+}
+
+fn unpack(
+    content: &mut impl Read,
+    path: &Path,
+    kind: EntryType,
+    mode: u32,
+) -> Result<(), CliError> {
+    let failed = |error: io::Error| CliError::file(path, &error);
+    files::create_state_dirs(files::parent_of(path)).map_err(failed)?;
+    if kind.is_dir() {
+        return create_dir(path, mode & 0o755 | 0o700).map_err(failed);
+    }
+    let mut file = files::create_new(path, mode & 0o644 | 0o600).map_err(failed)?;
+    // Not `io::copy`, which would not tell a damaged archive from a full disk.
+    let mut buffer = Zeroizing::new(vec![0; 64 << 10]);
+    loop {
+        match content.read(&mut buffer).map_err(damaged)? {
+            0 => break,
+            length => file.write_all(&buffer[..length]).map_err(failed)?,
+        }
+    }
+    file.sync_all().map_err(failed)?;
+    files::sync_dir(files::parent_of(path)).map_err(failed)
+}
+
+/// What root creates this way goes to the owner of the directory above.
+fn create_dir(path: &Path, mode: u32) -> io::Result<()> {
+    use std::os::unix::fs::PermissionsExt as _;
+    files::create_state_dirs(path)?;
+    let dir = File::open(path)?;
+    // On a Kubernetes volume it has inherited the setgid bit.
+    let inherited = dir.metadata()?.permissions().mode() & 0o2000;
+    dir.set_permissions(std::fs::Permissions::from_mode(mode | inherited))
+}
+
+fn read_up_to(content: &mut impl Read, most: u64) -> Result<Vec<u8>, CliError> {
+    let mut bytes = Vec::new();
+    let read = content.take(most).read_to_end(&mut bytes);
+    read.map_err(damaged)?;
+    Ok(bytes)
+}
+
+fn unexpected(name: &str) -> CliError {
+    damaged(format!("it has an unexpected entry {name:?}"))
+}
+
+fn damaged(problem: impl std::fmt::Display) -> CliError {
+    let message = format!("the archive is damaged, or is not from `althing backup`: {problem}");
+    CliError::new(ExitReason::ChainBroken, "backup.damaged", message)
+        .hint("nothing was changed; use another copy, or an earlier backup")
+}
+
+/// Hashes and counts what is read.
+struct Hashed<R> {
+    inner: R,
+    hash: Sha256,
+    length: u64,
+}
+
+impl<R> Hashed<R> {
+    fn new(inner: R) -> Self {
+        Self {
+            inner,
+            hash: Sha256::new(),
+            length: 0,
+        }
+    }
+
+    fn sum_line(self, name: &str) -> String {
+        let hash = Digest::from_bytes(self.hash.finalize().into());
+        format!("{hash}  {name}\n")
+    }
+}
+
+impl<R: Read> Read for Hashed<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.inner.read(buffer)?;
+        self.hash.update(&buffer[..length]);
+        self.length += length as u64;
+        Ok(length)
+    }
+}
+
+/// Fails once more has been read than was allowed.
+struct Rationed<'a, R> {
+    inner: R,
+    allowance: &'a Cell<u64>,
+}
+
+impl<R: Read> Read for Rationed<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.inner.read(buffer)?;
+        let left = self.allowance.get().checked_sub(length as u64);
+        let left = left.ok_or_else(|| io::Error::other("an entry's metadata is too long"))?;
+        self.allowance.set(left);
+        Ok(length)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn archive(items: &[Item]) -> Vec<u8> {
+        let ledger = LedgerId::from_digest(Digest::ZERO);
+        let mut bytes = Vec::new();
+        write(
+            &mut bytes,
+            &Header::new(ledger, Timestamp::EARLIEST, false),
+            items,
+        )
+        .unwrap();
+        bytes
+    }
+
+    fn file(name: &str, content: &str) -> Item {
+        Item {
+            name: name.to_owned(),
+            mode: 0o600,
+            content: Content::Bytes(Zeroizing::new(content.into())),
+        }
+    }
+
+    /// Changes the tar file inside, so that the gzip checksum is right.
+    fn rewritten(archive: &[u8], change: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+        let mut tar = Vec::new();
+        GzDecoder::new(archive).read_to_end(&mut tar).unwrap();
+        change(&mut tar);
+        let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
+        gzip.write_all(&tar).unwrap();
+        gzip.finish().unwrap()
+    }
+
+    fn replace(tar: &mut [u8], old: &str, new: &str) {
+        let at = tar.windows(old.len()).position(|it| it == old.as_bytes());
+        tar[at.unwrap()..][..new.len()].copy_from_slice(new.as_bytes());
+    }
+
+    fn code(archive: &[u8]) -> Option<String> {
+        read(archive, None).err().map(|error| error.code.clone())
+    }
+
+    #[test]
+    fn every_cut_is_refused_and_no_flipped_bit_changes_a_file() {
+        let long_name = format!("ledger/{}", "n".repeat(200));
+        let good = archive(&[file(&long_name, "one"), file("keys/b", "two")]);
+        assert_eq!(code(&good), None);
+        for length in 0..good.len() {
+            assert_eq!(code(&good[..length]).as_deref(), Some("backup.damaged"));
+        }
+        for at in 0..good.len() {
+            let mut flipped = good.clone();
+            flipped[at] ^= 4;
+            // Some bits, such as the gzip header's date, mean nothing.
+            if code(&flipped).is_none() {
+                assert!(
+                    rewritten(&flipped, |_| {}) == rewritten(&good, |_| {}),
+                    "{at}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn an_edited_file_and_a_newer_format_are_refused() {
+        let good = archive(&[file("ledger/a", "content")]);
+        for (old, new, expected) in [
+            ("content", "CONTENT", "backup.damaged"),
+            ("backup/v1", "backup/v2", "backup.newer"),
+        ] {
+            let edited = rewritten(&good, |tar| replace(tar, old, new));
+            assert_eq!(code(&edited).as_deref(), Some(expected));
+        }
+    }
+
+    #[test]
+    fn only_files_in_the_known_directories_are_unpacked() {
+        for name in ["ledger/../a", "/ledger/a", "ledgers/a", "a", ""] {
+            assert!(!is_in_a_known_directory(name), "{name}");
+        }
+        let dir = tempfile::tempdir().unwrap();
+        let stray = archive(&[file("other/a", "")]);
+        assert!(read(&stray[..], Some(dir.path())).is_err());
+        let link = rewritten(&archive(&[file("ledger/a", "")]), |tar| {
+            let block = &mut tar[1_024..1_536];
+            let mut entry = tar::Header::from_byte_slice(block).clone();
+            entry.set_entry_type(EntryType::Symlink);
+            entry.set_cksum();
+            block.copy_from_slice(entry.as_bytes());
+        });
+        let error = read(&link[..], Some(dir.path())).err().unwrap();
+        assert!(
+            error.message.contains("unexpected entry \"ledger/a\""),
+            "{error:?}"
+        );
+        assert_eq!(files::list(dir.path()).unwrap(), [""; 0]);
+    }
+}

@@ -1,0 +1,182 @@
+//! Putting an archive's files in their places. Nothing that exists is overwritten.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read as _};
+use std::path::{Path, PathBuf};
+
+use zeroize::Zeroizing;
+
+use super::snapshot::{at, list};
+use super::{JOURNALS, KEYS, LEDGER, MACHINES};
+use crate::error::CliError;
+use crate::exit::ExitReason;
+use althing::KeyStore;
+use althing::storage::files;
+
+const STAGING: &str = "restore.tmp";
+
+/// Where an archive is unpacked and verified. It is inside the ledger directory, which may be a volume of its own.
+pub struct Staging {
+    dir: PathBuf,
+    target: PathBuf,
+    /// Keeps a second restore out.
+    _lock: File,
+}
+
+impl Staging {
+    /// Prepares to fill the ledger directory `target`, which must be empty except for the directories in `others`.
+    pub fn begin(target: &Path, others: &[&Path]) -> Result<Self, CliError> {
+        files::create_state_dirs(target).map_err(at(target))?;
+        let target = fs::canonicalize(target).map_err(at(target))?;
+        let lock = File::open(&target).map_err(at(&target))?;
+        lock.lock().map_err(at(&target))?;
+        let others: Vec<_> = others.iter().flat_map(fs::canonicalize).collect();
+        let is_in_the_way = |name: &&String| {
+            let path = target.join(name);
+            ![STAGING, "lost+found"].contains(&name.as_str())
+                && !others.iter().any(|other| other.starts_with(&path))
+        };
+        if let Some(name) = list(&target)?.iter().find(is_in_the_way) {
+            let message = format!("{} is not empty: it has {name}", target.display());
+            return Err(
+                CliError::new(ExitReason::Failure, "restore.not-empty", message).hint(
+                    "stop its server and move the directory aside, or name another with --ledger",
+                ),
+            );
+        }
+        let dir = target.join(STAGING);
+        if dir.exists() {
+            fs::remove_dir_all(&dir).map_err(at(&dir))?;
+        }
+        files::create_state_dirs(&dir).map_err(at(&dir))?;
+        Ok(Self {
+            dir,
+            target,
+            _lock: lock,
+        })
+    }
+
+    /// Where to unpack the archive.
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    /// The archive's ledger directory.
+    pub fn ledger(&self) -> PathBuf {
+        self.dir.join(LEDGER)
+    }
+
+    /// Adds the keys that are missing. One that is there may have a newer passphrase.
+    pub fn install_keys(&self, keys: &KeyStore) -> Result<(), CliError> {
+        let archived = self.dir.join(KEYS);
+        let mut missing = Vec::new();
+        for (from, to) in [
+            (archived.clone(), keys.dir().to_owned()),
+            (archived.join(MACHINES), keys.dir().join(MACHINES)),
+        ] {
+            for name in list(&from)?.iter().filter(|name| *name != MACHINES) {
+                let (from, to) = (from.join(name), to.join(name));
+                if !to.exists() {
+                    missing.push((from, to));
+                } else if name.ends_with(".pub.json") && !is_same_key(&from, &to) {
+                    let message = format!("{} is another key than the backup's", to.display());
+                    return Err(CliError::new(ExitReason::Failure, "key.exists", message)
+                        .hint("nothing was changed; name another key directory with --keys"));
+                }
+            }
+        }
+        for (from, to) in missing {
+            let content = Zeroizing::new(fs::read(&from).map_err(at(&from))?);
+            let to = private_place(&to).map_err(at(&to))?;
+            files::replace(&to, 0o600, &content).map_err(at(&to))?;
+        }
+        Ok(())
+    }
+
+    /// Adds the journals that are missing, and completes those that are older, as in a copy of the key directory.
+    pub fn install_journals(&self, keys: &KeyStore) -> Result<(), CliError> {
+        let archived = self.dir.join(JOURNALS);
+        for name in list(&archived)? {
+            let beside_keys = keys.dir().join(JOURNALS).join(&name);
+            // A cluster node's own files stay beside its keys.
+            let own = match name.starts_with("consensus-") || name.starts_with("cluster.") {
+                true => beside_keys.clone(),
+                false => keys.journal_dir().join(JOURNALS).join(&name),
+            };
+            let existing = [&own, &beside_keys].into_iter().find(|path| path.exists());
+            let from = archived.join(&name);
+            let install = || match existing {
+                Some(existing) if !is_continued_by(existing, &from)? => Ok(()),
+                _ => copy_privately(&from, &own),
+            };
+            install().map_err(at(&own))?;
+        }
+        Ok(())
+    }
+
+    /// Moves the ledger directory's contents into place. The history goes last, so that until then there is no ledger.
+    pub fn finish(self) -> Result<(), CliError> {
+        let from = self.ledger();
+        let mut names = list(&from)?;
+        names.sort_by_key(|name| name == LEDGER);
+        for name in names {
+            let to = self.target.join(&name);
+            if name == LEDGER {
+                files::sync_dir(&self.target).map_err(at(&self.target))?;
+            }
+            files::rename(&from.join(&name), &to).map_err(at(&to))?;
+        }
+        files::sync_dir(&self.target).map_err(at(&self.target))
+    }
+}
+
+impl Drop for Staging {
+    fn drop(&mut self) {
+        // The next restore removes what is left.
+        let _ = fs::remove_dir_all(&self.dir);
+    }
+}
+
+fn is_same_key(one: &Path, other: &Path) -> bool {
+    let key = |path| {
+        let export = althing::keys::PublicKeyExport::read(File::open(path).ok()?);
+        Some(export.ok()?.key)
+    };
+    key(one) == key(other)
+}
+
+/// Returns whether `longer` is `file` with something appended.
+fn is_continued_by(file: &Path, longer: &Path) -> io::Result<bool> {
+    let (mut file, mut longer) = (File::open(file)?, File::open(longer)?);
+    if file.metadata()?.len() >= longer.metadata()?.len() {
+        return Ok(false);
+    }
+    let (mut ours, mut theirs) = (vec![0; 64 << 10], vec![0; 64 << 10]);
+    loop {
+        let length = file.read(&mut ours)?;
+        longer.read_exact(&mut theirs[..length])?;
+        if length == 0 || ours[..length] != theirs[..length] {
+            return Ok(length == 0);
+        }
+    }
+}
+
+/// Creates the directory of `path`, and returns the path without links to it.
+fn private_place(path: &Path) -> io::Result<PathBuf> {
+    let dir = files::parent_of(path);
+    files::create_state_dirs(dir)?;
+    let name = path.file_name().ok_or(ErrorKind::InvalidInput)?;
+    Ok(files::resolve(dir).join(name))
+}
+
+/// Unlike [`files::replace`], this does not hold the content in memory.
+fn copy_privately(from: &Path, to: &Path) -> io::Result<()> {
+    let to = private_place(to)?;
+    let temporary = to.with_extension(STAGING);
+    files::remove_if_there(&temporary)?;
+    let mut copy = files::create_new(&temporary, 0o600)?;
+    io::copy(&mut File::open(from)?, &mut copy)?;
+    copy.sync_all()?;
+    files::rename(&temporary, &to)?;
+    files::sync_dir(files::parent_of(&to))
+}

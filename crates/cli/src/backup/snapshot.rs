@@ -1,0 +1,225 @@
+//! A consistent list of an installation's files, taken while other processes write.
+//!
+//! Whatever refers to something else is taken first, so that no reference is left without its target:
+//!
+//! 1. the signing journals and the side files, which name entries of the ledger;
+//! 2. the ledger, whose entries come from a cluster's decisions and anchor records;
+//! 3. those decisions;
+//! 4. the records with their person keys and read positions, under their write lock.
+//!
+//! Long logs are only appended to, so their length is enough. They are read later, and no writer waits for that.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{self, ErrorKind, Read as _};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use zeroize::Zeroizing;
+
+use super::archive::{Content, Item, changed};
+use super::{JOURNALS, KEYS, LEDGER, MACHINES};
+use crate::error::CliError;
+use althing::KeyStore;
+use althing::side_files::NODE_KEYS;
+use althing::storage::lock::{HeldLock as _, LockError, WriterLock};
+use althing::storage::{LockTimeout, OpenError, files};
+
+/// A shorter log is read at once.
+const LONG_BYTES: u64 = 1 << 20;
+
+/// A busy writer of records lets others in four times a second, but erasures and imports take longer.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(60);
+
+const DECISIONS: &str = "decisions.jsonl";
+const RECORDS: &str = "records";
+
+/// The hashes of the sealed segments, which are taken before the segments are listed.
+const SEALS: &str = "SHA256SUMS";
+
+/// What the top of a ledger directory has for work in progress: a history that is being fetched, and a cluster node's
+/// current height, in which a restored node must not go on.
+const IN_PROGRESS: [&str; 4] = ["next", "undecided", "wal", "lost+found"];
+
+/// The endings of locks and of files that are being written.
+const TRANSIENT: [&str; 6] = ["LOCK", ".lock", ".queue", ".sock", ".tmp", ".new"];
+
+pub struct Snapshot {
+    pub items: Vec<Item>,
+    /// Links and special files, which are left out.
+    pub skipped: Vec<PathBuf>,
+    /// Other directories of the installation, which may lie inside the ledger directory.
+    excluded: Vec<PathBuf>,
+    history: PathBuf,
+    history_inode: u64,
+}
+
+impl Snapshot {
+    /// Takes the ledger directory `dir`, and the journals of `keys`.
+    pub fn take(dir: &Path, keys: &KeyStore, state: Option<&Path>) -> Result<Self, CliError> {
+        let dir = files::resolve(dir);
+        let history = dir.join(LEDGER);
+        let excluded = [keys.dir(), keys.journal_dir()].into_iter().chain(state);
+        let mut snapshot = Self {
+            items: Vec::new(),
+            skipped: Vec::new(),
+            excluded: excluded.flat_map(fs::canonicalize).collect(),
+            history_inode: files::examine_dir(&history).map_err(at(&history))?.ino(),
+            history,
+        };
+        snapshot.add_journals(keys)?;
+        let later = [LEDGER, DECISIONS, RECORDS];
+        for name in list(&dir)? {
+            let name = name.as_str();
+            if !later.contains(&name) && !IN_PROGRESS.contains(&name) && name != NODE_KEYS.name() {
+                snapshot.add(&dir.join(name), &format!("{LEDGER}/{name}"))?;
+            }
+        }
+        for name in [LEDGER, DECISIONS] {
+            snapshot.add(&dir.join(name), &format!("{LEDGER}/{name}"))?;
+        }
+        snapshot.add_records(&files::resolve(&dir.join(RECORDS)))?;
+        Ok(snapshot)
+    }
+
+    /// Adds the voting and machine keys, as they are stored. Returns their number.
+    pub fn add_keys(&mut self, keys: &KeyStore) -> Result<usize, CliError> {
+        let mut count = 0;
+        for (store, prefix) in [
+            (keys.clone(), KEYS.to_owned()),
+            (keys.machine_keys(), format!("{KEYS}/{MACHINES}")),
+        ] {
+            for name in list(&files::resolve(store.dir()))? {
+                // A secret mount consists of links.
+                let path = files::resolve(&store.dir().join(&name));
+                let is_key = [".pem", ".pub.json", ".key"]
+                    .iter()
+                    .any(|ending| name.ends_with(ending));
+                if is_key && path.is_file() {
+                    self.add(&path, &format!("{prefix}/{name}"))?;
+                    count += usize::from(name.ends_with(".pem"));
+                }
+            }
+        }
+        Ok(count)
+    }
+
+    /// Fails if a failover has replaced the ledger's files, so that what was read may be from two histories.
+    pub fn check_same_history(&self) -> io::Result<()> {
+        if files::examine_dir(&self.history)?.ino() != self.history_inode {
+            return Err(changed("the ledger"));
+        }
+        Ok(())
+    }
+
+    /// A journal beside the keys counts until there is one of its name in the directory of `--journal`.
+    fn add_journals(&mut self, keys: &KeyStore) -> Result<(), CliError> {
+        let mut journals = BTreeMap::new();
+        for dir in [keys.dir(), keys.journal_dir()] {
+            let dir = files::resolve(&dir.join(JOURNALS));
+            for name in list(&dir)? {
+                let path = files::resolve(&dir.join(&name));
+                journals.insert(name, path);
+            }
+        }
+        for (name, path) in journals {
+            if !name.ends_with(".index.json") {
+                self.add(&path, &format!("{JOURNALS}/{name}"))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn add_records(&mut self, dir: &Path) -> Result<(), CliError> {
+        if !dir.exists() {
+            return Ok(());
+        }
+        let path = dir.join("LOCK");
+        let lock = match WriterLock::acquire(&path, LockTimeout::For(LOCK_TIMEOUT)) {
+            Ok(lock) => lock,
+            Err(LockError::InUse { pid }) => return Err(OpenError::InUse { path, pid }.into()),
+            Err(LockError::Io(error)) => return Err(CliError::file(&path, &error)),
+        };
+        let added = self.add(dir, &format!("{LEDGER}/{RECORDS}"));
+        if lock.was_left_in_order() {
+            lock.leave_in_order();
+        }
+        added
+    }
+
+    /// Adds a file, or a directory with everything in it. What is not there, or no longer, is left out.
+    fn add(&mut self, path: &Path, name: &str) -> Result<(), CliError> {
+        if TRANSIENT.iter().any(|ending| name.ends_with(ending)) {
+            return Ok(());
+        }
+        // The person keys may be on another disk.
+        let path = &match name.ends_with("records/persons") {
+            true => files::resolve(path),
+            false => path.to_owned(),
+        };
+        let found = match fs::symlink_metadata(path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+            found => found.map_err(at(path))?,
+        };
+        let content = if found.is_file() {
+            match content_of(path, name) {
+                Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+                content => content.map_err(at(path))?,
+            }
+        } else if !found.is_dir() {
+            self.skipped.push(path.to_owned());
+            return Ok(());
+        } else if fs::canonicalize(path).is_ok_and(|dir| self.excluded.contains(&dir)) {
+            return Ok(());
+        } else {
+            Content::Directory
+        };
+        self.items.push(Item {
+            name: name.to_owned(),
+            mode: own_mode(found.mode()),
+            content,
+        });
+        if found.is_dir() {
+            self.add(&path.join(SEALS), &format!("{name}/{SEALS}"))?;
+            for child in list(path)?.iter().filter(|child| *child != SEALS) {
+                self.add(&path.join(child), &format!("{name}/{child}"))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn content_of(path: &Path, name: &str) -> io::Result<Content> {
+    let mut file = files::open(path)?;
+    let length = file.metadata()?.len();
+    if name.ends_with(".jsonl") && length > LONG_BYTES {
+        let path = path.to_owned();
+        return Ok(Content::Start { path, length });
+    }
+    // Growing the buffer would leave copies of secrets behind.
+    let mut bytes = Zeroizing::new(Vec::new());
+    bytes.try_reserve_exact(usize::try_from(length).unwrap_or(usize::MAX))?;
+    file.read_to_end(&mut bytes)?;
+    Ok(Content::Bytes(bytes))
+}
+
+/// The mode without what a Kubernetes `fsGroup` has added.
+const fn own_mode(mode: u32) -> u32 {
+    if mode & 0o027 == 0o020 {
+        return mode & 0o700;
+    }
+    mode & 0o755
+}
+
+/// The names in a directory, which need not exist.
+pub(super) fn list(dir: &Path) -> Result<Vec<String>, CliError> {
+    match files::list(dir) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        names => names.map_err(at(dir)),
+    }
+}
+
+pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> CliError + '_ {
+    move |error| CliError::file(path, &error)
+}

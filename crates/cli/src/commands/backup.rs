@@ -1,0 +1,175 @@
+//! `althing backup`: write one verified archive, also while the server runs.
+
+use std::io::{self, BufReader, BufWriter, IsTerminal as _, Write};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use serde::Serialize;
+use tempfile::NamedTempFile;
+
+use crate::backup::archive::{self, Header};
+use crate::backup::snapshot::Snapshot;
+use crate::backup::verify_records;
+use crate::error::CliError;
+use crate::exit::{ExitReason, help};
+use crate::output::{CliOutput, CommandReport};
+use crate::session::CliSession;
+use crate::style::{escaped, fields, plural};
+use althing::authorization::{Installation, Role};
+use althing::ledger::LedgerView;
+use althing::side_files::NODE_KEYS;
+use althing::storage::files;
+use althing::{KeyStore, LedgerId, MlDsaVerifier, Timestamp};
+
+/// Arguments of `backup`.
+#[derive(Debug, Args)]
+#[command(after_long_help = help!(
+    "  althing backup clinic.tar.gz
+  althing backup clinic.tar.gz --with-keys
+  althing backup - | age --recipients-file recipients.txt > clinic.tar.gz.age
+
+The archive has the ledger, records, tokens, blocks, settings and signing journals. It holds
+secrets even without --with-keys, so store it encrypted. The server can keep running."
+))]
+pub struct BackupArgs {
+    /// The archive to write, or standard output for '-'. An existing file is replaced only by a verified one.
+    file: PathBuf,
+    /// Include the voting and machine keys, as they are stored.
+    #[arg(long)]
+    with_keys: bool,
+}
+
+#[derive(Serialize)]
+struct BackupReport {
+    file: String,
+    ledger: LedgerId,
+    created_at: Timestamp,
+    role: Role,
+    entries: u64,
+    records: u64,
+    keys: usize,
+}
+
+impl CommandReport for BackupReport {
+    const SCHEMA: &'static str = "althing.backup/1";
+
+    fn text(&self) -> String {
+        let keys = match self.keys {
+            0 => "none; keep a copy of the key directory, or add --with-keys".to_owned(),
+            count => plural(count, "private key"),
+        };
+        fields(&[
+            ("backup", escaped(&self.file)),
+            ("role", self.role.to_string()),
+            ("entries", format!("{}, all verified", self.entries)),
+            ("records", self.records.to_string()),
+            ("keys", keys),
+        ])
+    }
+}
+
+/// Runs `althing backup`.
+pub fn run(
+    args: &BackupArgs,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
+    let is_piped = args.file == Path::new("-");
+    // Nobody is contacted, so that a backup also works while the host or the database is down.
+    let dir = session.ledger_dir();
+    if !dir.exists() {
+        session.dir()?;
+    }
+    check_destination(&args.file, is_piped, dir)?;
+    althing::storage::check_exists(dir)?;
+    let role = Installation::at(dir).role();
+    let keys = keys_of(session, role)?;
+
+    let created_at = session.now();
+    let mut snapshot = Snapshot::take(dir, &keys, session.memory().dir())?;
+    let key_count = match args.with_keys {
+        true => snapshot.add_keys(&keys)?,
+        false => 0,
+    };
+    for path in &snapshot.skipped {
+        let path = escaped(&path.to_string_lossy());
+        session.warn(&format!(
+            "{path} is left out, because it is not a regular file"
+        ));
+    }
+    // Both chains only grow, so verifying them now covers what the snapshot has of them.
+    let view = LedgerView::open(dir, &MlDsaVerifier)?;
+    let records = verify_records(dir, &view.state, session)?;
+
+    let header = Header::new(view.state.ledger, created_at, session.upstream().is_some());
+    let report = BackupReport {
+        file: args.file.display().to_string(),
+        ledger: view.state.ledger,
+        created_at,
+        role,
+        entries: view.head.seq,
+        records,
+        keys: key_count,
+    };
+    if is_piped {
+        let written = write(io::stdout().lock(), &header, &snapshot);
+        written.map_err(|error| CliError::file(Path::new("standard output"), &error))?;
+        output.note(report.text().trim_end());
+    } else {
+        write_file(&args.file, &header, &snapshot)?;
+        output.report(&report);
+    }
+    Ok(ExitReason::Ok)
+}
+
+fn check_destination(file: &Path, is_piped: bool, ledger: &Path) -> Result<(), CliError> {
+    let is_inside = || {
+        let dirs = [files::parent_of(file), ledger].map(Path::canonicalize);
+        matches!(dirs, [Ok(parent), Ok(ledger)] if parent.starts_with(&ledger))
+    };
+    let problem = if is_piped && io::stdout().is_terminal() {
+        "standard output is a terminal: redirect it, or name a file"
+    } else if !is_piped && file.metadata().is_ok_and(|found| !found.is_file()) {
+        "expected the name of a regular file, or '-' for standard output"
+    } else if !is_piped && is_inside() {
+        "a backup inside the ledger directory would be lost with it: name a file elsewhere"
+    } else {
+        return Ok(());
+    };
+    Err(CliError::usage("backup.destination", problem))
+}
+
+/// A cluster node signs with the keys that its directory links to, whatever `--keys` says.
+fn keys_of(session: &CliSession, role: Role) -> Result<KeyStore, CliError> {
+    let linked = NODE_KEYS.path(session.ledger_dir());
+    if role != Role::ClusterNode || !linked.exists() {
+        return Ok(session.keys().clone());
+    }
+    let real = linked
+        .canonicalize()
+        .map_err(|error| CliError::file(&linked, &error))?;
+    match session.keys().dir().canonicalize() {
+        Ok(given) if given == real => Ok(session.keys().clone()),
+        _ => Ok(KeyStore::new(real)),
+    }
+}
+
+fn write(output: impl Write, header: &Header, snapshot: &Snapshot) -> io::Result<()> {
+    archive::write(BufWriter::new(output), header, &snapshot.items)?;
+    snapshot.check_same_history()
+}
+
+/// The archive gets its name only after it has been read back.
+fn write_file(path: &Path, header: &Header, snapshot: &Snapshot) -> Result<(), CliError> {
+    let failed = |error: io::Error| CliError::file(path, &error);
+    let path = files::resolve(path);
+    let dir = files::parent_of(&path);
+    let temporary = NamedTempFile::new_in(dir).map_err(failed)?;
+    write(temporary.as_file(), header, snapshot).map_err(failed)?;
+    temporary.as_file().sync_all().map_err(failed)?;
+    archive::read(BufReader::new(temporary.reopen().map_err(failed)?), None)?;
+    temporary
+        .persist(&path)
+        .map_err(|error| failed(error.error))?;
+    files::sync_dir(dir).map_err(failed)
+}

@@ -1,0 +1,290 @@
+//! `althing restore`: bring an installation back from its archive, and tell it that it was restored.
+
+use std::fs::File;
+use std::io::{self, BufReader, IsTerminal as _, Read};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use serde::Serialize;
+
+use crate::backup::archive::{self, Header};
+use crate::backup::install::Staging;
+use crate::backup::verify_records;
+use crate::error::CliError;
+use crate::exit::{ExitReason, help};
+use crate::output::{CliOutput, CommandReport};
+use crate::session::CliSession;
+use crate::style::{escaped, fields};
+use crate::upstream::local_data;
+use althing::authorization::{Installation, PinnedHead, Role};
+use althing::ledger::LedgerView;
+use althing::records::RecordLog;
+use althing::storage::{FileStore, LedgerFiles};
+use althing::{LedgerId, MlDsaVerifier, Timestamp};
+use althing_hosting::internal::{Restoration, discard_signed, link_node_keys, mark_restored};
+use althing_views::text;
+
+/// Arguments of `restore`.
+#[derive(Debug, Args)]
+#[command(after_long_help = help!(
+    "  althing restore clinic.tar.gz
+  althing restore clinic.tar.gz --ledger test/ledger --keys test/keys --state test/state
+  althing restore --in-place
+
+The ledger directory must be empty, and nothing is changed unless the whole archive verifies.
+Keys and signing journals that have survived are kept. Afterwards the installation allows and
+signs nothing until its peers have reported, so start `althing serve`."
+))]
+pub struct RestoreArgs {
+    /// The archive from `althing backup`, or standard input for '-'.
+    #[arg(required_unless_present_any = ["in_place", "discard_history"])]
+    file: Option<PathBuf>,
+    /// The files were put back from a snapshot of the disk; only tell the installation so.
+    #[arg(long, conflicts_with = "file")]
+    in_place: bool,
+    /// On a host without replicas, give up the entries that it signed or saw after the backup.
+    #[arg(long)]
+    discard_history: bool,
+    /// Do nothing if the directory already holds a ledger.
+    #[arg(long, requires = "file")]
+    if_missing: bool,
+}
+
+#[derive(Serialize)]
+struct RestoreReport {
+    ledger: LedgerId,
+    directory: String,
+    role: Role,
+    backup_at: Option<Timestamp>,
+    entries: u64,
+    /// `None` if only the history was discarded.
+    records: Option<u64>,
+    /// Those who have to report before the installation allows or signs anything.
+    waits_for: Vec<String>,
+    /// Evidence on this machine of entries that the backup lacks.
+    missing: Option<String>,
+    has_keys: bool,
+    is_database: bool,
+}
+
+impl CommandReport for RestoreReport {
+    const SCHEMA: &'static str = "althing.restore/1";
+
+    fn text(&self) -> String {
+        let mut lines = vec![
+            ("restored", escaped(&self.directory)),
+            ("role", self.role.to_string()),
+        ];
+        if let Some(at) = self.backup_at {
+            lines.push(("backup of", format!("{} UTC", text::time(at))));
+        }
+        lines.push(("entries", format!("{}, all verified", self.entries)));
+        if let Some(records) = self.records {
+            lines.push(("records", format!("{records}; any later ones are lost")));
+        }
+        let mut text = fields(&lines) + "\n";
+        if !self.has_keys {
+            text += "The key directory has no key of a member. Unless this installation follows with a token, copy the \
+                     keys there first.\n";
+        }
+        if let Some(missing) = &self.missing {
+            text += &format!("The backup lacks later entries: {}.\n", escaped(missing));
+        }
+        text += &self.next_step();
+        text + "Repeat the blocks, token revocations, erasures and retractions since the backup.\n"
+    }
+}
+
+impl RestoreReport {
+    fn next_step(&self) -> String {
+        if !self.waits_for.is_empty() {
+            format!(
+                "Start `althing serve`. Nothing is allowed or signed here until it has heard from {}.\n",
+                escaped(&self.waits_for.join(", "))
+            )
+        } else if self.is_database {
+            "Later entries are fetched from the database.\n".to_owned()
+        } else if self.missing.is_some() {
+            "Nothing is allowed here until a replica returns them. If nobody has them, run `althing restore \
+             --discard-history`.\n"
+                .to_owned()
+        } else {
+            "No replica is known that could return later entries, so repeat what the group has decided since.\n"
+                .to_owned()
+        }
+    }
+}
+
+/// Runs `althing restore`.
+pub fn run(
+    args: &RestoreArgs,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
+    if args.if_missing
+        && let Some(existing) = super::if_missing::existing(session, None)?
+    {
+        output.report(&existing);
+        return Ok(ExitReason::Ok);
+    }
+    if args.discard_history {
+        if session.upstream().is_some() {
+            let message =
+                "the database has the history; after restoring that, run `althing verify --forget`";
+            return Err(CliError::usage("usage", message));
+        }
+        session.confirm_loss("Give up the entries that came after the backup?")?;
+    }
+    let report = match &args.file {
+        Some(file) => restore_archive(file, args, session)?,
+        None => restore_in_place(args, session)?,
+    };
+    output.report(&report);
+    Ok(ExitReason::Ok)
+}
+
+fn restore_archive(
+    file: &Path,
+    args: &RestoreArgs,
+    session: &CliSession,
+) -> Result<RestoreReport, CliError> {
+    let input = open(file)?;
+    let (target, keys) = (session.ledger_dir(), session.keys());
+    if let Some(database) = session.upstream() {
+        database.check()?;
+        local_data::attach(database, target)?;
+    }
+    let mut others = vec![keys.dir(), keys.journal_dir()];
+    others.extend(session.memory().dir());
+    let staging = Staging::begin(target, &others)?;
+
+    let header = archive::read(BufReader::new(input), Some(staging.dir()))?;
+    let dir = staging.ledger();
+    let view = LedgerView::open(&dir, &MlDsaVerifier)?;
+    verify_records(&dir, &view.state, session)?;
+    check_database(&header, view.state.ledger, session)?;
+    let rollback = rollback(&dir, &view, session)?;
+    // The backup may have caught a batch half written, which opening recovers from.
+    drop(FileStore::open(&dir, session.wait())?);
+    if header.is_database && session.upstream().is_none() {
+        let marked = Installation::at(&dir).mark_copy();
+        marked.map_err(|error| CliError::file(&dir, &error))?;
+    }
+
+    staging.install_keys(keys)?;
+    staging.install_journals(keys)?;
+    let report = note_restore(
+        &dir,
+        &view,
+        Some(header.created_at),
+        rollback,
+        args,
+        session,
+    )?;
+    staging.finish()?;
+    if report.role == Role::ClusterNode && keys.dir().exists() {
+        link_node_keys(target, keys.dir()).map_err(|error| CliError::file(target, &error))?;
+    }
+    session.pin_created(&view);
+    Ok(report)
+}
+
+fn restore_in_place(args: &RestoreArgs, session: &CliSession) -> Result<RestoreReport, CliError> {
+    let dir = session.ledger_dir();
+    let view = LedgerView::open(dir, &MlDsaVerifier)?;
+    verify_records(dir, &view.state, session)?;
+    let rollback = rollback(dir, &view, session)?;
+    note_restore(dir, &view, None, rollback, args, session)
+}
+
+/// Tells the installation in `dir` that it was restored.
+fn note_restore(
+    dir: &Path,
+    view: &LedgerView,
+    backup_at: Option<Timestamp>,
+    mut rollback: Option<String>,
+    args: &RestoreArgs,
+    session: &CliSession,
+) -> Result<RestoreReport, CliError> {
+    let (keys, now) = (session.keys(), session.now());
+    if args.discard_history {
+        discard_signed(dir, view, keys, now)?;
+        session.forget(Some(view.state.ledger))?;
+        rollback = None;
+    }
+    let is_database = session.upstream().is_some();
+    // The database has every entry, and is read before any answer or signature.
+    let restoration = match is_database {
+        true => Restoration::default(),
+        false => mark_restored(dir, view, keys)?,
+    };
+    let mut records = None;
+    if args.file.is_some() || args.in_place {
+        let restore = RecordLog::at(dir).note_restore(backup_at, session.wait(), now)?;
+        records = Some(restore.kept());
+    }
+    let member_key = althing_hosting::MachineKey::of_member(keys, &view.state)?;
+    Ok(RestoreReport {
+        ledger: view.state.ledger,
+        directory: session.ledger_name(),
+        role: Installation::at(dir).role(),
+        backup_at,
+        entries: view.head.seq,
+        records,
+        waits_for: restoration.peers,
+        missing: restoration.signed.or(rollback),
+        has_keys: member_key.is_some(),
+        is_database,
+    })
+}
+
+fn open(file: &Path) -> Result<Box<dyn Read>, CliError> {
+    if file != Path::new("-") {
+        let opened = File::open(file).and_then(|opened| match opened.metadata()?.is_dir() {
+            true => Err(io::ErrorKind::IsADirectory.into()),
+            false => Ok(opened),
+        });
+        return Ok(Box::new(
+            opened.map_err(|error| CliError::file(file, &error))?,
+        ));
+    }
+    if io::stdin().is_terminal() {
+        let message = "standard input is a terminal: pipe the archive in, or name a file";
+        return Err(CliError::usage("usage", message));
+    }
+    Ok(Box::new(io::stdin()))
+}
+
+/// Local data goes back only to the database that it was kept for.
+fn check_database(header: &Header, ledger: LedgerId, session: &CliSession) -> Result<(), CliError> {
+    let Some(database) = session.upstream() else {
+        return Ok(());
+    };
+    if header.is_database && local_data::id_at(database)? == Some(ledger) {
+        return Ok(());
+    }
+    let message = format!(
+        "{} does not hold the ledger that this backup was kept for",
+        database.name()
+    );
+    Err(CliError::new(ExitReason::Mismatch, "restore.other-database", message).hint(
+        "restore the database first; or restore into a directory with --ledger DIR, and `althing import` that",
+    ))
+}
+
+/// Describes a pinned head that the ledger in `dir` has yet to reach. Fails if another ledger is pinned here.
+fn rollback(
+    dir: &Path,
+    view: &LedgerView,
+    session: &CliSession,
+) -> Result<Option<String>, CliError> {
+    let Some(heads) = session.memory().heads() else {
+        return Ok(None);
+    };
+    let head = PinnedHead::new(view.state.ledger, view.head, view.state.term, session.now());
+    match heads.verify(session.ledger_dir(), &head, &LedgerFiles::of_dir(dir)) {
+        Ok(()) => Ok(None),
+        Err(error) if error.is_rollback() => Ok(Some(error.to_string())),
+        Err(error) => Err(error.into()),
+    }
+}

@@ -1,0 +1,433 @@
+//! `althing backup` and `althing restore`.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+use std::thread;
+
+use serde_json::Value;
+
+use super::containers::apply_fs_group;
+use super::{
+    KEYS, Server, await_check, contents, decide, lasting_address, propose, recent_group,
+    replica_of, run_now, token, wait_until,
+};
+use crate::harness::{Place, TRIAGE, copy_dir, ran};
+
+const LEDGER: &str = "althing-ledger";
+
+fn json(place: &Place, line: &str) -> Value {
+    run_now(place, &format!("{line} --json")).exits(0).json()
+}
+
+#[track_caller]
+fn error_code(place: &Place, line: &str) -> String {
+    let failed = run_now(place, &format!("{line} --json"));
+    let error = failed.json()["error"]["code"].take();
+    error
+        .as_str()
+        .unwrap_or_else(|| panic!("{failed:?}"))
+        .to_owned()
+}
+
+fn record(place: &Place, person: &str) {
+    place.file(
+        "log.jsonl",
+        format!("{{\"user\":\"{person}\",\"score\":1}}\n"),
+    );
+    let line = format!(
+        "record prediction --subject {TRIAGE} --person user --erasable --wait 60 log.jsonl"
+    );
+    run_now(place, &line).exits(0);
+}
+
+/// Backs a place up while its server takes records of new persons and, with `signs`, proposals. Returns the archive and
+/// the number of records that had been acknowledged before.
+fn back_up_under_load(place: &Place, server: &Server, signs: &str, to: &Place) -> (PathBuf, u64) {
+    let records = token(place, "--scope record");
+    let proposes = token(place, &format!("--scope sign --member {signs}"));
+    let (is_done, recorded) = (AtomicBool::new(false), AtomicU64::new(0));
+    let archive = to.path("backup.tar.gz");
+    let acknowledged = thread::scope(|scope| {
+        scope.spawn(|| {
+            let request =
+                format!("POST /v1/records/prediction?subject={TRIAGE}&person=user&erasable=true");
+            while !is_done.load(SeqCst) {
+                let number = recorded.load(SeqCst);
+                let line = format!("{{\"user\":\"person-{number}\",\"score\":1}}");
+                assert_eq!(server.request(&request, &records, &line).0, 200);
+                recorded.fetch_add(1, SeqCst);
+            }
+        });
+        scope.spawn(|| {
+            for number in (0..8).take_while(|_| !is_done.load(SeqCst)) {
+                assert_eq!(propose(server, &proposes, &format!("load-{number}")).0, 200);
+            }
+        });
+        wait_until("there is load", || recorded.load(SeqCst) >= 5);
+        let acknowledged = recorded.load(SeqCst);
+        let made = run_now(place, &format!("backup {} --with-keys", archive.display()));
+        is_done.store(true, SeqCst);
+        made.exits(0);
+        acknowledged
+    });
+    (archive, acknowledged)
+}
+
+/// Checks that the records verify, name what was lost, and can be anchored and reported again.
+fn assert_records_go_on(place: &Place, member: &str, kept: u64, anchored: u64) {
+    json(place, "verify");
+    let verified = json(place, "records verify");
+    let restore = &verified["restores"][0];
+    assert_eq!(
+        (&restore["kept"], &restore["anchored"]),
+        (&kept.into(), &anchored.into())
+    );
+    assert_eq!(verified["key_warnings"], Value::Null);
+    let found = run_now(place, "records find --person person-4").exits(0);
+    assert!(found.stdout.contains("score"), "{found:?}");
+
+    record(place, "after");
+    run_now(place, &format!("records anchor --as {member}")).exits(0);
+    let verified = json(place, "records verify");
+    assert_eq!(verified["anchored"], verified["records"]);
+    run_now(place, "report --since 2020-01-01 --out report.html").exits(0);
+    let report = fs::read_to_string(place.path("report.html")).unwrap();
+    let loss = format!("including records {} to {anchored}", kept + 1);
+    assert!(
+        report.contains(&loss) && !report.contains("not counted"),
+        "{report}"
+    );
+}
+
+/// Records something and anchors it, and returns the number of records.
+fn record_and_anchor(place: &Place, member: &str) -> u64 {
+    record(place, "lost");
+    run_now(place, &format!("records anchor --as {member} --wait 60")).exits(0);
+    json(place, "records verify")["anchored"].as_u64().unwrap()
+}
+
+#[test]
+fn a_restored_host_signs_nothing_until_its_replica_has_returned_a_revocation() {
+    let (host, restored, address) = (recent_group(), Place::empty(), lasting_address());
+    decide(&host, &format!("authorize-model {TRIAGE}"));
+    let server = Server::start_at(&host, &address, "--sign-as ada --access tokens");
+    let replica = replica_of(&host, &server);
+    await_check(&replica, "", 0);
+    let (archive, acknowledged) = back_up_under_load(&host, &server, "ada", &restored);
+    let anchored = record_and_anchor(&host, "ada");
+    decide(&host, &format!("revoke-model {TRIAGE}"));
+    await_check(&replica, "", 3);
+    drop((server, host));
+
+    let report = json(&restored, &format!("restore {}", archive.display()));
+    assert_eq!(report["waits_for"], serde_json::json!(["bea"]));
+    let kept = report["records"].as_u64().unwrap();
+    assert!((acknowledged..anchored).contains(&kept), "{report}");
+    let journals = contents(&restored.path(KEYS).join("journal"));
+    let server = Server::start_at(&restored, &address, "--access tokens");
+    for line in [
+        &format!("check {TRIAGE}"),
+        "propose authorize-model early --title T --as ada",
+    ] {
+        assert_eq!(error_code(&restored, line), "restore.waiting");
+    }
+    let secret = token(&restored, "--scope read");
+    assert_eq!(server.request_text("GET /readyz", &secret, "").0, 503);
+    let (_, checkpoint) = server.request_text("GET /v1/checkpoint", &secret, "");
+    assert_eq!(
+        checkpoint,
+        fs::read_to_string(restored.path(LEDGER).join("checkpoint.txt")).unwrap()
+    );
+    let now = contents(&restored.path(KEYS).join("journal"));
+    assert!(
+        now.iter()
+            .all(|(path, text)| *text == journals.get(path).cloned().unwrap_or_default())
+    );
+
+    wait_until("the replica has reported", || {
+        run_now(&replica, "status");
+        let code = run_now(&restored, &format!("check {TRIAGE}")).code;
+        assert_ne!(code, 0, "the revoked model is allowed again");
+        code == 3 && json(&restored, "status")["health"]["state"] == "ok"
+    });
+    decide(&restored, &format!("authorize-model {TRIAGE}"));
+    await_check(&replica, "", 0);
+    assert_eq!(json(&replica, "status")["health"]["state"], "ok");
+    drop(server);
+    assert_records_go_on(&restored, "ada", kept, anchored);
+}
+
+#[test]
+fn a_restored_replica_allows_and_signs_nothing_until_it_has_heard_from_the_host() {
+    let (host, restored, address) = (recent_group(), Place::empty(), lasting_address());
+    decide(&host, &format!("authorize-model {TRIAGE}"));
+    decide(&host, "authorize-model urn:model:other");
+    let server = Server::start_at(&host, &address, "");
+    let replica = replica_of(&host, &server);
+    let own_server = Server::start(&replica, "--sign-as bea");
+    let (archive, acknowledged) = back_up_under_load(&replica, &own_server, "bea", &restored);
+    drop(own_server);
+    let anchored = record_and_anchor(&replica, "bea");
+    decide(&host, &format!("revoke-model {TRIAGE}"));
+    drop((server, replica));
+
+    let report = json(&restored, &format!("restore {}", archive.display()));
+    let kept = report["records"].as_u64().unwrap();
+    assert!((acknowledged..anchored).contains(&kept), "{report}");
+    for line in [
+        &format!("check {TRIAGE}"),
+        "propose authorize-model early --title T",
+    ] {
+        assert_eq!(error_code(&restored, line), "restore.waiting");
+    }
+    // An emergency does not wait.
+    let stop = run_now(&restored, "stop urn:model:other --reason Test --json").json();
+    assert_eq!(stop["stopped"], true, "{stop}");
+    assert_eq!(
+        error_code(&restored, "restore --discard-history"),
+        "restore.has-peers"
+    );
+
+    let _server = Server::start_at(&host, &address, "");
+    wait_until("the replica is healthy", || {
+        json(&restored, "status")["health"]["state"] == "ok"
+    });
+    await_check(&restored, "", 3);
+    assert_records_go_on(&restored, "bea", kept, anchored);
+}
+
+#[test]
+fn the_operator_ends_the_wait_for_a_replica_that_is_gone() {
+    let (host, restored) = (recent_group(), Place::empty());
+    decide(&host, &format!("authorize-model {TRIAGE}"));
+    let server = Server::start(&host, "");
+    await_check(&replica_of(&host, &server), "", 0);
+    let archive = restored.path("backup.tar.gz");
+    json(&host, &format!("backup {} --with-keys", archive.display()));
+    drop(server);
+
+    json(&restored, "restore backup.tar.gz");
+    let _server = Server::start(&restored, "");
+    let warning = json(&restored, "status")["health"]["warning"].to_string();
+    assert!(warning.contains("waiting for bea"), "{warning}");
+    run_now(&restored, "host resume").exits(0);
+    await_check(&restored, "", 0);
+    decide(&restored, &format!("revoke-model {TRIAGE}"));
+}
+
+#[test]
+fn a_host_without_replicas_goes_on_from_a_backup_made_under_load() {
+    let (host, restored) = (recent_group(), Place::empty());
+    decide(&host, &format!("authorize-model {TRIAGE}"));
+    let server = Server::start(&host, "--sign-as ada");
+    let (archive, acknowledged) = back_up_under_load(&host, &server, "ada", &restored);
+    drop((server, host));
+
+    let report = json(&restored, &format!("restore {}", archive.display()));
+    assert!(report["records"].as_u64().unwrap() >= acknowledged);
+    assert_eq!(report["waits_for"], serde_json::json!([]));
+    let _server = Server::start(&restored, "");
+    await_check(&restored, "", 0);
+    decide(&restored, &format!("revoke-model {TRIAGE}"));
+    json(&restored, "verify");
+    assert_eq!(
+        json(&restored, "records verify")["restores"][0]["kept"],
+        report["records"]
+    );
+}
+
+/// A host without replicas that has signed a revocation, and a backup and a copy of its directory from before that.
+fn lone_host_with_later_signature() -> Place {
+    let place = recent_group();
+    decide(&place, &format!("authorize-model {TRIAGE}"));
+    run_now(&place, "checkpoint create --as ada").exits(0);
+    json(&place, "backup backup.tar.gz");
+    copy_dir(&place.path(LEDGER), &place.path("snapshot"));
+    decide(&place, &format!("revoke-model {TRIAGE}"));
+    run_now(&place, "checkpoint create --as ada").exits(0);
+    fs::remove_dir_all(place.path(LEDGER)).unwrap();
+    place
+}
+
+#[test]
+fn a_newer_journal_is_kept_until_the_operator_gives_its_entries_up() {
+    let place = lone_host_with_later_signature();
+    let journal = contents(&place.path(KEYS).join("journal"));
+    let report = json(&place, "restore backup.tar.gz");
+    assert!(
+        report["missing"].as_str().unwrap().contains("it signed"),
+        "{report}"
+    );
+    let now = contents(&place.path(KEYS));
+    assert!(journal.iter().all(|(path, text)| now[path] == *text));
+    assert_ne!(run_now(&place, &format!("check {TRIAGE}")).code, 0);
+
+    json(&place, "restore --discard-history");
+    run_now(&place, &format!("check {TRIAGE}")).exits(0);
+    decide(&place, "authorize-model urn:model:other");
+    run_now(&place, "checkpoint create --as ada").exits(0);
+}
+
+#[test]
+fn a_server_consults_its_journal_before_its_first_answer() {
+    let place = lone_host_with_later_signature();
+    fs::rename(place.path("snapshot"), place.path(LEDGER)).unwrap();
+    run_now(&place, "verify --forget").exits(0);
+    let secret = token(&place, "--scope read");
+    let (status, problem) = Server::start(&place, "").request("GET /readyz", &secret, "");
+    assert_eq!((status, &problem["code"]), (503, &"host.behind".into()));
+}
+
+#[test]
+fn records_from_a_disk_snapshot_count_as_altered_until_the_restore_is_declared() {
+    let place = recent_group();
+    record(&place, "kept");
+    let records = place.path(LEDGER).join("records");
+    copy_dir(&records, &place.path("snapshot"));
+    record_and_anchor(&place, "ada");
+    fs::remove_dir_all(&records).unwrap();
+    copy_dir(&place.path("snapshot"), &records);
+    record(&place, "diverged");
+    assert_eq!(error_code(&place, "records verify"), "records.other");
+
+    json(&place, "restore --in-place");
+    assert_eq!(json(&place, "records verify")["restores"][0]["anchored"], 2);
+
+    // A restore excuses nothing that happens after it.
+    fs::remove_dir_all(place.path("snapshot")).unwrap();
+    copy_dir(&records, &place.path("snapshot"));
+    record_and_anchor(&place, "ada");
+    fs::remove_dir_all(&records).unwrap();
+    copy_dir(&place.path("snapshot"), &records);
+    assert_eq!(error_code(&place, "records verify"), "records.other");
+}
+
+/// The files below `dir` with their modes, by their relative paths, without locks.
+fn lasting_files(dir: &Path) -> Vec<(PathBuf, u32, Vec<u8>)> {
+    let mut files = Vec::new();
+    for (path, content) in contents(dir) {
+        let mode = fs::metadata(&path).unwrap().permissions().mode() & 0o777;
+        let path = path.strip_prefix(dir).unwrap().to_owned();
+        if !path.to_string_lossy().to_lowercase().contains("lock") || content.len() > 16 {
+            files.push((path, mode, content));
+        }
+    }
+    files
+}
+
+#[test]
+fn every_file_comes_back_through_a_pipe_and_keys_only_on_request() {
+    let (place, restored) = (recent_group(), Place::empty());
+    decide(&place, &format!("authorize-model {TRIAGE}"));
+    token(&place, "--scope read");
+    run_now(&place, "checkpoint create --as ada").exits(0);
+    run_now(&place, "invite Ethics --url https://board.example").exits(0);
+    run_now(&place, &format!("block {TRIAGE}")).exits(0);
+    run_now(&place, "records verify").exits(0);
+    // Longer than what is read at once.
+    place.file("althing-ledger/operator.jsonl", "{}\n".repeat(400_000));
+    let before = lasting_files(&place.path(LEDGER));
+    apply_fs_group(&place.path(LEDGER));
+    let archive = place.command("backup -").output().unwrap();
+    assert!(
+        archive.status.success(),
+        "{:?}",
+        String::from_utf8_lossy(&archive.stderr)
+    );
+
+    restored.file("piped", archive.stdout);
+    let mut restore = restored.command("restore - --json");
+    restore.stdin(fs::File::open(restored.path("piped")).unwrap());
+    let report = ran("restore -", restore.output().unwrap()).exits(0).json();
+    assert_eq!(report["has_keys"], false);
+    let after = lasting_files(&restored.path(LEDGER));
+    for (path, mode, content) in before {
+        let found = after.iter().find(|(other, ..)| *other == path);
+        let (_, new_mode, new_content) = found.unwrap_or_else(|| panic!("{path:?} is missing"));
+        assert!(new_content.starts_with(&content), "{path:?}");
+        assert_eq!(new_mode & !mode, 0, "{path:?} is more open than it was");
+    }
+    let journals = |place: &Place| lasting_files(&place.path(KEYS).join("journal"));
+    assert!(!journals(&place).is_empty() && journals(&restored) == journals(&place));
+    assert!(
+        contents(restored.dir.path())
+            .keys()
+            .all(|path| path.extension().is_none_or(|it| it != "pem"))
+    );
+    run_now(&restored, &format!("check {TRIAGE}")).exits(3);
+}
+
+#[test]
+fn an_old_copy_of_the_keys_gets_the_journal_of_the_backup() {
+    let (place, restored) = (recent_group(), Place::empty());
+    decide(&place, "authorize-model urn:model:one");
+    copy_dir(&place.path(KEYS), &restored.path(KEYS));
+    decide(&place, "authorize-model urn:model:two");
+    json(
+        &place,
+        &format!("backup {}", restored.path("backup.tar.gz").display()),
+    );
+    json(&restored, "restore backup.tar.gz --journal volume");
+    let found = lasting_files(&restored.path("volume/journal"));
+    for journal in lasting_files(&place.path(KEYS).join("journal")) {
+        assert!(found.contains(&journal), "{:?}", journal.0);
+    }
+}
+
+#[test]
+fn a_refused_restore_changes_nothing() {
+    let (place, target) = (recent_group(), Place::empty());
+    record(&place, "anna");
+    json(&place, "backup backup.tar.gz --with-keys");
+    let good = fs::read(place.path("backup.tar.gz")).unwrap();
+    let mode = fs::metadata(place.path("backup.tar.gz"))
+        .unwrap()
+        .permissions()
+        .mode();
+    assert_eq!(mode & 0o777, 0o600);
+    let mut flipped = good.clone();
+    flipped[good.len() / 2] ^= 1;
+    run_now(&target, "key new ada").exits(0);
+    for (archive, expected) in [
+        (&good[..good.len() - 1], "backup.damaged"),
+        (&flipped[..], "backup.damaged"),
+        (b"not an archive", "backup.damaged"),
+        (&good[..], "key.exists"),
+    ] {
+        target.file("backup.tar.gz", archive);
+        let before = contents(target.dir.path());
+        assert_eq!(error_code(&target, "restore backup.tar.gz"), expected);
+        assert!(contents(target.dir.path()) == before, "{expected}");
+    }
+    let before = contents(place.dir.path());
+    assert_eq!(
+        error_code(&place, "restore backup.tar.gz"),
+        "restore.not-empty"
+    );
+    assert!(contents(place.dir.path()) == before);
+}
+
+#[test]
+fn a_damaged_installation_does_not_replace_its_last_backup() {
+    let place = recent_group();
+    record(&place, "anna");
+    json(&place, "backup backup.tar.gz");
+    let good = fs::read(place.path("backup.tar.gz")).unwrap();
+    assert_eq!(
+        error_code(&place, "backup althing-ledger/backup"),
+        "backup.destination"
+    );
+    for chain in ["records/ledger", "ledger"] {
+        let path = place
+            .path(LEDGER)
+            .join(chain)
+            .join("00000000000000000001.jsonl");
+        let text = fs::read_to_string(&path).unwrap();
+        fs::write(&path, text.replacen("\":\"20", "\":\"21", 1)).unwrap();
+        run_now(&place, "backup backup.tar.gz").exits(10);
+        assert!(fs::read(place.path("backup.tar.gz")).unwrap() == good);
+        fs::write(&path, text).unwrap();
+    }
+}
