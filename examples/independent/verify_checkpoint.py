@@ -33,6 +33,7 @@ from ledger_format import (
     need,
     number,
     parse,
+    proposal_id,
     sha,
     signed_by,
 )
@@ -240,6 +241,31 @@ def predates(statements, entry):
     return not any("stop" in one for one in statements) and bool(starts) and min(starts) >= entry
 
 
+def opens(entry, proposal):
+    """Whether an entry opens the vote on a proposal."""
+    if entry.operation != "proposal_created":
+        return False
+    return proposal_id(sha(canonical(entry.data["statement"])).hex()) == proposal
+
+
+def listed_weight(receipt, founding, changes, seq):
+    """The total weight just before an entry, as far as the receipt shows it (CONF-5)."""
+    if not changes:
+        return sum(member["weight"] for member in receipt["group"]["members"])
+    weights = {node: one.weight for node, one in founders(founding).items()}
+    for entry in changes:
+        if entry.seq >= seq:
+            continue
+        if entry.operation == "node_added":
+            weights[entry.data["member"]["keys"]["node"]] = entry.data["member"]["weight"]
+        elif entry.operation == "node_changed" and entry.data["change"]["node"] in weights:
+            change = entry.data["change"]
+            weights[change["node"]] = change.get("weight", weights[change["node"]])
+        elif entry.operation == "node_removed":
+            weights.pop(entry.data["node"], None)
+    return sum(weights.values())
+
+
 def check_stop(receipt, entries, ledger, founding, changes):
     """The decision in a receipt for a stop, and what each member confirmed (CONF-5)."""
     about = {entry.operation: entry for entry in entries if entry.data.get("proposal_id") == receipt["proposal"]}
@@ -255,6 +281,12 @@ def check_stop(receipt, entries, ledger, founding, changes):
         need(one["ledger"] == ledger and is_about, "receipt.confirmation", "it is for another stop or ledger")
     subject, cause = (effect.data["target"], "frozen") if "target" in effect.data else (effect.data["subject"], "revoked")
     print(f"{subject} was {cause} at {decision.time}.")
+    opening = next((entry for entry in entries if opens(entry, receipt["proposal"])), None)
+    if cause == "revoked" and (not opening or "grant_id" in opening.data["statement"]["action"]):
+        print(f"  only the grants {', '.join(effect.data['grant_ids'])}")
+    listed = max(listed_weight(receipt, founding, changes, entry.seq) for entry in (opening, decision) if entry)
+    if listed < decision.data["total"]:
+        print(f"  members with a weight of {decision.data['total'] - listed} are left out")
     for entry in entries:
         if entry.operation == "authorization_granted" and entry.seq < decision.seq:
             terms, grant = entry.data["terms"], entry.data["grant_id"]

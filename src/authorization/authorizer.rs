@@ -185,6 +185,18 @@ impl Authorizer {
         self.objection(grant, true, self.interval(self.clock))
     }
 
+    /// A pending or dropped stop that denies this grant here, and that the ledger does not show.
+    #[must_use]
+    pub fn unrecorded_stop(&self, grant: GrantId) -> Option<DroppedDecision> {
+        let time = self.interval(self.clock);
+        lineage(&self.state.grants, grant).find_map(|(id, grant)| {
+            let mut stops = self.dropped_in(time);
+            stops
+                .find(|stop| stop.covers(id, grant, true, &self.state))
+                .cloned()
+        })
+    }
+
     /// The ledger as it is recorded.
     #[must_use]
     pub const fn view(&self) -> &Arc<LedgerView> {

@@ -22,7 +22,7 @@ use crate::rules::statements::Founding;
 use crate::rules::{Event, State};
 use crate::values::artifact_scope::ARTIFACT;
 use crate::values::canonical;
-use crate::values::id::{LedgerId, NodeId, ProposalId, Subject};
+use crate::values::id::{GrantId, LedgerId, NodeId, ProposalId, Subject};
 use crate::values::key::SignatureVerifier;
 use crate::values::scope::ScopeDimension;
 use crate::values::time::Timestamp;
@@ -63,6 +63,30 @@ pub struct VerifiedStop {
     pub members: GroupOutcome,
     /// The digests of the weights that the stopped grants name, by subject.
     pub artifacts: BTreeMap<Subject, BTreeSet<String>>,
+    /// The grants that it ended, unless the receipt shows that it was about every grant of the subject.
+    pub only_grants: Option<BTreeSet<GrantId>>,
+    /// The weight of those who were members at the decision, and whom the receipt does not list.
+    pub unlisted_weight: u64,
+}
+
+impl VerifiedStop {
+    /// Returns whether everyone who was a member at the decision has confirmed that nothing runs.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.members.is_complete() && self.unlisted_weight == 0
+    }
+
+    /// The confirmations in words.
+    #[must_use]
+    pub fn sentence(&self) -> String {
+        match self.unlisted_weight {
+            0 => self.members.to_string(),
+            weight => format!(
+                "{}; the receipt leaves out members with a weight of {weight}, who may not have stopped",
+                self.members
+            ),
+        }
+    }
 }
 
 /// Why a receipt for a stop does not verify.
@@ -202,10 +226,20 @@ impl StopReceipt {
         };
         let mut statements: Vec<_> = self.confirmations.iter().map(Signed::content).collect();
         statements.retain(|statement| !joined_later(statement.member));
+        let opening = about().find(|entry| matches!(entry.event, Event::ProposalCreated(_)));
+        // A vote counts against the larger of the weights at its opening and at its end.
+        let weights = opening.into_iter().chain([decision]);
+        let weights = weights.map(|entry| listed_weight(&self.group, founding, history, entry.seq));
+        let total = match &decision.event {
+            Event::ConsensusReached(count) => count.total,
+            _ => 0,
+        };
         Ok(VerifiedStop {
             ledger,
             proposal,
             artifacts: stopped_artifacts(&entries, decision, &subject),
+            only_grants: only_grants(about()),
+            unlisted_weight: total.saturating_sub(weights.max().unwrap_or(0)),
             subject,
             cause,
             decided_at: decision.timestamp,
@@ -245,6 +279,52 @@ fn departed(
         has_machine_key: true,
     });
     members.collect()
+}
+
+/// The total weight just before the entry `seq`, as far as the receipt shows it. The decision states the true total, so
+/// comparing the two exposes a history from which a member was cut out.
+fn listed_weight(group: &GroupSummary, founding: &Founding, history: &[Entry], seq: u64) -> u64 {
+    if history.is_empty() {
+        let weights = group.members.iter().map(|member| member.weight.get());
+        return weights.fold(0, u64::saturating_add);
+    }
+    let founders = founding.founders.iter();
+    let mut weights: BTreeMap<_, _> = founders.map(|it| (it.node(), it.weight)).collect();
+    for entry in history.iter().filter(|entry| entry.seq < seq) {
+        match &entry.event {
+            Event::NodeAdded { member, .. } => {
+                weights.insert(member.keys.node, member.weight);
+            }
+            Event::NodeChanged { change, .. } => {
+                if let (Some(known), Some(weight)) = (weights.get_mut(&change.node), change.weight)
+                {
+                    *known = weight;
+                }
+            }
+            Event::NodeRemoved { node, .. } => {
+                weights.remove(node);
+            }
+            _ => {}
+        }
+    }
+    let weights = weights.values().map(|weight| weight.get());
+    weights.fold(0, u64::saturating_add)
+}
+
+/// The grants that a revocation ended; `None` for a freeze, or if its proposal is shown and names no single grant.
+fn only_grants<'a>(about: impl Iterator<Item = &'a Entry>) -> Option<BTreeSet<GrantId>> {
+    let (mut ended, mut is_general) = (None, false);
+    for entry in about {
+        match &entry.event {
+            Event::ProposalCreated(signed) => {
+                let revoked = signed.content().action.revokes();
+                is_general = revoked.is_some_and(|(_, terms)| terms.grant_id.is_none());
+            }
+            Event::AuthorizationRevoked { grant_ids, .. } => ended = Some(grant_ids.clone()),
+            _ => {}
+        }
+    }
+    ended.filter(|_| !is_general)
 }
 
 /// The digests of weights in a grant's scope, without the values that only describe their file names.

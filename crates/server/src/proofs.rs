@@ -20,6 +20,7 @@ use althing::rules::tree_head::TreeHead;
 use althing::storage::LedgerReader;
 use althing::values::merkle::{ConsistencyProver, InclusionProver, ProofError};
 use althing::{Checkpoint, Command, Event, GrantId, LedgerError, Receipt, Seconds};
+use althing_hosting::internal::EnforcementPoints;
 
 fn refused(error: ProofError) -> HttpError {
     HttpError::bad_request("proof.range", error)
@@ -105,16 +106,35 @@ pub(crate) async fn record_state(asker: Asker) -> Result<Response, HttpError> {
     } else {
         let answers = asker.service.submit(vec![Command::RecordState]).await?;
         let recorded = answers.into_iter().next().transpose()?.unwrap_or_default();
-        // A cluster does not record the state twice in a row.
-        let record = recorded.first().map(|entry| entry.seq);
-        let record = record.or(is_record.then_some(head));
-        record.ok_or_else(|| HttpError::from(&LedgerError::Abandoned))?
+        match recorded.first() {
+            Some(record) => record.seq,
+            // A replica only fetches the host's record, and a cluster does not record the state twice in a row.
+            None => record_since(&asker, head).await?,
+        }
     };
     let service = Arc::clone(&asker.service);
     let tree = asker.read_through(move || Ok(root_at(&service.files, size)?));
     let origin = view.tree_head().origin;
     let tree = tree.await?;
     note(TreeHead { origin, tree })
+}
+
+/// The last state record from the entry `first` on.
+async fn record_since(asker: &Asker, first: u64) -> Result<u64, HttpError> {
+    let (service, head) = (
+        Arc::clone(&asker.service),
+        asker.service.view().await?.head.seq,
+    );
+    let search = move || {
+        for seq in (first..=head).rev() {
+            if matches!(entry(&service.files, seq)?.event, Event::StateRecorded(_)) {
+                return Ok(seq);
+            }
+        }
+        let message = "the host's state record has not arrived here; try again";
+        Err(HttpError::busy(LedgerError::Behind.code(), message))
+    };
+    asker.read(search).await
 }
 
 /// A grant, and a checkpoint that members have signed.
@@ -154,6 +174,7 @@ pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response,
     let checkpoint = checkpoint.map_err(|error| HttpError::bad_request(error.code(), error))?;
     let service = Arc::clone(&asker.service);
     let receipt = asker.read_through(move || {
+        EnforcementPoints::of(&service.node).check_provable(grant)?;
         let ledger = LedgerReader::open(&service.dir).map_err(LedgerError::from);
         let ledger = ledger.map_err(|error| HttpError::from(&error))?;
         // The signatures of the entries were checked when the ledger was opened, those of the checkpoint are below.

@@ -42,6 +42,7 @@ use althing::rules::statements::RecordsAnchor;
 use althing::values::canonical::canonicalize;
 use althing::values::id::{GrantId, LedgerId};
 use althing::values::time::{Seconds, Timestamp};
+use althing_hosting::internal::EnforcementPoints;
 use althing_views::text;
 
 /// A stop or a record stays true, so any state record after it will do.
@@ -240,7 +241,7 @@ fn create(
     let trust = TrustView::of(&verified);
     let mut lines = Vec::from(trust.fields());
     if let Some(stop) = verified.stop() {
-        lines.push(("confirmations", stop.members.to_string()));
+        lines.push(("confirmations", stop.sentence()));
     }
     if let Some(grant) = verified.grant() {
         lines.push(("as of", format!("{} UTC", text::time(grant.as_of))));
@@ -315,6 +316,9 @@ fn create_for_grant(
     let record = shown
         .as_ref()
         .map(|(_, line, anchor)| (line.clone(), anchor));
+    if record.is_none() {
+        EnforcementPoints::of(session.node()?).check_provable(grant)?;
+    }
     let needs_fresh = state
         .grants
         .lineage(grant)
@@ -402,6 +406,12 @@ pub fn show(
     let grant = verified
         .shown_grant()
         .ok_or(ReceiptError::Grant(verified.grant))?;
+    let mut freezes = receipt.group.freezes.keys();
+    let is_frozen = freezes.any(|target| target.covers(&grant.terms.subject));
+    let status = match grant.state(verified.as_of) {
+        CheckReason::Granted if is_frozen => CheckReason::Frozen,
+        status => status,
+    };
     let name = |node| {
         let mut members = receipt.group.members.iter();
         let found = members.find(|it| it.node == node);
@@ -423,7 +433,7 @@ pub fn show(
         kind: grant.kind,
         terms: grant.terms.clone(),
         granted_at: grant.granted_at,
-        status: grant.state(verified.as_of),
+        status,
         record,
     });
     Ok(())

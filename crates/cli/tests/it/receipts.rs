@@ -174,6 +174,54 @@ fn a_stop_receipt_lists_those_who_were_members_at_the_stop() {
 }
 
 #[test]
+fn a_stop_receipt_without_its_history_says_that_a_member_is_missing() {
+    let place = Place::founded();
+    place.pass(&format!("authorize-model {TRIAGE}"));
+    place.ok("key new eve");
+    place.pass("add-node eve");
+    let stop = place.pass(&format!("revoke-model {TRIAGE}"));
+    place.pass("remove-node eve");
+    let whole = place.json(&format!("receipt create --stop {stop} --as dan"));
+    place.file("whole.json", whole.to_string());
+    place.file("cut.json", whole["receipt"].to_string());
+    assert_eq!(place.json("receipt show whole.json")["unlisted_weight"], 0);
+
+    let cut = place.json("receipt show cut.json");
+    assert_eq!(cut["unlisted_weight"], 1);
+    assert!(cut["sentence"].as_str().unwrap().contains("leaves out"));
+}
+
+#[test]
+fn a_receipt_says_when_only_one_grant_was_revoked_and_when_a_grant_is_frozen() {
+    let place = Place::founded();
+    let kept = place.pass(&format!("authorize-model {TRIAGE}"));
+    let spare = place.pass(&format!("authorize-model {TRIAGE} --duration 20d"));
+    let shown = |what: &str| {
+        place.ok(&format!(
+            "receipt create {what} --as ada --as dan --out r.json"
+        ));
+        place.json("receipt show r.json")
+    };
+    let one = place.pass(&format!("revoke-model {TRIAGE} --grant {spare}"));
+    assert_eq!(
+        shown(&format!("--stop {one}"))["only_grants"],
+        json!([spare])
+    );
+    assert!(
+        place
+            .ok("receipt show r.json")
+            .stdout
+            .contains("may still run")
+    );
+
+    assert_eq!(shown(&kept)["status"], "granted");
+    place.pass(&format!("emergency-freeze {TRIAGE}"));
+    assert_eq!(shown(&kept)["status"], "frozen");
+    let all = place.pass(&format!("revoke-model {TRIAGE}"));
+    assert_eq!(shown(&format!("--stop {all}"))["only_grants"], Value::Null);
+}
+
+#[test]
 fn the_frozen_receipts_and_groups_still_verify() {
     let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/golden/receipts");
     let place = Place::empty();

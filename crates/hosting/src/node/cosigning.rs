@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Node, NodeError};
+use super::{EnforcementPoints, Node, NodeError};
 use crate::error::CopyError;
 use crate::heads::{LeafCache, merge, sign_head};
 use crate::installation::guards::has_replicas;
@@ -18,7 +18,7 @@ use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;
 use althing::replay::UncheckedSignatures;
 use althing::side_files::CHECKPOINT;
-use althing::{Checkpoint, Command, Event, Head, Member, Seconds, State};
+use althing::{Checkpoint, Command, Event, GrantId, Head, Member, Seconds, State};
 
 /// How long the other members' servers get to cosign. One that is running needs a fraction of a second.
 const TIMEOUT: Duration = Duration::from_secs(8);
@@ -151,6 +151,25 @@ impl Node {
         });
         let is_overtaken = ended.is_some() && !has_majority(&all, state);
         Ok((!is_overtaken).then_some(all))
+    }
+}
+
+impl EnforcementPoints<'_> {
+    /// Refuses a receipt for a grant that is stopped here. A receipt shows only the ledger, so it would still allow.
+    pub fn check_provable(&self, grant: GrantId) -> Result<(), NodeError> {
+        let Some(stop) = self.node.authorizer()?.unrecorded_stop(grant) else {
+            return Ok(());
+        };
+        let reason = Reason::Guarded {
+            code: "receipt.pending-stop",
+            hint: "a receipt proves only what is in the ledger; `althing status` says what the stop waits for",
+        };
+        Err(reason.because(format!(
+            "grant {} is {} by the stop {}, which is not recorded",
+            grant.short(),
+            stop.reason,
+            stop.proposal.short()
+        )))
     }
 }
 

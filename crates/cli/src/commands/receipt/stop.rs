@@ -35,10 +35,14 @@ impl CommandReport for ShownStop<'_> {
     fn text(&self) -> String {
         let VerifiedStop { subject, cause, .. } = self.stop;
         let (at, id) = (text::time(self.stop.decided_at), self.stop.proposal.short());
-        let mut lines = vec![(
-            "decision",
-            format!("{subject} was {cause} on {at} UTC ({id})"),
-        )];
+        let decision = match &self.stop.only_grants {
+            None => format!("{subject} was {cause} on {at} UTC ({id})"),
+            Some(grants) => format!(
+                "grant {} of {subject} was revoked on {at} UTC ({id}); under any other grant it may still run",
+                Vec::from_iter(grants.iter().map(|grant| grant.short())).join(", ")
+            ),
+        };
+        let mut lines = vec![("decision", decision)];
         for (subject, digests) in &self.stop.artifacts {
             let weights = digests.iter().map(|digest| format!("{digest} ({subject})"));
             lines.extend(weights.map(|line| ("weights", line)));
@@ -62,6 +66,14 @@ pub fn create(
     session: &CliSession,
 ) -> Result<ReceiptFile, CliError> {
     let (node, authorizer) = (session.confirming_node()?, session.authorizer()?);
+    let mut pending = authorizer.pending().into_iter();
+    if let Some(stop) = pending.find(|stop| stop.proposal.to_string().starts_with(named)) {
+        let message = format!("the stop {} is not recorded yet", stop.proposal.short());
+        return Err(
+            CliError::new(ExitReason::Refused, "receipt.pending-stop", message)
+                .hint("a receipt proves only what is in the ledger; `althing status` says what the stop waits for"),
+        );
+    }
     let proposal = resolve::proposal(authorizer.state(), named)?.id;
     if EnforcementPoints::of(node)
         .stops_where(&authorizer, |id, _| id == proposal)
@@ -92,8 +104,8 @@ pub fn create(
 
 pub fn show(stop: &VerifiedStop, trust: TrustView, output: &CliOutput) -> Result<(), CliError> {
     output.show(&ShownStop {
-        sentence: stop.members.to_string(),
-        complete: stop.members.is_complete(),
+        sentence: stop.sentence(),
+        complete: stop.is_complete(),
         trust,
         caveat: CAVEAT,
         stop,

@@ -86,3 +86,24 @@ fn one_command_collects_the_signatures_and_an_auditor_follows_the_members() {
         json!(["superseded", "ledger-id-only"])
     );
 }
+
+#[test]
+fn a_receipt_is_made_through_a_replica_but_not_for_a_grant_with_a_pending_stop() {
+    let group = Year::begin(&["a", "b", "c", "d"]);
+    found_four(&group);
+    let grant = group.decide("authorize-model urn:m:y", &["a", "b", "c"]);
+    group.serve("c");
+    group.ok("d", &format!("join {}", group.url("b")));
+    group.ok("d", &format!("receipt create {grant} --out proof.json"));
+
+    group.stop("a");
+    for member in ["b", "c", "d"] {
+        group.run(member, "stop urn:m:y --revoke --reason Harm");
+    }
+    eventually(|| group.run("b", "check urn:m:y").code == 3);
+    let refused = group.run("b", &format!("receipt create {grant} --json"));
+    assert_eq!(
+        refused.exits(3).json()["error"]["code"],
+        "receipt.pending-stop"
+    );
+}

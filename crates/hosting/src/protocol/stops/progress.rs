@@ -234,11 +234,19 @@ impl fmt::Display for StopProgress {
         let command = self.command();
         if !self.remaining_grants.is_empty() {
             let grants: Vec<_> = self.remaining_grants.iter().map(|id| id.short()).collect();
-            return write!(
+            write!(
                 f,
                 "Stopped only in part: grant {} still allows it. To end that too, members run `{command}`.",
                 grants.join(", ")
-            );
+            )?;
+            return match (self.obstacle, self.denies_until) {
+                (Some(obstacle), Some(until)) => write!(
+                    f,
+                    " This stop can't be recorded: {obstacle}. Unless members sign it again, the other grants allow again at {until}."
+                ),
+                (Some(obstacle), None) => write!(f, " This stop can't be recorded: {obstacle}."),
+                (None, _) => Ok(()),
+            };
         }
         match self.state {
             StopState::Recorded => f.write_str("Stopped and recorded."),
