@@ -396,9 +396,10 @@ impl Oracle {
             (_, Some((_, terms))) => match terms.grant_id {
                 None => proposed_at(*grant) <= Some(proposal.created_at),
                 Some(revoked) => {
-                    let terms = &seen.state.grants.get(*grant).unwrap().terms;
+                    // A grant that came after the revoked one had ended is a new decision, not its successor.
+                    let ended = seen.state.grants.get(revoked).and_then(|it| it.ended);
                     *grant == revoked
-                        || terms.replaces.contains(&revoked)
+                        || ended.is_some_and(|(by, _)| by == *grant)
                             && proposed_at(*grant) <= Some(self.earliest_completion(stop))
                 }
             },

@@ -153,7 +153,8 @@ impl World {
         self.check()
     }
 
-    /// Ends the faults: the members reach each other, then the host, and then the three-day denials run out.
+    /// Ends the faults: the members reach each other, then the host, and then the three-day denials run out. If an
+    /// installation still asks for new signatures on a stop, the members give them.
     pub(super) fn recover(mut self) -> Result<(), Violation> {
         for installation in &mut self.installations {
             installation.on_full_disk = None;
@@ -161,6 +162,16 @@ impl World {
         self.exchange_all();
         self.check()?;
         self.oracle.check_spread(&self.observe(), self.now)?;
+        self.catch_up()?;
+        let observations = self.observe();
+        if observations.iter().any(|it| !it.unrecordable.is_empty()) {
+            self.stop_together(true)?;
+            self.catch_up()?;
+        }
+        self.oracle.check_agreement(&self.observe())
+    }
+
+    fn catch_up(&mut self) -> Result<(), Violation> {
         for days in [0, 2, 4, 4] {
             self.now = self.now.saturating_add(Seconds::days(days));
             for index in (0..self.installations.len()).rev() {
@@ -169,7 +180,7 @@ impl World {
             self.exchange_all();
             self.check()?;
         }
-        self.oracle.check_agreement(&self.observe())
+        Ok(())
     }
 
     fn check(&mut self) -> Result<(), Violation> {
