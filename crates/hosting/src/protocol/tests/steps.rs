@@ -189,7 +189,7 @@ impl Dice {
     /// A few steps that belong together, in a group with `honest` honest members.
     fn episode(&mut self, honest: usize) -> Vec<Step> {
         let member = 1 + self.below(honest - 1);
-        match self.below(20) {
+        match self.below(21) {
             0..6 => self.vote_away_from_host(member, honest),
             6..11 => {
                 let matter = self.pick(&[
@@ -220,6 +220,11 @@ impl Dice {
                 one: member,
                 other: 0,
             }],
+            // What fell short of a majority must not pass once the group has shrunk.
+            17 => vec![
+                Step::Wait { seconds: 864_000 },
+                Step::Pass(Matter::RemoveRogue),
+            ],
             _ => vec![self.step()],
         }
     }
