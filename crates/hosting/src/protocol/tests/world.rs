@@ -163,12 +163,23 @@ impl World {
         self.check()?;
         self.oracle.check_spread(&self.observe(), self.now)?;
         self.catch_up()?;
-        let observations = self.observe();
-        if observations.iter().any(|it| !it.unrecordable.is_empty()) {
+        if self.asks_for_signatures() {
             self.stop_together(true)?;
             self.catch_up()?;
         }
         self.oracle.check_agreement(&self.observe())
+    }
+
+    /// An installation asks if it knows that a stop can't be recorded, or if the host refuses its member's statement.
+    fn asks_for_signatures(&self) -> bool {
+        let host = &self.installations[HOST];
+        let is_refused = |command: &Command| {
+            let objection = host.queue.objection(command, facts(&host.state, self.now));
+            objection.is_some_and(|objection| objection.hint.contains("--revoke"))
+        };
+        let observations = self.observe();
+        let mut all = observations.iter();
+        all.any(|it| !it.unrecordable.is_empty() || it.waiting.iter().any(is_refused))
     }
 
     fn catch_up(&mut self) -> Result<(), Violation> {
