@@ -21,7 +21,11 @@ def traefik(config, port):
     return ["traefik", *offline, f"--entrypoints.web.address=127.0.0.1:{port}", f"--providers.file.filename={config}"]
 
 
-PROXIES = {nginx: "nginx.conf", traefik: "traefik-routes.yml"}
+def envoy(config, port):
+    return ["envoy", "--config-path", config, "--concurrency", "1", "--disable-hot-restart", "--log-level", "error"]
+
+
+PROXIES = {nginx: "nginx.conf", traefik: "traefik-routes.yml", envoy: "envoy.yaml"}
 
 
 @pytest.fixture
@@ -34,7 +38,7 @@ def start_proxy(clinic, provider, start, tmp_path):
         port, config = free_port(), tmp_path / PROXIES[proxy]
         text = (ROOT / "examples/gateway" / config.name).read_text()
         for shipped, actual in {8460: clinic.port, 8080: port, 8000: provider.server_port}.items():
-            text = text.replace(f":{shipped}", f":{actual}")
+            text = text.replace(f":{shipped}", f":{actual}").replace(f"port_value: {shipped}", f"port_value: {actual}")
         config.write_text(text.replace("REPLACE_WITH_TOKEN", token))
         wait_until(lambda: status_of(port, "/") == 200, start(*proxy(config, port), cwd=tmp_path))
         return port
@@ -42,12 +46,12 @@ def start_proxy(clinic, provider, start, tmp_path):
     return started
 
 
-def test_a_response_may_take_70_seconds_through_nginx_and_traefik(start_proxy):
+def test_a_response_may_take_70_seconds_through_nginx_traefik_and_envoy(start_proxy):
     def chat(port):
         return client_for(port).chat.completions.create(model="slow", messages=MESSAGES).choices[0].message.content
 
     with ThreadPoolExecutor() as threads:
-        assert list(threads.map(chat, map(start_proxy, PROXIES))) == ["private answer"] * 2
+        assert list(threads.map(chat, map(start_proxy, PROXIES))) == ["private answer"] * len(PROXIES)
 
 
 @pytest.mark.parametrize("proxy", PROXIES)
