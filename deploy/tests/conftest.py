@@ -1,0 +1,43 @@
+"""Tests of the release files. `.ci/deploy` builds those, and installs the tools."""
+
+import socket
+
+import control_plane
+import pytest
+from containers import Image
+from support import background, released, wait_until
+
+
+def pytest_configure():
+    if [name for _, name in socket.if_nameindex() if name.startswith(("eth", "en", "wl"))]:
+        raise pytest.UsageError("run these tests through .ci/deploy, which gives them a network of their own")
+
+
+@pytest.fixture(scope="session")
+def image(tmp_path_factory):
+    return Image.load(released("*.oci.tar"), tmp_path_factory.mktemp("image"))
+
+
+@pytest.fixture(scope="session")
+def program(image):
+    return image.root / "usr/bin/althing"
+
+
+@pytest.fixture(scope="session")
+def cluster(tmp_path_factory):
+    with control_plane.start(tmp_path_factory.mktemp("cluster")) as started:
+        yield started
+
+
+@pytest.fixture(scope="session")
+def dns():
+    """Resolves the Service `althing` in the namespace `althing`, and nothing else."""
+
+    def is_listening():
+        with socket.socket() as client:
+            return client.connect_ex(("127.0.0.1", 53)) == 0
+
+    alone = ["--keep-in-foreground", "--conf-file=/dev/null", "--pid-file=", "--no-resolv", "--no-hosts", "--local=/#/"]
+    with background("dnsmasq", *alone, "--host-record=althing.althing.svc.cluster.local,127.0.0.1"):
+        wait_until(is_listening)
+        yield
