@@ -20,6 +20,21 @@ pub use watch::{ConsensusMessage, MessageWatch};
 /// The maximum number of commands in a value.
 pub const MAX_COMMANDS: usize = 1000;
 
+/// The timeouts of a height's first round. They are short, because a dead proposer costs the first and the third. Slower
+/// networks need a later round, whose timeouts are longer.
+pub mod timeouts {
+    use std::time::Duration;
+
+    /// The wait for a proposal.
+    pub const PROPOSE: Duration = Duration::from_millis(400);
+    /// What each further round adds to that.
+    pub const PROPOSE_DELTA: Duration = Duration::from_millis(750);
+    /// The wait for the remaining prevotes.
+    pub const PREVOTE: Duration = Duration::from_millis(200);
+    /// The wait for the remaining precommits.
+    pub const PRECOMMIT: Duration = Duration::from_millis(100);
+}
+
 /// The most that a value's time may lie ahead of a node's clock, and behind it.
 const MAX_LEAD: Seconds = Seconds::MINUTE;
 const MAX_LAG: Seconds = Seconds::FIVE_MINUTES;

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use arc_malachitebft_app_channel::app::engine::host::{HeightParams, Next};
 use arc_malachitebft_app_channel::app::engine::util::events::Event;
 use arc_malachitebft_app_channel::app::streaming::StreamContent;
+use althing::ledger::cluster::timeouts;
 use arc_malachitebft_app_channel::app::types::core::{CommitCertificate, LinearTimeouts, Round};
 use arc_malachitebft_app_channel::app::types::sync::RawDecidedValue;
 use arc_malachitebft_app_channel::{AppMsg, Channels, Reply};
@@ -46,13 +47,12 @@ const LAST_LOOK: Duration = Duration::from_secs(600);
 /// A node counts as running for this long after a heartbeat: three are missed by then.
 const RUNNING: Duration = Duration::from_secs(7);
 
-/// Short, because a dead proposer costs the first and the third. Slower networks need a later round, whose are longer.
 fn timeouts() -> LinearTimeouts {
     LinearTimeouts {
-        propose: Duration::from_millis(400),
-        propose_delta: Duration::from_millis(750),
-        prevote: Duration::from_millis(200),
-        precommit: Duration::from_millis(100),
+        propose: timeouts::PROPOSE,
+        propose_delta: timeouts::PROPOSE_DELTA,
+        prevote: timeouts::PREVOTE,
+        precommit: timeouts::PRECOMMIT,
         ..LinearTimeouts::default()
     }
 }

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::rc::Rc;
 
-use althing::ledger::cluster::{MAX_COMMANDS, check_time, is_new, select};
+use althing::ledger::cluster::{MAX_COMMANDS, check_time, is_new, select, timeouts};
 use althing::rules::consensus::ConsensusStep;
 use althing::{Command, Digest, Timestamp};
 use arc_malachitebft_core_driver::{Driver, Input, Output, ThresholdParams};
@@ -19,8 +19,19 @@ use crate::trace::{Mark, RoundReport};
 use crate::world::{HOUR, Happening, World};
 
 /// From this round on every timeout is an hour. A height that can't be decided would otherwise take a round every
-/// three minutes, for days.
+/// few minutes, for days.
 const SLOW_ROUND: u32 = 30;
+
+/// Those of real nodes.
+fn timeouts() -> LinearTimeouts {
+    LinearTimeouts {
+        propose: timeouts::PROPOSE,
+        propose_delta: timeouts::PROPOSE_DELTA,
+        prevote: timeouts::PREVOTE,
+        precommit: timeouts::PRECOMMIT,
+        ..LinearTimeouts::default()
+    }
+}
 
 fn number(round: Round) -> u32 {
     round.as_u32().unwrap_or(0)
@@ -220,7 +231,7 @@ impl World<'_> {
     pub(super) fn start_timer(&mut self, member: usize, timeout: Timeout) {
         let after = match number(timeout.round) {
             SLOW_ROUND.. => HOUR,
-            _ => LinearTimeouts::default().duration_for(timeout).as_micros() as u64,
+            _ => timeouts().duration_for(timeout).as_micros() as u64,
         };
         let node = &mut self.cluster.nodes[member];
         node.timers.push(timeout);
