@@ -5,8 +5,9 @@ mod byzantine;
 mod context;
 mod gossip;
 mod rounds;
+mod victims;
 
-use std::cell::{Cell, OnceCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -115,6 +116,8 @@ pub(crate) struct Cluster {
     values: BTreeMap<Digest, Rc<Value>>,
     /// The second value of a round whose proposer equivocates.
     twins: BTreeMap<(u64, u32), Digest>,
+    /// The nodes that liars show a second value to, by the honest nodes and their weights.
+    victims: RefCell<BTreeMap<Vec<(usize, u64)>, MemberSet>>,
     /// The values that liars made to be refused.
     invalid: BTreeSet<Digest>,
     /// The first honest decision of each height, and whose it was.
@@ -200,7 +203,7 @@ impl World<'_> {
         let (node, command) = (&mut self.cluster.nodes[member], Rc::new(command));
         match is_new(&node.writer, &command, self.now) {
             Ok(false) => return,
-            Err(objection) => return self.count_refusal(objection.code()),
+            Err(objection) => return self.count_refusal(objection.code(), &objection),
             Ok(true) => {}
         }
         match node.mempool.iter_mut().find(|(known, _)| *known == command) {

@@ -68,7 +68,7 @@ impl<'s> World<'s> {
             checker.check_last_word(&ledger.state, ballot, &outcome);
         }
         if let Err(refusal) = outcome {
-            self.count_refusal(refusal.code());
+            self.count_refusal(refusal.code(), &refusal);
             // It may contradict one that is recorded.
             let heard = ballot.map(|ballot| Heard::Ballot(ballot.clone()));
             self.listen(0, heard.as_slice());

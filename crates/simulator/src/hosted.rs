@@ -154,7 +154,7 @@ impl World<'_> {
         if let Some(Err(error)) = self.node(host).map(|node| submit(&node, command))
             && let NodeError::Ledger(error) = error
         {
-            self.count_refusal(error.code());
+            self.count_refusal(error.code(), &error);
         }
     }
 

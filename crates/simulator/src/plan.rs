@@ -134,7 +134,7 @@ pub(crate) struct Planned {
     /// Its proposals, and when they were signed. Only a stop that lapses is proposed again.
     pub(crate) attempts: Vec<(ProposalId, Timestamp)>,
     /// Why it could not be proposed.
-    pub(crate) refusal: Option<&'static str>,
+    pub(crate) refusal: Option<(&'static str, String)>,
     /// The day on which the proposer's own copy first refused it.
     refused_on: Option<u64>,
 }
@@ -204,9 +204,12 @@ impl World<'_> {
             proposer: proposer.node,
             title,
         });
-        let Ok(proposal) = proposal else {
-            self.planned[place].refusal = Some("statement.malformed");
-            return;
+        let proposal = match proposal {
+            Ok(proposal) => proposal,
+            Err(error) => {
+                self.planned[place].refusal = Some(("statement.malformed", error.to_string()));
+                return;
+            }
         };
         let id = id_of(&hash_of(&proposal.statement));
         let command = Command::Propose(proposal);
@@ -220,7 +223,7 @@ impl World<'_> {
             Err(refusal) => {
                 let planned = &mut self.planned[place];
                 if day > *planned.refused_on.get_or_insert(day) + PATIENCE {
-                    planned.refusal = Some(refusal.code());
+                    planned.refusal = Some((refusal.code(), refusal.to_string()));
                 }
             }
         }

@@ -16,6 +16,7 @@ use althing_views::timeline::TimelineReader;
 use serde::Serialize;
 
 use crate::member::Participant;
+use crate::network::MemberSet;
 use crate::plan::Planned;
 use crate::promise::{Breach, Promise};
 use crate::scenario::{Behaviour, Scenario};
@@ -60,6 +61,11 @@ pub struct Report {
     pub rounds: Vec<RoundReport>,
     /// What operators had to do that the scenario did not plan, such as replacing a halted host.
     pub notes: Vec<String>,
+    /// A warning if, at any time, members with a third of the weight or more were faulty.
+    pub warning: Option<String>,
+    /// Why statements were refused, as sentences.
+    #[serde(skip)]
+    pub(crate) refusal_reasons: Vec<String>,
     /// The ledger.
     #[serde(skip)]
     pub(crate) ledger: PlayedLedger,
@@ -153,6 +159,8 @@ impl Report {
             decision_times: world.decision_times(state),
             exposures: world.exposures(&ledger),
             mode: world.mode,
+            warning: warning(&world, state),
+            refusal_reasons: refusal_reasons(scenario, &world, state),
             stops: world.stop_reports(state),
             rounds: std::mem::take(&mut world.cluster.rounds)
                 .into_values()
@@ -162,6 +170,49 @@ impl Report {
             ledger,
         }
     }
+}
+
+/// Says so if a third of the weight or more was faulty in any state of the run.
+fn warning(world: &World<'_>, last: &State) -> Option<String> {
+    let earlier = world.members.iter().flat_map(|member| &member.states);
+    let states = earlier.map(|(_, state)| state).chain([last]);
+    let share_outside = |honest: MemberSet| {
+        states.clone().find_map(|state| {
+            let total = state.members.total_weight();
+            let faulty = total - world.weight(state, honest);
+            (3 * faulty >= total).then(|| format!("{faulty} of {total}"))
+        })
+    };
+    if world.mode == Mode::Cluster
+        && let Some(share) = share_outside(world.honest_nodes)
+    {
+        return Some(format!(
+            "A third or more of the weight is faulty ({share}), so this cluster can fork or halt, whatever one run shows."
+        ));
+    }
+    let share = share_outside(world.honest_members().and(world.honest_nodes))?;
+    Some(format!(
+        "A third or more of the weight is faulty ({share}), so votes may not end as the honest members want."
+    ))
+}
+
+fn refusal_reasons(scenario: &Scenario, world: &World<'_>, state: &State) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (plan, planned) in scenario.votes.iter().zip(&world.planned) {
+        if let (None, Some((code, reason))) = (planned.vote(state), &planned.refusal) {
+            lines.push(format!(
+                "\"{}\" was refused: {reason} [{code}]",
+                plan.propose
+            ));
+        }
+    }
+    for (code, reason) in &world.refusal_reasons {
+        lines.push(match world.refusals.get(code) {
+            Some(times @ 2..) => format!("Refused {times} times, first because: {reason} [{code}]"),
+            _ => format!("Refused once: {reason} [{code}]"),
+        });
+    }
+    lines
 }
 
 /// What is wrong with a member throughout the run.
@@ -185,9 +236,9 @@ impl VoteReport {
     fn new(title: String, planned: &Planned, state: &State, members: &[Participant]) -> Self {
         let vote = planned.vote(state);
         let mut earlier = members.iter().flat_map(|member| &member.states);
-        let reason = match (vote, planned.refusal) {
+        let reason = match (vote, &planned.refusal) {
             (Some(vote), _) => reason(vote),
-            (None, Some(refusal)) => refusal.to_owned(),
+            (None, Some((code, _))) => (*code).to_owned(),
             _ if earlier.any(|(_, state)| planned.vote(state).is_some()) => {
                 "it was recorded, but is missing from the final ledger".to_owned()
             }
@@ -284,7 +335,8 @@ impl Report {
         let accused: Vec<&str> = self.accused.iter().map(Slug::as_str).collect();
         let caught = format!("Caught equivocating: {}", accused.join(", "));
         let promises = match &self.breach {
-            None => "All invariants held.".to_owned(),
+            None => "All invariants held in this run. One seed proves nothing; `althing simulate search FILE` tries more."
+                .to_owned(),
             Some(breach) => breach.to_string(),
         };
         let caught = Some(caught).filter(|_| !accused.is_empty());
@@ -295,13 +347,15 @@ impl Report {
         let caveat = (self.mode == Mode::Cluster && !self.stops.is_empty()).then(|| {
             "Only recorded stops count here. A real cluster also denies pending ones, without a quorum".to_owned()
         });
-        stops
+        (self.warning.iter().cloned())
+            .chain(stops)
             .chain(caveat)
             .chain(self.notes.iter().cloned())
             .chain(votes)
             .chain(exposures)
             .chain(self.rounds_summary())
             .chain(caught)
+            .chain(self.refusal_reasons.iter().cloned())
             .chain([promises])
             .collect()
     }

@@ -81,6 +81,8 @@ pub(crate) struct World<'s> {
     pub(crate) opinions: Opinions,
     pub(crate) planned: Vec<Planned>,
     pub(crate) refusals: BTreeMap<&'static str, u64>,
+    /// The first message that came with each code.
+    pub(crate) refusal_reasons: BTreeMap<&'static str, String>,
     pub(crate) checker: Checker<'s>,
     pub(crate) trace: Trace,
     pub(crate) host_attacks: Vec<&'s dyn HostAdversary>,
@@ -142,6 +144,7 @@ impl<'s> World<'s> {
             opinions: Opinions::new(),
             planned: vec![Planned::default(); scenario.votes.len()],
             refusals: BTreeMap::new(),
+            refusal_reasons: BTreeMap::new(),
             checker: Checker::new(
                 simulation.promise,
                 simulation.engine.unwrap_or_default(),
@@ -250,8 +253,10 @@ impl<'s> World<'s> {
         self.schedule(after, 0, Happening::Releases(from, Box::new(command)));
     }
 
-    pub(crate) fn count_refusal(&mut self, code: &'static str) {
+    pub(crate) fn count_refusal(&mut self, code: &'static str, reason: &dyn std::fmt::Display) {
         *self.refusals.entry(code).or_default() += 1;
+        let first = self.refusal_reasons.entry(code);
+        first.or_insert_with(|| reason.to_string());
     }
 
     pub(crate) fn honest_members(&self) -> MemberSet {

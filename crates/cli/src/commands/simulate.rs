@@ -40,9 +40,9 @@ For consensus rounds, replace the last line with:
   rounds = [{ fault = \"double-vote\", members = [\"bank\"] }]"
     ))]
     Run(RunArgs),
-    /// Search random scenarios for an invariant violation and shrink it.
+    /// Search random scenarios, or the seeds of your own, for an invariant violation and shrink it.
     #[command(after_long_help = help!(
-        "  althing simulate search --runs 10000\n  althing simulate search --mode cluster\n  althing simulate search --rules quorum > found.txt"
+        "  althing simulate search group.toml --runs 100\n  althing simulate search --runs 10000\n  althing simulate search --mode cluster\n  althing simulate search --rules quorum > found.txt"
     ))]
     Search(SearchArgs),
     /// Show how much weight can block or take over a group under different rules.
@@ -71,10 +71,13 @@ pub struct RunArgs {
 /// Arguments of `simulate search`.
 #[derive(Debug, Args)]
 pub struct SearchArgs {
-    /// The number of scenarios.
+    /// A scenario to run with many seeds, in TOML. `-` reads standard input. [default: random ones]
+    #[arg(conflicts_with_all = ["rules", "mode"])]
+    scenario: Option<PathBuf>,
+    /// The number of runs.
     #[arg(long, default_value_t = 1_000)]
     runs: u64,
-    /// The seed of the first scenario.
+    /// The seed of the first run.
     #[arg(long, default_value_t = 0)]
     from: u64,
     /// Rules: althing, more-than-half, two-thirds, three-quarters, everybody or quorum.
@@ -189,6 +192,10 @@ struct SearchReport {
     passed: usize,
     accused: usize,
     counterexample: Option<Counterexample>,
+    /// That a third or more of the given scenario's weight is faulty.
+    warning: Option<String>,
+    #[serde(skip)]
+    is_one_scenario: bool,
 }
 
 /// The smallest scenario that breaks the promise, and how it goes.
@@ -204,10 +211,13 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
         let problem = "real nodes run only Althing's rules; leave out --rules or --mode";
         return Err(CliError::usage("scenario.value", problem));
     }
+    let given = search.scenario.as_deref().map(read_scenario).transpose()?;
+    found.is_one_scenario = given.is_some();
     for seed in search.from..search.from.saturating_add(search.runs) {
-        let file = match search.rules {
-            RuleSet::Althing => ScenarioFile::generate(search.mode, seed),
-            rules => ScenarioFile::new(
+        let file = match (&given, search.rules) {
+            (Some(given), _) => given.clone(),
+            (None, RuleSet::Althing) => ScenarioFile::generate(search.mode, seed),
+            (None, rules) => ScenarioFile::new(
                 Scenario {
                     rules,
                     ..Scenario::generate(seed)
@@ -221,6 +231,9 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
         found.votes += report.votes.len();
         found.passed += report.votes.iter().filter(|it| passed(&it.status)).count();
         found.accused += report.accused.len();
+        if given.is_some() && found.warning.is_none() {
+            found.warning.clone_from(&report.warning);
+        }
         if report.breach.is_some() {
             let smallest = simulation.smallest_file(&file, seed);
             found.counterexample = Some(Counterexample {
@@ -237,13 +250,21 @@ impl CommandReport for SearchReport {
     const SCHEMA: &'static str = "althing.simulate-search/1";
 
     fn text(&self) -> String {
-        let text = format!(
+        let unit = if self.is_one_scenario {
+            "seed"
+        } else {
+            "random group"
+        };
+        let mut text = format!(
             "{}, {}, {} passed, {} caught equivocating\n",
-            plural(self.runs, "random group"),
+            plural(self.runs, unit),
             plural(self.votes, "vote"),
             self.passed,
             plural(self.accused, "member"),
         );
+        if let Some(warning) = &self.warning {
+            text += &format!("{warning}\n");
+        }
         match &self.counterexample {
             None => format!("{text}{}\n", good("all invariants held")),
             Some(Counterexample { scenario, report }) => format!(

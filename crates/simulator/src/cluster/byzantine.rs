@@ -9,7 +9,7 @@ use althing::values::slug::Slug;
 use althing::{Ballot, Command, Decision, Digest};
 use serde::{Deserialize, Serialize};
 
-use super::{ClusterEvent, Message};
+use super::{ClusterEvent, Message, victims};
 use crate::network::MemberSet;
 use crate::scenario::Behaviour;
 use crate::trace::{ArrowKind, Fault, RoundVote};
@@ -199,12 +199,7 @@ impl World<'_> {
         // Evidence takes a height of its own. Lying there again would go on until the day's statements are used up.
         let today = member.replica.state.evidence.iter().rev();
         let mut today = today.take_while(|found| day_of(found.at) == self.day());
-        let is_victim = self
-            .honest_nodes
-            .iter()
-            .skip(1)
-            .step_by(2)
-            .any(|other| other == to);
+        let is_victim = self.victims(from).contains(to);
         let lies = is_victim && !today.any(|found| found.node == member.node);
         let has = |fault| self.has_fault(from, fault);
         let is_split = self
@@ -226,6 +221,17 @@ impl World<'_> {
             _ if lies && has(RoundFault::DoubleVote) => Delivery::Equivocate,
             _ => Delivery::Send,
         }
+    }
+
+    /// The nodes that a liar shows a second value to, by the weights in its own ledger.
+    fn victims(&self, liar: usize) -> MemberSet {
+        let state = self.cluster.nodes[liar].writer.state();
+        let weight = |node| self.weight(state, MemberSet::default().with(node));
+        let honest = self.honest_nodes.iter().map(|node| (node, weight(node)));
+        let mut known = self.cluster.victims.borrow_mut();
+        *known
+            .entry(honest.collect())
+            .or_insert_with_key(|honest| victims::of(honest))
     }
 
     /// What a lying node signs in place of `value`.

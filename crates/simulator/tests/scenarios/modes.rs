@@ -89,8 +89,8 @@ fn a_silent_proposer_costs_one_round_of_nil_votes() {
         (next.height, next.round, next.decided),
         (failed.height, 1, true)
     );
-    let waited = (next.started_at.as_micros() - failed.started_at.as_micros()) / 1_000_000;
-    assert!((3..7).contains(&waited), "{waited} s");
+    let waited = (next.started_at.as_micros() - failed.started_at.as_micros()) / 1_000;
+    assert!((500..1_500).contains(&waited), "{waited} ms");
 }
 
 #[test]
@@ -260,4 +260,60 @@ fn a_real_host_records_at_once_after_quiet_days() {
     let mut rows = report.timeline.iter();
     let proposed = rows.find(|row| row.what.contains("proposes"));
     assert_eq!(proposed.unwrap().day, 2, "{report}");
+}
+
+fn colluding(honest: &[u64]) -> ScenarioFile {
+    let members = honest.iter().enumerate();
+    let members = members
+        .map(|(number, weight)| format!("{{ name = 'honest-{number}', weight = {weight} }}, "));
+    let text = format!(
+        "name = 'Two collude'\nmode = 'cluster'\n\
+         members = [{}{{ name = 'vendor', weight = 5 }}, {{ name = 'reseller', weight = 4 }}]\n\
+         votes = [{{ day = 0, propose.authorize = 'triage' }}, {{ day = 3, propose.revoke = 'triage' }}]\n\
+         rounds = [{{ fault = 'equivocating-proposer', members = ['vendor', 'reseller'] }}]",
+        String::from_iter(members)
+    );
+    text.parse().unwrap()
+}
+
+#[test]
+fn colluders_find_a_fork_in_whatever_order_the_members_are_listed() {
+    for honest in [[4, 5, 1, 1, 1], [5, 4, 1, 1, 1], [1, 5, 1, 4, 1]] {
+        let file = colluding(&honest);
+        let mut reports = (1..=5).map(|seed| Simulation::default().run_file(&file, seed).unwrap());
+        let has_forked = reports.any(|report| {
+            assert!(
+                report
+                    .to_string()
+                    .contains("is faulty (9 of 21), so this cluster can fork")
+            );
+            report
+                .breach
+                .is_some_and(|breach| breach.found.contains("forked"))
+        });
+        assert!(has_forked, "{honest:?}");
+    }
+    let report = Simulation::default()
+        .run_file(&colluding(&[10, 9]), 1)
+        .unwrap();
+    assert_eq!(report.warning, None);
+    assert!(report.to_string().contains("One seed proves nothing"));
+}
+
+#[test]
+fn the_text_report_says_why_each_statement_was_refused() {
+    let text = "name = 'Refusals'\nmembers = [{ name = 'clinic', count = 3 }, { name = 'bank', behaviour = 'forger' }]\n\
+                votes = [{ day = 0, propose.authorize = 'triage' }, { day = 0, propose.lift = 'triage' }]";
+    let report = althing_simulator::run(&text.parse().unwrap(), 0).unwrap();
+    let (shown, planned) = (report.to_string(), report.votes[1].reason.as_str());
+    assert!(!report.refusals.is_empty() && report.votes[1].status.is_none());
+    for code in report.refusals.keys().copied().chain([planned]) {
+        let line = shown
+            .lines()
+            .find(|line| line.ends_with(&format!(" [{code}]")));
+        assert!(
+            line.is_some_and(|line| line.to_lowercase().contains("refused")),
+            "{code} in {shown}"
+        );
+    }
 }

@@ -1,0 +1,62 @@
+//! Which honest nodes colluders show a second value to.
+//!
+//! A fork needs a quorum on both sides, so their best choice is the split whose lighter side is heaviest.
+
+use crate::network::MemberSet;
+
+/// One side of the most even split of `nodes`, which are given with their weights.
+pub(super) fn of(nodes: &[(usize, u64)]) -> MemberSet {
+    let total: u64 = nodes.iter().map(|(_, weight)| weight).sum();
+    let imbalance = |weight: u64| weight.abs_diff(total - weight);
+
+    // Every other node is the usual choice, and the best for equal weights.
+    let alternate = nodes.iter().skip(1).step_by(2);
+    let weight = alternate.clone().map(|(_, weight)| weight).sum();
+    let mut best: (u64, MemberSet) = (weight, alternate.map(|(node, _)| *node).collect());
+
+    // Combining the subsets of two halves takes thousands of steps for 24 nodes, instead of millions.
+    let (left, right) = nodes.split_at(nodes.len() / 2);
+    let right = subsets(right);
+    for (weight, members) in subsets(left) {
+        let fitting = right.partition_point(|(other, _)| weight + other <= total / 2);
+        if let Some((other, more)) = right[..fitting].last()
+            && imbalance(weight + other) < imbalance(best.0)
+        {
+            best = (weight + other, members.iter().chain(more.iter()).collect());
+        }
+    }
+    best.1
+}
+
+/// All subsets with their weights, the lightest first.
+fn subsets(nodes: &[(usize, u64)]) -> Vec<(u64, MemberSet)> {
+    let mut all = vec![(0, MemberSet::default())];
+    for &(node, weight) in nodes {
+        let with_node = all.iter().map(|(sum, set)| (sum + weight, set.with(node)));
+        all.extend(with_node.collect::<Vec<_>>());
+    }
+    all.sort_by_key(|(weight, _)| *weight);
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_split_is_as_even_as_the_weights_allow_in_any_order() {
+        for (weights, lighter) in [
+            (vec![4, 5, 1, 1, 1], 6),
+            (vec![5, 4, 1, 1, 1], 6),
+            (vec![1, 9, 1, 9], 10),
+            (vec![7, 1, 1], 2),
+            (vec![3], 0),
+            (vec![], 0),
+        ] {
+            let nodes: Vec<(usize, u64)> = weights.iter().copied().enumerate().collect();
+            let side: u64 = of(&nodes).iter().map(|node| weights[node]).sum();
+            let total: u64 = weights.iter().sum();
+            assert_eq!(side.min(total - side), lighter, "{weights:?}");
+        }
+    }
+}
