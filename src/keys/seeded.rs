@@ -124,7 +124,7 @@ pub struct SeededKey {
 enum Secret {
     StandIn,
     MlDsa(Arc<SigningKey>),
-    Deterministic(Arc<SignBytes>),
+    Deterministic(Arc<SigningKey>, Arc<SignBytes>),
 }
 
 type SignBytes = dyn Fn(&[u8]) -> Vec<u8> + Send + Sync;
@@ -185,8 +185,9 @@ impl SeededKey {
             KeyAlgorithm::MlDsa87 => deterministically::<MlDsa87>(seed),
         };
         Self {
-            secret: Secret::Deterministic(sign),
-            ..Self::ml_dsa(key)
+            node: key.node_id(),
+            key: key.public_key().clone(),
+            secret: Secret::Deterministic(Arc::new(key), sign),
         }
     }
 
@@ -228,6 +229,15 @@ impl SeededKey {
         self.node
     }
 
+    /// The private key; `None` for a stand-in.
+    #[cfg(feature = "testing")]
+    pub(crate) fn signing_key(&self) -> Option<&SigningKey> {
+        match &self.secret {
+            Secret::StandIn => None,
+            Secret::MlDsa(key) | Secret::Deterministic(key, _) => Some(key),
+        }
+    }
+
     /// Signs bytes.
     ///
     /// # Panics
@@ -237,7 +247,7 @@ impl SeededKey {
         match &self.secret {
             Secret::StandIn => Signature::new(&stand_in(&self.key, message)).expect("short enough"),
             Secret::MlDsa(key) => key.sign_message(message).expect("the key can sign"),
-            Secret::Deterministic(sign) => Signature::new(&sign(message)).expect("short enough"),
+            Secret::Deterministic(_, sign) => Signature::new(&sign(message)).expect("short enough"),
         }
     }
 

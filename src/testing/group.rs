@@ -101,10 +101,10 @@ pub struct TestGroup {
     pub now: Timestamp,
     /// The members' current keys, in order of admission.
     pub signers: Vec<SeededKey>,
-    signatures: SignatureMode,
+    pub(super) signatures: SignatureMode,
     /// Keys that a decision may register.
-    spare: Vec<SeededKey>,
-    next_key: usize,
+    pub(super) spare: Vec<SeededKey>,
+    pub(super) next_key: usize,
 }
 
 impl TestGroup {
@@ -142,7 +142,11 @@ impl TestGroup {
         Self::founded(genesis, SignatureMode::StandIn, Constitution::default())
     }
 
-    fn founded(genesis: Genesis, signatures: SignatureMode, rules: Constitution) -> Self {
+    pub(super) fn founded(
+        genesis: Genesis,
+        signatures: SignatureMode,
+        rules: Constitution,
+    ) -> Self {
         genesis
             .validate(signatures.verifier())
             .expect("the founding is accepted");
@@ -487,7 +491,7 @@ impl TestGroup {
         }))
     }
 
-    fn tree(&self) -> TreeRoot {
+    pub(super) fn tree(&self) -> TreeRoot {
         let entries = self.entries();
         WholeTree::over(entries.iter().map(|it| LeafHash::of_entry(&it.hash))).tree_root()
     }

@@ -7,6 +7,7 @@
 //! | --- | --- |
 //! | test a read model on generated histories | [`strategies::stories`] |
 //! | found a group and drive it step by step | [`TestGroup`] |
+//! | open a group as a `Node`, or with the program | [`TestGroup::install`] |
 //! | say what is proposed | [`actions`] |
 //! | sign as a member | [`SeededKey`] |
 //! | run many histories quickly | [`StandInVerifier`], [`GeneratedHistory`] |
@@ -33,7 +34,9 @@ pub mod actions;
 mod evidence;
 mod group;
 mod history;
+mod install;
 mod ports;
+mod resign;
 pub mod stores;
 mod story;
 pub mod strategies;
@@ -47,6 +50,7 @@ use crate::values::time::Timestamp;
 pub use crate::keys::seeded::{SeededKey, SignatureMode, StandInVerifier};
 pub use group::{TestGroup, genesis};
 pub use history::{GeneratedHistory, HistoryStep, ProposedMatter, StepOutcome};
+pub use install::InstalledGroup;
 pub use ports::free_ports;
 pub use story::{ExpectedCheck, Story, StoryStep};
 pub use tampering::ByteTampering;

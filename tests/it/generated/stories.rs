@@ -9,9 +9,9 @@ use althing::rules::grants::CheckReason;
 use althing::testing::strategies::stories;
 use althing::testing::{ExpectedCheck, Story};
 use althing::{Entry, Event, Grant, GrantId, GrantKind, ProposalKind, ProposalStatus, Timestamp};
-use proptest::prop_assert;
 use proptest::strategy::{Strategy as _, ValueTree as _};
 use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
+use proptest::{prop_assert, prop_assert_eq, proptest};
 
 /// The length that the guide recommends.
 const STEPS: usize = 60;
@@ -305,5 +305,26 @@ fn counterexamples_shrink_to_the_steps_that_matter() {
         println!("{bug:?}: {story:?}");
         assert_eq!(story.steps().skip(1).count(), steps);
         assert!(format!("{story:?}").contains(" approves proposal 1; proposal 1 passes"));
+    }
+}
+
+proptest! {
+    #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), ..crate::config(24) })]
+
+    #[test]
+    fn an_installed_story_has_real_signatures_and_the_same_answers(story in stories(60)) {
+        let dir = tempfile::tempdir().unwrap();
+        let installed = story.group().install(dir.path());
+        let view = althing::Ledger::open(installed.ledger_dir()).unwrap().view().unwrap();
+        prop_assert_eq!(view.head.seq, story.group().state.entries);
+        for check in story.steps().last().unwrap().checks() {
+            let mut expected = check.verdict;
+            expected.grant = expected.grant.map(|id| installed.proposal(id));
+            prop_assert_eq!(view.state.grants.check(check.kind, &check.subject, &check.context, check.at), expected);
+        }
+        for (_, member) in view.state.members.iter() {
+            let stored = installed.keys().public(member.name.as_str()).unwrap();
+            prop_assert_eq!(Some(&stored.key), member.voting_key());
+        }
     }
 }
