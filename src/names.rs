@@ -254,15 +254,15 @@ pub fn suggestion(state: &State, subject: &Subject) -> Option<Subject> {
         long.split_once('/')
             .is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(short))
     };
-    let newest = state.grants.iter().rev().take(MAX_CANDIDATES);
-    let near = newest.filter_map(|(_, grant)| {
-        let name = local_name(&grant.terms.subject);
+    let newest = state.grants.newest_subjects().take(MAX_CANDIDATES);
+    let near = newest.filter_map(|granted| {
+        let name = local_name(granted);
         let typos = if is_suffix(name, typed) || is_suffix(typed, name) {
             0
         } else {
             (0..=max_typos).find(|typos| is_within(typed.as_bytes(), name.as_bytes(), *typos))?
         };
-        Some((typos, &grant.terms.subject))
+        Some((typos, granted))
     });
     near.min().map(|(_, subject)| subject.clone())
 }

@@ -248,11 +248,15 @@ impl Authorizer {
             .map(|kind| self.verdict(kind, question, time).0.fresh_within);
         let stale = (limits.chain([local.max_staleness]))
             .map(|limit| Some(self.confirmed?.saturating_add(limit?).next()));
+        let delegations = self
+            .state
+            .grants
+            .of(GrantKind::Delegation, question.subject);
+        let may_be_delegated = question.is_shared && !delegations.is_empty();
         let changes = (question.kinds())
             .flat_map(|kind| self.state.grants.changes(kind, question.subject))
             .chain(
-                question
-                    .is_shared
+                may_be_delegated
                     .then(|| self.revoked_agents().times())
                     .into_iter()
                     .flatten(),
@@ -284,6 +288,12 @@ impl Authorizer {
                 period.start..period.end.min(change)
             }
         })
+    }
+
+    /// Returns whether entries that others had at `time` may still be on their way here.
+    pub(crate) fn may_lack_entries_of(&self, time: Timestamp) -> bool {
+        let is_older = |confirmed| confirmed <= time.saturating_add(CLOCK_TOLERANCE);
+        self.confirmed.is_some_and(is_older) || self.local.has(Fault::HostBehind)
     }
 
     pub(super) fn has_future_entries(&self) -> bool {

@@ -3,7 +3,6 @@
 use crate::chain::checkpoint::Checkpoint;
 use crate::keys::MlDsaVerifier;
 use crate::recorded::LedgerView;
-use crate::recorded::proofs::root_at;
 use crate::rules::State;
 use crate::rules::tree_head::{Cosignature, TreeHead};
 use crate::storage::LedgerFiles;
@@ -95,7 +94,8 @@ pub fn verify_tree_head<S: Storage>(
     let found = if size == view.head.seq {
         view.merkle.tree_root()
     } else {
-        root_at(files, size).map_err(|error| HeadError::unreadable(&error))?
+        view.root_at(files, size)
+            .map_err(|error| HeadError::unreadable(&error))?
     };
     if found != expected.tree {
         return Err(HeadError::inconsistent(&format!(

@@ -6,7 +6,7 @@ use super::Question;
 use crate::rules::State;
 use crate::rules::action::Action;
 use crate::rules::grants::{CheckReason, Grant, Grants, Verdict};
-use crate::rules::kind::GrantKind;
+use crate::rules::kind::{GrantKind, ProposalKind};
 use crate::rules::state::ProposalStatus;
 use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::time::Timestamp;
@@ -20,11 +20,9 @@ impl RevokedAgents {
     #[must_use]
     pub fn of(state: &State) -> Self {
         let mut revoked = BTreeMap::<_, Vec<_>>::new();
-        for vote in state
-            .proposals
-            .iter()
-            .filter(|vote| vote.status == ProposalStatus::Passed)
-        {
+        let mut votes = state.proposals.of_kinds(&[ProposalKind::RevokeAgent]);
+        votes.retain(|vote| vote.status == ProposalStatus::Passed);
+        for vote in votes {
             if let (Action::RevokeAgent(terms), Some(end)) = (&vote.content.action, &vote.ended)
                 && terms.grant_id.is_none()
             {
@@ -117,7 +115,11 @@ impl Question<'_> {
     #[must_use]
     pub fn in_history(self, state: &State, at: Timestamp) -> (GrantKind, Verdict) {
         let verdict = |kind| {
-            let is_revoked = |id| self.is_shared && RevokedAgents::of(state).ends(id, state, at);
+            let is_revoked = |id| {
+                self.is_shared
+                    && kind == GrantKind::Delegation
+                    && RevokedAgents::of(state).ends(id, state, at)
+            };
             let objection = |id| is_revoked(id).then_some((CheckReason::Revoked, None::<()>));
             (
                 kind,

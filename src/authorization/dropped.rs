@@ -71,7 +71,7 @@ impl DroppedDecision {
                 let target = target_with(target, note, state)?;
                 if state
                     .proposals
-                    .iter()
+                    .about_target(&target)
                     .any(|vote| decides_freeze(vote, &target, from))
                 {
                     return None;

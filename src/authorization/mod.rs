@@ -47,7 +47,7 @@ pub use dropped::DroppedDecision;
 pub use fault::Fault;
 pub use health::Health;
 pub use installation::{Block, Installation, Role};
-pub(crate) use monitor::{Monitor, Snapshot};
+pub(crate) use monitor::{Monitor, Snapshot, was_dropped};
 pub use pending::PendingDenial;
 pub use pinned::{PinnedHead, PinnedHeads};
 

@@ -125,7 +125,7 @@ impl Snapshot {
         let Some(signed_at) = signed_at.filter(|_| head.origin.term == view.state.term) else {
             return;
         };
-        // Replication compared a shorter head when it stored it. Doing so again would read the whole ledger.
+        // Replication compared a shorter head when it stored it. Doing so again would read the ledger for each new entry.
         if head.tree.size >= view.head.seq
             && let Err(error) = verify_tree_head(head, view, files)
         {
@@ -307,7 +307,7 @@ impl Known {
 
 /// Returns whether a failover before `term` set this entry aside. A bare head doesn't say which term it is from, so
 /// only the old history can tell a failover from a rollback.
-fn was_dropped(entry: Head, dir: &Path, term: u64) -> bool {
+pub(crate) fn was_dropped(entry: Head, dir: &Path, term: u64) -> bool {
     let children = |dir: &Path| files::list(dir).unwrap_or_default();
     let is_earlier = |name: &String| {
         let number = name.strip_prefix(side_files::OLD_HISTORY);

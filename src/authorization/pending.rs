@@ -11,7 +11,7 @@ use crate::rules::State;
 use crate::rules::action::{Action, FreezeTarget, GrantTerms};
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
-use crate::rules::state::ProposalStatus;
+use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::digest::Digest;
 use crate::values::id::{GrantId, ProposalId};
 use crate::values::time::Timestamp;
@@ -156,7 +156,7 @@ impl PendingMarker {
     }
 
     fn is_lifted(self, frozen: &FreezeTarget, state: &State) -> bool {
-        state.proposals.iter().any(|vote| {
+        state.proposals.about_target(frozen).any(|vote| {
             matches!(&vote.content.action, Action::LiftFreeze { target } if target == frozen)
                 && vote.status == ProposalStatus::Passed
                 && vote.ended.as_ref().is_some_and(|end| end.at >= self.from)
@@ -165,13 +165,16 @@ impl PendingMarker {
 
     /// A grant whose vote is still open counts too, because it may pass at any moment.
     fn revokes_any(self, target: &FreezeTarget, state: &State) -> bool {
-        state.proposals.iter().any(|vote| {
-            vote.content.action.grants().is_some_and(|(kind, terms)| {
-                target.covers(&terms.subject)
-                    && (vote.ended.is_none() || state.grants.stands(vote.id))
+        let is_revoked = |vote: &ProposalState| {
+            vote.content.action.grants().is_some_and(|(kind, _)| {
+                (vote.ended.is_none() || state.grants.stands(vote.id))
                     && self.reaches(vote.id, kind, true, state)
             })
-        })
+        };
+        match target {
+            FreezeTarget::Everything => state.proposals.iter().any(is_revoked),
+            FreezeTarget::Subject(_) => state.proposals.about_target(target).any(is_revoked),
+        }
     }
 
     /// Returns whether it denies this grant of its target. `is_shared` is for a question without a kind.

@@ -5,6 +5,7 @@
 //! ```text
 //! ledgers/<ledger id>.json
 //! paths/<SHA-256 of the ledger directory's path>.json
+//! snapshots/<SHA-256 of the ledger directory's real path>/
 //! ```
 
 use std::io::{self, Write as _};
@@ -15,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::HeadError;
 use crate::chain::line::{Head, Line};
+use crate::recorded::snapshot::SnapshotDir;
 use crate::storage::backend::Storage;
 use crate::storage::{LedgerFiles, files};
 use crate::values::digest::Digest;
@@ -121,7 +123,7 @@ pub(super) fn is_entry(raw: &[u8], entry: Head) -> bool {
     Line::decode(raw).is_ok_and(|line| line.entry_hash == entry.hash && line.hash_matches())
 }
 
-/// A directory of pinned heads. Keep it out of the ledger's backups. See [`Ledger::pin`](crate::Ledger::pin).
+/// A directory of pinned heads and snapshots. Keep it private, and out of the ledger's backups. See [`Ledger::pin`](crate::Ledger::pin).
 #[derive(Debug, Clone)]
 pub struct PinnedHeads {
     dir: PathBuf,
@@ -191,11 +193,12 @@ impl PinnedHeads {
         Ok(())
     }
 
-    /// Removes the heads of a path and of a ledger, after a deliberate rollback.
+    /// Removes the heads of a path and of a ledger, and the snapshot, after a deliberate rollback.
     ///
     /// # Errors
     /// If a file can't be removed.
     pub fn forget(&self, path: &Path, ledger: Option<LedgerId>) -> io::Result<()> {
+        SnapshotDir(self.snapshot_dir(path)).discard()?;
         files::remove_if_there(&self.path_file(path))?;
         // An open ledger knows its directory by the resolved path.
         files::remove_if_there(&self.path_file(&files::resolve(path)))?;
@@ -204,16 +207,28 @@ impl PinnedHeads {
         })
     }
 
+    /// The directory for the snapshot of the ledger directory `path`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn snapshot_dir(&self, path: &Path) -> PathBuf {
+        let name = name_of(&files::resolve(path));
+        self.dir.join("snapshots").join(name.to_string())
+    }
+
     fn ledger_file(&self, ledger: LedgerId) -> PathBuf {
         self.dir.join("ledgers").join(format!("{ledger}.json"))
     }
 
     /// Links are not followed, so that a ledger is also missed when the link to it dangles.
     fn path_file(&self, path: &Path) -> PathBuf {
-        let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-        let name = Digest::of(path.as_os_str().as_bytes());
+        let name = name_of(path);
         self.dir.join("paths").join(format!("{name}.json"))
     }
+}
+
+fn name_of(path: &Path) -> Digest {
+    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    Digest::of(path.as_os_str().as_bytes())
 }
 
 fn failure(code: &'static str, file: &Path, error: impl std::fmt::Display) -> HeadError {

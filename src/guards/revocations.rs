@@ -59,9 +59,8 @@ pub fn is_leftover(state: &State, revocation: &Proposal) -> bool {
     if newest.opened_at < revocation.created_at {
         return false;
     }
-    state.proposals.iter().any(|twin| {
+    state.proposals.identical(&revocation.action).any(|twin| {
         twin.status == ProposalStatus::Passed
-            && twin.content.action == revocation.action
             && twin
                 .ended
                 .as_ref()

@@ -131,7 +131,7 @@ impl<S: Storage> LiveView<S> {
         Ok((view, local))
     }
 
-    fn authorizer(
+    pub(super) fn authorizer(
         &self,
         view: impl FnOnce(&Self) -> Shared<Arc<LedgerView>>,
     ) -> Shared<Authorizer> {

@@ -156,7 +156,14 @@ impl Ledger {
         let view = LedgerView::open(dir, self.0.live.options.verifier.as_ref())?;
         self.rest();
         self.0.live.publish(view, |_, _| true);
+        self.set_damage(None);
         Ok(())
+    }
+
+    /// Makes every read fail with `damage`, and so every answer unavailable, or ends that.
+    #[doc(hidden)]
+    pub fn set_damage(&self, damage: Option<Arc<LedgerError>>) {
+        self.0.live.set_damage(damage);
     }
 
     /// Founds a ledger in a new directory.

@@ -62,6 +62,8 @@ pub(super) struct LiveView<S: Storage> {
     /// Held while somebody reads; the last failure, and when that reading began.
     reading: Mutex<Option<(Instant, SharedError)>>,
     trouble: Mutex<Option<WriteTrouble>>,
+    /// What a full replay has found wrong with entries that were read long ago.
+    damage: Mutex<Option<SharedError>>,
 }
 
 /// Nothing that can panic happens under these locks.
@@ -88,6 +90,7 @@ impl<S: Storage> LiveView<S> {
             as_of: Mutex::new(Instant::now()),
             reading: Mutex::default(),
             trouble: Mutex::default(),
+            damage: Mutex::default(),
         }
     }
 
@@ -229,6 +232,9 @@ impl<S: Storage> LiveView<S> {
 
     /// Returns whether the view is all that was acknowledged, as far as two looks at the files tell.
     pub(super) fn is_current(&self) -> bool {
+        if lock(&self.damage).is_some() {
+            return false;
+        }
         if self.is_copy.load(SeqCst) {
             return self.age() < MAX_COPY_AGE;
         }
@@ -248,6 +254,9 @@ impl<S: Storage> LiveView<S> {
     /// [`LedgerError`] where that can't be had.
     pub(super) fn current(&self) -> Result<Arc<LedgerView>, SharedError> {
         if !self.is_current() {
+            if let Some(damage) = &*lock(&self.damage) {
+                return Err(Arc::clone(damage));
+            }
             if self.is_copy.load(SeqCst) {
                 return Err(LedgerError::Behind.into());
             }
@@ -273,6 +282,10 @@ impl<S: Storage> LiveView<S> {
             *failure = Some((begun, Arc::clone(&error)));
             error
         })
+    }
+
+    pub(super) fn set_damage(&self, damage: Option<SharedError>) {
+        *lock(&self.damage) = damage;
     }
 
     /// Why the ledger can't be written to.

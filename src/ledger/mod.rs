@@ -21,6 +21,8 @@ pub use crate::recorded::dating::{
 pub use crate::recorded::history::replay_on_all_cores;
 pub use crate::recorded::writer::{Decisions, MAX_GROUP_BYTES, SubmitResult, WriteTime};
 pub use crate::recorded::{LedgerError, LedgerView, LedgerWriter, SharedVerifier, clock, proofs};
+#[doc(hidden)]
+pub use crate::recorded::{OnProgress, Progress, ViewLoader};
 pub use handle::{Ledger, LedgerObserver, LedgerOptions};
 pub use moment::Moment;
 pub use subscription::Subscription;

@@ -14,10 +14,11 @@ use std::time::{Duration, Instant};
 
 use super::live::LiveView;
 use super::{Ledger, LedgerError};
-use crate::authorization::Role;
+use crate::authorization::{Authorizer, Role, was_dropped};
 use crate::chain::entry::Entry;
 use crate::chain::line::{Head, Line};
 use crate::storage::backend::{Disk, Storage};
+use crate::values::time::Timestamp;
 
 /// Number of entries that are read at a time.
 const CHUNK: u64 = 1_000;
@@ -28,36 +29,42 @@ const LOOK: Duration = Duration::from_millis(200);
 /// A stream of the entries after a known head: first those already recorded, then new ones.
 ///
 /// Iterating blocks until the next entry, and ends at the first error. Store the [head](Entry::head) of the last entry
-/// that you processed: a subscription from it resumes there, and fails on a different history.
+/// that you processed: a subscription from it resumes there, and fails on a different history. A replica that has yet
+/// to receive that entry waits for it.
 ///
 /// On the host, a subscription that has caught up records any deadlines that have passed, so that a
 /// read model agrees with [`Ledger::check`]. That can wait for the write lock. See [`read_only`](Self::read_only).
 pub struct Subscription<S: Storage = Disk> {
     live: Arc<LiveView<S>>,
     after: Head,
+    /// When it began, until the ledger has been seen to reach `after`.
+    waiting_since: Option<Timestamp>,
+    /// The last term whose failover is known not to have dropped `after`.
+    searched_term: u64,
     read: VecDeque<Entry>,
     has_failed: bool,
-    deadlines: Option<Deadlines<S>>,
+    deadlines: Option<Deadlines>,
 }
 
 /// How long to leave the writer alone after it could not record a deadline.
 const RETRY: Duration = Duration::from_secs(30);
 
-struct Deadlines<S: Storage> {
-    ledger: Ledger<S>,
-    /// A pointer, because writing needs more trait bounds than a subscription has.
-    record: fn(&Ledger<S>) -> Option<()>,
+/// Tries to record the deadlines that have passed; `None` if there are none, or that is for others to do.
+type RecordDeadlines = Box<dyn Fn() -> Option<()> + Send + Sync>;
+
+struct Deadlines {
+    record: RecordDeadlines,
     /// The head at the last attempt, and when that ended.
     attempt: Option<(Head, Instant)>,
 }
 
-impl<S: Storage> Deadlines<S> {
+impl Deadlines {
     /// Returns whether there may be new entries after `head`.
     fn catch_up(&mut self, head: Head) -> bool {
         let has_just_failed = self
             .attempt
             .is_some_and(|(last, at)| last == head && at.elapsed() < RETRY);
-        if has_just_failed || (self.record)(&self.ledger).is_none() {
+        if has_just_failed || (self.record)().is_none() {
             return false;
         }
         self.attempt = Some((head, Instant::now()));
@@ -97,11 +104,12 @@ impl<S: Storage> Subscription<S> {
         Self {
             live,
             after,
+            waiting_since: Some(ledger.now()),
+            searched_term: 0,
             read: VecDeque::new(),
             has_failed: false,
             deadlines: Some(Deadlines {
-                ledger,
-                record: record_deadlines,
+                record: Box::new(move || record_deadlines(&ledger)),
                 attempt: None,
             }),
         }
@@ -111,6 +119,20 @@ impl<S: Storage> Subscription<S> {
     #[must_use]
     pub fn read_only(mut self) -> Self {
         self.deadlines = None;
+        self
+    }
+
+    /// Leaves the deadlines to `record`, which returns `None` if it has not tried to record any.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn recording_with(
+        mut self,
+        record: impl Fn() -> Option<()> + Send + Sync + 'static,
+    ) -> Self {
+        self.deadlines = Some(Deadlines {
+            record: Box::new(record),
+            attempt: None,
+        });
         self
     }
 
@@ -139,7 +161,15 @@ impl<S: Storage> Subscription<S> {
 
     /// Reads what there is; false where that is nothing.
     fn read_on(&mut self) -> Result<bool, Arc<LedgerError>> {
-        let head = self.live.current()?.head;
+        let mut head = self.live.current()?.head;
+        if head.seq < self.after.seq {
+            let authorizer = self.live.authorizer(LiveView::current)?;
+            head = authorizer.view().head;
+            if head.seq < self.after.seq && self.may_yet_arrive(&authorizer) {
+                return Ok(false);
+            }
+        }
+        self.waiting_since = None;
         if head.seq <= self.after.seq {
             return if head == self.after {
                 Ok(false)
@@ -155,6 +185,17 @@ impl<S: Storage> Subscription<S> {
             self.read.push_back(entry);
         }
         Ok(true)
+    }
+
+    /// Returns whether a ledger that ends before `after` may merely be behind. It is not if it has had that entry, or
+    /// if the host has confirmed the shorter history since this subscription began.
+    fn may_yet_arrive(&mut self, authorizer: &Authorizer) -> bool {
+        let term = authorizer.view().state.term;
+        if term > self.searched_term && was_dropped(self.after, self.live.files.dir(), term) {
+            return false;
+        }
+        self.searched_term = term;
+        (self.waiting_since).is_some_and(|since| authorizer.may_lack_entries_of(since))
     }
 }
 

@@ -23,6 +23,7 @@ use std::thread;
 
 use super::LedgerError;
 use crate::chain::line::Head;
+use crate::chain::verify::DatedHead;
 use crate::replay::{Replay, ReplayResult, replay};
 use crate::values::key::{PublicKey, Signature, SignatureVerifier};
 
@@ -39,7 +40,7 @@ pub fn replay_on_all_cores<R: Read>(
     verifier: &(dyn SignatureVerifier + Sync),
     checked: Option<Head>,
 ) -> Result<ReplayResult, LedgerError> {
-    if let Some(replayed) = replay_if_good(open()?, verifier, checked) {
+    if let Some(replayed) = replay_if_good(Start::Founding, open()?, verifier, checked) {
         return Ok(replayed);
     }
     Ok(replay(open()?, verifier)?)
@@ -75,8 +76,16 @@ impl SignatureVerifier for Deferred {
     }
 }
 
+/// Where a replay begins.
+pub(super) enum Start {
+    Founding,
+    /// After the entries that gave this result, which have so many bytes.
+    After(ReplayResult, u64),
+}
+
 /// Replays a history once; `None` where anything is wrong with it.
 pub(super) fn replay_if_good(
+    start: Start,
     source: impl Read,
     verifier: &(dyn SignatureVerifier + Sync),
     checked: Option<Head>,
@@ -94,7 +103,7 @@ pub(super) fn replay_if_good(
             bundle: RefCell::default(),
             is_checked: Cell::new(checked.is_some()),
         };
-        let replayed = replay_up_to_bad(source, &deferred, checked, threads);
+        let replayed = replay_up_to_bad(start, source, &deferred, checked, threads);
         deferred.hand_over();
         replayed
     });
@@ -102,13 +111,24 @@ pub(super) fn replay_if_good(
 }
 
 fn replay_up_to_bad(
+    start: Start,
     source: impl Read,
     deferred: &Deferred,
     checked: Option<Head>,
     threads: usize,
 ) -> Option<ReplayResult> {
-    let mut replay = Replay::new(deferred);
+    let mut replay = match start {
+        Start::Founding => Replay::new(deferred),
+        Start::After(known, offset) => {
+            let tip = DatedHead {
+                head: known.head,
+                timestamp: Some(known.state.now),
+            };
+            Replay::behind(deferred, known.state, known.merkle, tip, offset)
+        }
+    };
     decoding::for_each_line(source, threads, |line| {
+        replay.trust_records(deferred.is_checked.get());
         replay.decoded(line)?;
         if Some(replay.head()) == checked {
             deferred.is_checked.set(false);

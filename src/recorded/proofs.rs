@@ -1,18 +1,29 @@
 //! Merkle trees over the entries of a ledger's files.
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::io;
+use std::ops::Range;
 
+use super::LedgerView;
 use crate::chain::line::Line;
 use crate::storage::LedgerFiles;
 use crate::storage::backend::Storage;
-use crate::values::merkle::{ConsistencyProof, ConsistencyProver, LeafHash, TreeRoot, WholeTree};
+use crate::values::digest::Digest;
+use crate::values::merkle::{
+    BLOCK_LEAVES, ConsistencyProof, LeafHash, MerkleAccumulator, TreeRoot, consistency_subtrees,
+};
 
 /// The leaves of the first `size` entries, which the ledger must have.
 ///
 /// # Errors
 /// If they can't be read, or one was changed.
 pub fn leaves<S: Storage>(files: &LedgerFiles<S>, size: u64) -> io::Result<Vec<LeafHash>> {
-    let leaves = files.range(1, size)?.map(|raw| {
+    leaves_in(files, 0..size)
+}
+
+fn leaves_in<S: Storage>(files: &LedgerFiles<S>, range: Range<u64>) -> io::Result<Vec<LeafHash>> {
+    let leaves = files.range(range.start + 1, range.end)?.map(|raw| {
         let raw = raw?;
         let line = Line::decode(&raw).ok().filter(Line::hash_matches);
         let line = line.ok_or_else(|| io::Error::other("a line was changed"))?;
@@ -26,7 +37,7 @@ pub fn leaves<S: Storage>(files: &LedgerFiles<S>, size: u64) -> io::Result<Vec<L
 /// # Errors
 /// As [`leaves`].
 pub fn root_at<S: Storage>(files: &LedgerFiles<S>, size: u64) -> io::Result<TreeRoot> {
-    Ok(WholeTree::over(leaves(files, size)?).tree_root())
+    Tree::new(files, &[], size).tree_root()
 }
 
 /// The proof that the first `to` entries continue the first `from`; `None` where there are fewer, or they can't be read.
@@ -36,9 +47,88 @@ pub fn consistency<S: Storage>(
     from: u64,
     to: u64,
 ) -> Option<ConsistencyProof> {
-    let mut prover = ConsistencyProver::new(from, to).ok()?;
-    for leaf in leaves(files, to).ok()? {
-        prover.push(leaf);
+    Tree::new(files, &[], to).consistency(from)
+}
+
+#[doc(hidden)]
+impl LedgerView {
+    /// As [`root_at`], for this view's files. It reads only the last few of those entries.
+    pub fn root_at<S: Storage>(&self, files: &LedgerFiles<S>, size: u64) -> io::Result<TreeRoot> {
+        Tree::new(files, self.merkle.blocks(), size).tree_root()
     }
-    prover.finish().ok()
+
+    /// As [`consistency`], for this view's files. It reads only the entries near `from` and `to`.
+    #[must_use]
+    pub fn consistency<S: Storage>(
+        &self,
+        files: &LedgerFiles<S>,
+        from: u64,
+        to: u64,
+    ) -> Option<ConsistencyProof> {
+        Tree::new(files, self.merkle.blocks(), to).consistency(from)
+    }
+}
+
+/// The tree over a ledger's first entries, of which the roots of some blocks are known.
+struct Tree<'a, S: Storage> {
+    files: &'a LedgerFiles<S>,
+    known: &'a [Digest],
+    size: u64,
+    /// The leaves of the blocks that were read, by the first one's index.
+    read: BTreeMap<u64, Vec<LeafHash>>,
+}
+
+impl<'a, S: Storage> Tree<'a, S> {
+    const fn new(files: &'a LedgerFiles<S>, known: &'a [Digest], size: u64) -> Self {
+        Self {
+            files,
+            known,
+            size,
+            read: BTreeMap::new(),
+        }
+    }
+
+    fn tree_root(mut self) -> io::Result<TreeRoot> {
+        let size = self.size;
+        let root = self.root(0..size)?;
+        Ok(TreeRoot { size, root })
+    }
+
+    fn consistency(mut self, from: u64) -> Option<ConsistencyProof> {
+        let subtrees = consistency_subtrees(from, self.size).ok()?.into_iter();
+        let path: io::Result<_> = subtrees.map(|subtree| self.root(subtree)).collect();
+        ConsistencyProof::new(from, self.size, path.ok()?).ok()
+    }
+
+    /// A subtree lies within one block or starts with one, so its root is that over its parts in each block.
+    fn root(&mut self, subtree: Range<u64>) -> io::Result<Digest> {
+        let mut parts = MerkleAccumulator::new();
+        for start in subtree.clone().step_by(BLOCK_LEAVES as usize) {
+            let end = subtree.end.min(start.saturating_add(BLOCK_LEAVES));
+            parts.push_leaf(LeafHash::from_digest(self.root_in_block(start..end)?));
+        }
+        Ok(parts.root())
+    }
+
+    fn root_in_block(&mut self, part: Range<u64>) -> io::Result<Digest> {
+        let length = part.end - part.start;
+        let index = usize::try_from(part.start / BLOCK_LEAVES).ok();
+        if length == BLOCK_LEAVES
+            && let Some(root) = index.and_then(|index| self.known.get(index))
+        {
+            return Ok(*root);
+        }
+        let skipped = part.start % BLOCK_LEAVES;
+        let first = part.start - skipped;
+        let block = first..self.size.min(first.saturating_add(BLOCK_LEAVES));
+        let leaves = match self.read.entry(first) {
+            Entry::Occupied(leaves) => leaves.into_mut(),
+            Entry::Vacant(place) => place.insert(leaves_in(self.files, block)?),
+        };
+        let mut tree = MerkleAccumulator::new();
+        for leaf in leaves.iter().skip(skipped as usize).take(length as usize) {
+            tree.push_leaf(*leaf);
+        }
+        Ok(tree.root())
+    }
 }

@@ -3,7 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::history::{replay_if_good, replay_on_all_cores};
+use super::history::{Start, replay_if_good, replay_on_all_cores};
+use super::progress::{Watched, Watcher};
 use super::{LedgerError, LedgerWriter, SharedVerifier};
 use crate::chain::line::Head;
 use crate::chain::verify::DatedHead;
@@ -54,22 +55,23 @@ impl LedgerView {
         verifier: &(dyn SignatureVerifier + Sync),
         checked: Option<Head>,
     ) -> Result<Self, LedgerError> {
-        if let Some(view) = Self::read_once(dir, verifier, checked) {
+        Self::open_watched(dir, verifier, checked, &|_| Ok(()))
+    }
+
+    pub(super) fn open_watched(
+        dir: &Path,
+        verifier: &(dyn SignatureVerifier + Sync),
+        checked: Option<Head>,
+        watcher: Watcher<'_>,
+    ) -> Result<Self, LedgerError> {
+        if let Some(view) = Self::read_once(dir, verifier, checked, watcher) {
             return Ok(view);
         }
         let reader = LedgerReader::open(dir)?;
         let bookmark = reader.bookmark(dir)?;
-        let ReplayResult {
-            state,
-            head,
-            merkle,
-        } = replay_on_all_cores(|| Ok(reader.reader()), verifier, checked)?;
-        Ok(Self {
-            state,
-            head,
-            merkle,
-            bookmark,
-        })
+        let open = || Ok(Watched::new(reader.reader(), reader.bytes(), watcher));
+        let replayed = replay_on_all_cores(open, verifier, checked)?;
+        Ok(Self::new(replayed, bookmark))
     }
 
     /// Reads each byte once, and says nothing where anything is wrong.
@@ -77,25 +79,27 @@ impl LedgerView {
         dir: &Path,
         verifier: &(dyn SignatureVerifier + Sync),
         checked: Option<Head>,
+        watcher: Watcher<'_>,
     ) -> Option<Self> {
         let files = UnreadLedger::list(dir)?;
-        let ReplayResult {
-            state,
-            head,
-            merkle,
-        } = replay_if_good(files.reader(), verifier, checked)?;
+        let source = Watched::new(files.reader(), files.bytes(), watcher);
+        let replayed = replay_if_good(Start::Founding, source, verifier, checked)?;
         let tip = DatedHead {
-            head,
-            timestamp: Some(state.now),
+            head: replayed.head,
+            timestamp: Some(replayed.state.now),
         };
-        let is_whole = files.fits(head.seq) && files.seals_hold();
+        let is_whole = files.fits(replayed.head.seq) && files.seals_hold();
         let bookmark = files.bookmark(tip).filter(|_| is_whole)?;
-        Some(Self {
-            state,
-            head,
-            merkle,
+        Some(Self::new(replayed, bookmark))
+    }
+
+    pub(super) fn new(replayed: ReplayResult, bookmark: Bookmark) -> Self {
+        Self {
+            state: replayed.state,
+            head: replayed.head,
+            merkle: replayed.merkle,
             bookmark,
-        })
+        }
     }
 
     /// Returns what a writer has acknowledged.
@@ -152,23 +156,15 @@ impl LedgerView {
         let appended = news.appended();
         let (state, merkle) = (self.state.clone(), self.merkle.clone());
         let replay = Replay::behind(verifier, state, merkle, appended.tip, appended.offset);
-        let ReplayResult {
-            state,
-            head,
-            merkle,
-        } = replay.finish_with(appended.bytes)?;
-        Ok(Some(Self {
-            state,
-            head,
-            merkle,
-            bookmark: news.end.clone(),
-        }))
+        let replayed = replay.finish_with(appended.bytes)?;
+        Ok(Some(Self::new(replayed, news.end.clone())))
     }
 }
 
 impl<S: Storage + Clone> LedgerWriter<FileStore<S>> {
     /// Opens for writing what `view` knows already: only what came behind it is replayed.
-    pub(crate) fn open_behind(
+    #[doc(hidden)]
+    pub fn open_behind(
         view: &LedgerView,
         files: &LedgerFiles<S>,
         wait: LockTimeout,

@@ -208,7 +208,7 @@ impl<L: EntryStore> LedgerWriter<L> {
         let entry = created.to_entry().map_err(LedgerError::Event)?;
         let batch = encode_batch(&Head::GENESIS, &[entry])?;
         store.append(&Head::GENESIS, &batch)?;
-        let mut merkle = MerkleAccumulator::new();
+        let mut merkle = MerkleAccumulator::new().with_blocks(Vec::new());
         merkle.push(&batch.head().hash);
         let state = State::founded(&genesis.statement, at, Constitution::default());
         Ok(Self {

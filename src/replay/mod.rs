@@ -5,6 +5,7 @@
 //! including the signature checks (REPLAY-1).
 
 mod error;
+mod state_records;
 
 use std::io::Read;
 use std::sync::Arc;
@@ -13,9 +14,11 @@ use crate::chain::entry::Entry;
 use crate::chain::line::{Head, Line};
 use crate::chain::lines::{LineEnding, LineReader};
 use crate::chain::verify::{ChainVerifier, DatedHead};
+use crate::rules::record::StateRecord;
 use crate::rules::{Command, Constitution, Event, Refusal, State, decide, due};
 use crate::values::key::{PublicKey, Signature, SignatureVerifier};
 use crate::values::merkle::MerkleAccumulator;
+use state_records::RecordCache;
 
 pub use error::{IllegalEvent, ReplayError, ReplayProblem};
 
@@ -27,6 +30,9 @@ pub struct Replay<'v> {
     /// `None` before the first entry.
     state: Option<Arc<State>>,
     offset: u64,
+    /// `None` before the first state record.
+    records: Option<RecordCache>,
+    trusts_records: bool,
 }
 
 /// The result of replaying a complete history.
@@ -66,9 +72,11 @@ impl<'v> Replay<'v> {
         Self {
             verifier,
             chain: ChainVerifier::new(),
-            merkle: MerkleAccumulator::new(),
+            merkle: MerkleAccumulator::new().with_blocks(Vec::new()),
             state: None,
             offset: 0,
+            records: None,
+            trusts_records: false,
         }
     }
 
@@ -88,7 +96,14 @@ impl<'v> Replay<'v> {
             merkle,
             state: Some(state),
             offset,
+            records: None,
+            trusts_records: false,
         }
+    }
+
+    /// Accepts state records without computing them, for entries that this machine has verified before.
+    pub(crate) const fn trust_records(&mut self, trusts: bool) {
+        self.trusts_records = trusts;
     }
 
     /// Replays the remaining lines, then finishes.
@@ -160,7 +175,11 @@ impl<'v> Replay<'v> {
                 {
                     return Err(Refusal::OtherHistory.into());
                 }
-                check(state, entry, self.verifier)?;
+                let record = || match event {
+                    Event::StateRecorded(found) if self.trusts_records => *found,
+                    _ => self.records.get_or_insert_default().record(state),
+                };
+                check(state, entry, self.verifier, record)?;
                 Arc::make_mut(state).apply(*timestamp, event);
                 Ok(())
             }
@@ -199,11 +218,13 @@ impl<'v> Replay<'v> {
     }
 }
 
-/// Requires what is due by the time of `entry`, and decides any other entry again (CON-13).
+/// Requires what is due by the time of `entry`, and decides any other entry again (CON-13). `record` gives the
+/// state's record.
 fn check(
     state: &State,
     entry: &Entry,
     verifier: &dyn SignatureVerifier,
+    record: impl FnOnce() -> StateRecord,
 ) -> Result<(), IllegalEvent> {
     let (at, event) = (entry.timestamp, &entry.event);
     let found = event.operation();
@@ -224,6 +245,9 @@ fn check(
         return require(&due.event, due.at);
     }
     let command = command.ok_or(IllegalEvent::NoCause { operation: found })?;
+    if matches!(command, Command::RecordState) && at >= state.now {
+        return require(&Event::StateRecorded(record()), at);
+    }
     let decided = decide(state, &command, at, verifier)?;
     require(&decided.ok_or(IllegalEvent::AlreadyRecorded)?, at)
 }

@@ -2,6 +2,7 @@
 
 use super::grants::Grant;
 use super::shared_map::SharedMap;
+use super::stored::stored_fields;
 use crate::values::id::GrantId;
 use crate::values::time::Timestamp;
 
@@ -22,7 +23,11 @@ pub(super) struct GrantIndex {
     by_end: ByEnd,
 }
 
-fn expiry(grant: &Grant) -> u64 {
+stored_fields! {
+    GrantIndex { ids, standing, by_revocation, by_end }
+}
+
+pub(super) fn expiry(grant: &Grant) -> u64 {
     grant.expires_at.map_or(NEVER, Timestamp::as_micros)
 }
 

@@ -7,11 +7,13 @@ use serde::Serialize;
 
 use super::action::{FreezeTarget, GrantTerms};
 use super::event::Event;
-use super::grant_index::GrantIndex;
+use super::grant_index::{GrantIndex, expiry};
 use super::kind::GrantKind;
 use super::lookalikes::Spellings;
+use super::paged::Paged;
 use super::record::HeldGrant;
 use super::shared_map::{SharedLog, SharedMap, SharedSet};
+use super::stored::stored_fields;
 use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::scope::{Context, ScopeKey};
 use crate::values::text::named_enum;
@@ -23,7 +25,13 @@ pub struct Grants {
     all: SharedLog<GrantId, Grant>,
     /// One map for each [`GrantKind`].
     #[serde(skip)]
-    by_subject: [SharedMap<Arc<Subject>, Arc<GrantIndex>>; 3],
+    by_subject: [SharedMap<Arc<Subject>, Paged<GrantIndex>>; 3],
+    /// The positions of all grants, by their expiry or revocation, whichever comes first.
+    #[serde(skip)]
+    by_end: SharedSet<(u64, usize)>,
+    /// The subject of the grant in each position, so that names can be compared without reading the grants.
+    #[serde(skip)]
+    subjects: SharedMap<usize, Arc<Subject>>,
     #[serde(skip)]
     pub(super) spellings: Spellings,
     freezes: SharedMap<FreezeTarget, Freeze>,
@@ -36,6 +44,10 @@ pub struct Grants {
     /// The revocations that passed without a grant to end.
     #[serde(skip)]
     idle_revocations: SharedSet<ProposalId>,
+}
+
+stored_fields! {
+    Grants { all, by_subject, by_end, subjects, spellings, freezes, past_freezes, revoked_names, idle_revocations }
 }
 
 /// A grant.
@@ -229,6 +241,22 @@ impl Grants {
         self.all.iter()
     }
 
+    /// The grants that have neither expired nor been revoked by `at`, oldest first.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ending_after(&self, at: Timestamp) -> Vec<(GrantId, &Grant)> {
+        let later = self.by_end.after((at.as_micros(), usize::MAX));
+        let mut positions: Vec<usize> = later.map(|((_, position), ())| *position).collect();
+        positions.sort_unstable();
+        let grants = positions.into_iter().map(|position| self.all.at(position));
+        grants.flatten().collect()
+    }
+
+    /// The subject of each grant, newest first.
+    pub(crate) fn newest_subjects(&self) -> impl Iterator<Item = &Subject> {
+        self.subjects.iter().rev().map(|(_, subject)| &**subject)
+    }
+
     /// Returns every grant that a subject ever had, oldest first.
     #[must_use]
     pub fn of(&self, kind: GrantKind, subject: &Subject) -> &[GrantId] {
@@ -237,9 +265,7 @@ impl Grants {
     }
 
     fn index(&self, kind: GrantKind, subject: &Subject) -> Option<&GrantIndex> {
-        self.by_subject[kind as usize]
-            .get(subject)
-            .map(AsRef::as_ref)
+        self.by_subject[kind as usize].get(subject).map(Paged::get)
     }
 
     /// Returns whether a revocation of this model passed without a grant to end.
@@ -448,11 +474,13 @@ impl Grants {
             &grant.terms.subject,
         );
         if subjects.get(subject).is_none() {
-            subjects.insert(Arc::new(subject.clone()), Arc::default());
+            subjects.insert(Arc::new(subject.clone()), Paged::new(GrantIndex::default()));
         }
         if let Some(index) = subjects.get_mut(subject) {
-            Arc::make_mut(index).add(id, position, grant);
+            index.make_mut().add(id, position, grant);
         }
+        self.by_end.insert((expiry(grant), position), ());
+        self.subjects.insert(position, Arc::new(subject.clone()));
     }
 
     fn end(&mut self, id: GrantId, by: ProposalId, at: Timestamp) {
@@ -463,7 +491,10 @@ impl Grants {
         {
             grant.ended = Some((by, at));
             self.spellings.count(&grant.terms.scope, -1);
-            Arc::make_mut(index).revoke(position, grant, at);
+            index.make_mut().revoke(position, grant, at);
+            self.by_end.remove(&(expiry(grant), position));
+            let end = expiry(grant).min(at.as_micros());
+            self.by_end.insert((end, position), ());
         }
     }
 

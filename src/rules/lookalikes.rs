@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::action::Action;
+use super::paged::{PageReader, PageWriter};
 use super::policy::Policy;
 use super::shared_map::SharedMap;
 use super::state::State;
+use super::stored::Stored;
 use crate::values::scope::{Scope, ScopeDimension, ScopeKey};
 
 /// How many unrevoked grants use each scope value, with look-alikes next to each other. Replay
@@ -41,6 +43,16 @@ impl Spellings {
         let prefix = Self::prefix(key, value);
         let entries = self.0.after(prefix.as_str().into());
         entries.map_while(move |(entry, _)| entry.strip_prefix(prefix.as_str()))
+    }
+}
+
+impl Stored for Spellings {
+    fn write(&self, out: &mut PageWriter<'_>) {
+        self.0.write(out);
+    }
+
+    fn read(page: &mut PageReader<'_>) -> Option<Self> {
+        Stored::read(page).map(Self)
     }
 }
 

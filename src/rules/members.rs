@@ -7,6 +7,7 @@ use indexmap::IndexMap;
 use serde::Serialize;
 
 use super::statements::{Founder, MemberKeys};
+use super::stored::stored_fields;
 use crate::values::digest::Digest;
 use crate::values::id::NodeId;
 use crate::values::key::PublicKey;
@@ -49,6 +50,15 @@ pub struct Member {
     /// The vote in which its approval last carried a freeze by half of the weight or less.
     pub(super) braked_at: Option<Timestamp>,
     pub(super) budget: DailyBudget,
+}
+
+stored_fields! {
+    Members { all, used_keys }
+    Member {
+        name, weight, roles, domain, machine_key, joined_at, left_at, replacements, voting_keys, former_machine_keys,
+        braked_at, budget
+    }
+    DailyBudget { day, used, has_frozen, has_revoked }
 }
 
 impl Member {

@@ -30,6 +30,7 @@ pub mod kind;
 pub mod lint;
 mod lookalikes;
 pub mod members;
+pub(crate) mod paged;
 pub mod policy;
 pub mod preview;
 mod proposals;
@@ -42,6 +43,7 @@ mod shared_map;
 pub mod state;
 pub mod statement;
 pub mod statements;
+mod stored;
 pub mod tally;
 pub mod tree_head;
 

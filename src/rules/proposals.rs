@@ -1,12 +1,15 @@
 //! All proposals, with indexes that keep the cost of an event independent of how many there are.
 
-use serde::Serialize;
+mod lookup;
+
+use serde::{Deserialize, Serialize};
 
 use super::action::{Action, FreezeTarget};
 use super::kind::GrantKind;
-use super::shared_map::{SharedLog, SharedSet};
+use super::shared_map::{SharedLog, SharedMap, SharedSet};
 use super::state::{CastVote, ProposalState, ProposalStatus, VoteEnd};
 use super::statements::id_of;
+use super::stored::{stored_as_json, stored_fields};
 use crate::values::digest::Digest;
 use crate::values::id::{GrantId, NodeId, ProposalId, Subject};
 use crate::values::time::Timestamp;
@@ -34,10 +37,25 @@ pub struct Proposals {
     /// failover came between a deciding vote and its decision, or a rule needs no approval at all.
     #[serde(skip)]
     unjudged: SharedSet<usize>,
+    /// All proposals, by what they are looked up for.
+    #[serde(skip)]
+    tags: SharedSet<(lookup::Tag, usize)>,
+    /// Those that have ended, by the entry that ended them.
+    #[serde(skip)]
+    ended: SharedMap<u64, usize>,
+    /// The freezes and revocations that have passed.
+    #[serde(skip)]
+    stops: SharedMap<usize, ProposalId>,
 }
 
+stored_fields! {
+    Proposals { all, open, deadlines, topics, passed, overtaken, passing, unjudged, tags, ended, stops }
+}
+
+stored_as_json!(Topic);
+
 /// What a decision and an older proposal must share for [`Action::overtakes`] to hold.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Topic {
     Subject(GrantKind, Subject),
     Grant(GrantId),
@@ -164,7 +182,11 @@ impl Proposals {
     pub(super) fn add(&mut self, proposal: ProposalState) {
         let deadline = proposal.deadline;
         let topics = Topic::of_open(&proposal.content.action);
+        let tags = self.tags_of(&proposal.content);
         let place = self.all.insert(proposal.id, proposal);
+        for tag in tags {
+            self.tags.insert((tag, place), ());
+        }
         self.open.insert(place, ());
         self.deadlines.insert((deadline, place), ());
         for topic in topics {
@@ -196,6 +218,21 @@ impl Proposals {
             return;
         };
         proposal.status = status;
+        if let Some(earlier) = &proposal.ended {
+            self.ended.remove(&earlier.entry);
+        }
+        self.ended.insert(end.entry, place);
+        let action = &proposal.content.action;
+        if status == ProposalStatus::Rejected {
+            self.tags.insert((lookup::rejection_tag(action), place), ());
+        }
+        let is_stop =
+            action.revokes().is_some() || matches!(action, Action::EmergencyFreeze { .. });
+        if is_stop && status == ProposalStatus::Passed {
+            self.stops.insert(place, id);
+        } else {
+            self.stops.remove(&place);
+        }
         let decision = proposal.ended.take().and_then(|ended| ended.decision);
         proposal.ended = Some(VoteEnd {
             decision: end.decision.or(decision),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::State;
 use super::action::{FreezeTarget, GrantTerms};
-use super::grants::{CheckReason, Grant};
+use super::grants::Grant;
 use super::kind::GrantKind;
 use crate::values::canonical::canonicalize;
 use crate::values::digest::Digest;
@@ -74,7 +74,7 @@ pub struct HeldGrant {
 }
 
 impl HeldGrant {
-    fn new(grant_id: GrantId, grant: &Grant) -> Self {
+    pub(crate) fn new(grant_id: GrantId, grant: &Grant) -> Self {
         Self {
             expires_at: grant.expires_at,
             grant_id,
@@ -143,11 +143,7 @@ impl State {
     /// Returns the grants that are valid at the last entry or will become valid.
     #[must_use]
     pub fn held_grants(&self) -> Vec<HeldGrant> {
-        let holds = |grant: &Grant| {
-            let state = grant.state(self.now);
-            matches!(state, CheckReason::Granted | CheckReason::NotYetValid)
-        };
-        let grants = self.grants.iter().filter(|(_, grant)| holds(grant));
+        let grants = self.grants.ending_after(self.now).into_iter();
         grants
             .map(|(id, grant)| HeldGrant::new(id, grant))
             .collect()

@@ -1,13 +1,16 @@
 //! Persistent maps: cloning is O(1), and a write copies only the path to its key.
 //!
 //! Readers hold on to old states while the writer moves on, so every write starts from a clone.
-//! With ordinary maps, each vote would copy the whole history.
+//! With ordinary maps, each vote would copy the whole history. Each node is a page of a snapshot, so
+//! a lookup reads only the path to its key, and a later snapshot writes only the paths that changed.
 
 use std::borrow::Borrow;
-use std::sync::Arc;
 use std::{fmt, slice};
 
 use serde::{Serialize, Serializer};
+
+use super::paged::{PageReader, PageWriter, Paged};
+use super::stored::Stored;
 
 /// The most entries or children in a node.
 const WIDTH: usize = 32;
@@ -16,7 +19,7 @@ const WIDTH: usize = 32;
 /// number of insertions.
 #[derive(Clone)]
 pub(super) struct SharedMap<K, V> {
-    root: Arc<Node<K, V>>,
+    root: Paged<Node<K, V>>,
     len: usize,
 }
 
@@ -29,7 +32,7 @@ enum Node<K, V> {
 }
 
 /// A subtree and the lower bound of its keys. The bound of a first child is never read.
-type Child<K, V> = (K, Arc<Node<K, V>>);
+type Child<K, V> = (K, Paged<Node<K, V>>);
 
 fn child_for<K: Borrow<Q>, V, Q: Ord + ?Sized>(children: &[Child<K, V>], key: &Q) -> usize {
     children[1..].partition_point(|(bound, _)| bound.borrow() <= key)
@@ -46,7 +49,7 @@ fn split<K: Clone, V, T>(
 ) -> Option<Child<K, V>> {
     let upper = (items.len() > WIDTH).then(|| items.split_off(WIDTH / 2))?;
     items.shrink_to_fit();
-    Some((upper[0].0.clone(), Arc::new(node(upper))))
+    Some((upper[0].0.clone(), Paged::new(node(upper))))
 }
 
 impl<K: Ord + Clone, V: Clone> Node<K, V> {
@@ -65,7 +68,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
             }
             Self::Branch(children) => {
                 let index = child_for(children, &key);
-                let sibling = Arc::make_mut(&mut children[index].1).insert(key, value, len)?;
+                let sibling = children[index].1.make_mut().insert(key, value, len)?;
                 children.insert(index + 1, sibling);
                 split(children, Self::Branch)
             }
@@ -83,7 +86,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
             }
             Self::Branch(children) => {
                 let index = child_for(children, key);
-                if Arc::make_mut(&mut children[index].1).remove(key) {
+                if children[index].1.make_mut().remove(key) {
                     children.remove(index);
                 }
                 children.is_empty()
@@ -102,7 +105,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
                 let start = key.map_or(0, |key| child_for(children, key));
                 children[start..]
                     .iter()
-                    .find_map(|(_, child)| child.run_after(key))
+                    .find_map(|(_, child)| child.get().run_after(key))
             }
         }
     }
@@ -119,7 +122,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
                 children[..=last]
                     .iter()
                     .rev()
-                    .find_map(|(_, child)| child.run_before(key))
+                    .find_map(|(_, child)| child.get().run_before(key))
             }
         }
     }
@@ -140,7 +143,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     {
         let mut node = &self.root;
         loop {
-            match node.as_ref() {
+            match node.get() {
                 Node::Leaf(entries) => return Some(&entries[search(entries, key).ok()?].1),
                 Node::Branch(children) => node = &children[child_for(children, key)].1,
             }
@@ -157,7 +160,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     {
         let mut node = &mut self.root;
         loop {
-            match Arc::make_mut(node) {
+            match node.make_mut() {
                 Node::Leaf(entries) => {
                     let index = search(entries, key).ok()?;
                     return Some(&mut entries[index].1);
@@ -171,16 +174,16 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     }
 
     pub(super) fn insert(&mut self, key: K, value: V) {
-        if let Some(sibling) = Arc::make_mut(&mut self.root).insert(key, value, &mut self.len) {
-            let first = (sibling.0.clone(), Arc::clone(&self.root));
-            self.root = Arc::new(Node::Branch(vec![first, sibling]));
+        if let Some(sibling) = self.root.make_mut().insert(key, value, &mut self.len) {
+            let first = (sibling.0.clone(), self.root.clone());
+            self.root = Paged::new(Node::Branch(vec![first, sibling]));
         }
     }
 
     pub(super) fn remove(&mut self, key: &K) -> Option<V> {
         let value = self.get(key)?.clone();
         self.len -= 1;
-        if Arc::make_mut(&mut self.root).remove(key) {
+        if self.root.make_mut().remove(key) {
             *self = Self::default();
         }
         Some(value)
@@ -188,7 +191,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
 
     pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = (&K, &V)> {
         Iter {
-            root: self.root.as_ref(),
+            root: self.root.get(),
             front: (slice::Iter::default(), None),
             back: (slice::Iter::default(), None),
             remaining: self.len,
@@ -201,15 +204,18 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
 
     /// The entries whose keys are greater than `key`, in order.
     pub(super) fn after(&self, key: K) -> impl Iterator<Item = &(K, V)> {
-        let first = self.root.run_after(Some(&key));
-        std::iter::successors(first, |run| self.root.run_after(Some(&run.last()?.0))).flatten()
+        let first = self.root.get().run_after(Some(&key));
+        std::iter::successors(first, |run| self.root.get().run_after(Some(&run.last()?.0)))
+            .flatten()
     }
 
     /// The entries whose keys are less than `key`, greatest first.
     pub(super) fn before(&self, key: K) -> impl Iterator<Item = &(K, V)> {
-        let last = self.root.run_before(Some(&key));
-        std::iter::successors(last, |run| self.root.run_before(Some(&run.first()?.0)))
-            .flat_map(|run| run.iter().rev())
+        let last = self.root.get().run_before(Some(&key));
+        std::iter::successors(last, |run| {
+            self.root.get().run_before(Some(&run.first()?.0))
+        })
+        .flat_map(|run| run.iter().rev())
     }
 }
 
@@ -257,7 +263,7 @@ impl<K: Ord + Clone, V: Clone> DoubleEndedIterator for Iter<'_, K, V> {
 
 impl<K, V> Default for SharedMap<K, V> {
     fn default() -> Self {
-        let root = Arc::new(Node::Leaf(Vec::new()));
+        let root = Paged::new(Node::Leaf(Vec::new()));
         Self { root, len: 0 }
     }
 }
@@ -286,7 +292,7 @@ impl<K: Ord + Clone + Serialize, V: Clone + Serialize> Serialize for SharedMap<K
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct SharedLog<K: Ord + Copy, V> {
     positions: SharedMap<K, usize>,
-    values: SharedMap<usize, (K, Arc<V>)>,
+    values: SharedMap<usize, (K, Paged<V>)>,
 }
 
 impl<K: Ord + Copy, V: Clone> SharedLog<K, V> {
@@ -300,25 +306,32 @@ impl<K: Ord + Copy, V: Clone> SharedLog<K, V> {
 
     pub(super) fn at(&self, position: usize) -> Option<(K, &V)> {
         let (key, value) = self.values.get(&position)?;
-        Some((*key, value.as_ref()))
+        Some((*key, value.get()))
     }
 
     pub(super) fn at_mut(&mut self, position: usize) -> Option<&mut V> {
-        Some(Arc::make_mut(&mut self.values.get_mut(&position)?.1))
+        Some(self.values.get_mut(&position)?.1.make_mut())
     }
 
     /// Returns the value's position. A known key keeps the one it has.
     pub(super) fn insert(&mut self, key: K, value: V) -> usize {
         let position = self.position(key).unwrap_or(self.values.len());
         self.positions.insert(key, position);
-        self.values.insert(position, (key, Arc::new(value)));
+        self.values.insert(position, (key, Paged::new(value)));
         position
+    }
+
+    /// The keys from `first` on, in their own order.
+    pub(super) fn keys_from(&self, first: K) -> impl Iterator<Item = K> {
+        let later = self.positions.after(first).map(|(key, _)| *key);
+        let own = self.positions.contains(&first).then_some(first);
+        own.into_iter().chain(later)
     }
 
     pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = (K, &V)> {
         self.values
             .iter()
-            .map(|(_, (key, value))| (*key, value.as_ref()))
+            .map(|(_, (key, value))| (*key, value.get()))
     }
 }
 
@@ -337,9 +350,56 @@ impl<K: Ord + Copy + Serialize, V: Clone + Serialize> Serialize for SharedLog<K,
     }
 }
 
+impl<K: Stored, V: Stored> Stored for Node<K, V> {
+    fn write(&self, out: &mut PageWriter<'_>) {
+        match self {
+            Self::Leaf(entries) => {
+                0_u8.write(out);
+                entries.write(out);
+            }
+            Self::Branch(children) => {
+                1_u8.write(out);
+                children.write(out);
+            }
+        }
+    }
+
+    fn read(page: &mut PageReader<'_>) -> Option<Self> {
+        match u8::read(page)? {
+            0 => Stored::read(page).map(Self::Leaf),
+            _ => Stored::read(page).map(Self::Branch),
+        }
+    }
+}
+
+impl<K: Stored, V: Stored> Stored for SharedMap<K, V> {
+    fn write(&self, out: &mut PageWriter<'_>) {
+        self.root.write(out);
+        self.len.write(out);
+    }
+
+    fn read(page: &mut PageReader<'_>) -> Option<Self> {
+        let (root, len) = Stored::read(page)?;
+        Some(Self { root, len })
+    }
+}
+
+impl<K: Ord + Copy + Stored, V: Stored> Stored for SharedLog<K, V> {
+    fn write(&self, out: &mut PageWriter<'_>) {
+        self.positions.write(out);
+        self.values.write(out);
+    }
+
+    fn read(page: &mut PageReader<'_>) -> Option<Self> {
+        let (positions, values) = Stored::read(page)?;
+        Some(Self { positions, values })
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
+    use std::sync::Arc;
 
     use proptest::collection::vec;
     use proptest::proptest;

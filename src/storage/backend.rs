@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 use std::fs::File;
-use std::io::{self, Read, Seek, Write as _};
+use std::io::{self, Read, Seek};
 use std::path::Path;
 
 use super::lock::{HeldLock, LockError, LockTimeout, WriterLock};
@@ -176,7 +176,7 @@ impl Storage for Disk {
 
 impl StorageFile for File {
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.write_all(bytes)
+        super::stamps::append(self, bytes)
     }
 
     fn sync(&mut self) -> io::Result<()> {

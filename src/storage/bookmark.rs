@@ -66,7 +66,8 @@ impl Bookmark {
         reached(self) > reached(other)
     }
 
-    const fn offset(&self) -> u64 {
+    /// The number of bytes before it.
+    pub(crate) const fn offset(&self) -> u64 {
         self.before.saturating_add(self.segment.bytes)
     }
 

@@ -31,6 +31,7 @@ mod seals;
 mod settling;
 #[doc(hidden)]
 pub mod shared_volume;
+pub(crate) mod stamps;
 mod tail;
 pub mod upstream;
 mod writing;

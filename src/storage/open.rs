@@ -224,6 +224,39 @@ pub(super) fn examine_behind<S: Storage>(
         KnownPart::OlderFiles => last_file(storage, layout)?,
         _ => ScanPosition::beginning(),
     };
+    let mut examined = examine_from(storage, layout, covered, from)?;
+    examined.prefix = prefix;
+    Ok(examined)
+}
+
+/// Reads what follows `prefix`, and the segments from the one that starts with line `changed` on. Returns `None` if the
+/// ledger lacks the last line of `prefix`.
+pub(super) fn examine_after<S: Storage>(
+    storage: &S,
+    layout: &Layout,
+    prefix: &CheckedPrefix,
+    changed: Option<u64>,
+) -> io::Result<Option<ExaminedSegments>> {
+    if compare(storage, layout, prefix)?.is_some() {
+        return Ok(None);
+    }
+    let from = match changed {
+        Some(first_seq) if first_seq <= prefix.place.segment => {
+            start_of(storage, layout, first_seq)?
+        }
+        _ => Some(ScanPosition::behind(prefix)),
+    };
+    from.map(|from| examine_from(storage, layout, AcknowledgedLines::default(), from))
+        .transpose()
+}
+
+/// As [`examine`], and also lists the segments before `from`.
+fn examine_from<S: Storage>(
+    storage: &S,
+    layout: &Layout,
+    covered: AcknowledgedLines,
+    from: ScanPosition,
+) -> io::Result<ExaminedSegments> {
     let first_examined = from.first_seq;
     let mut examined = examine(storage, layout, covered, from)?;
     let mut segments = Vec::new();
@@ -241,38 +274,49 @@ pub(super) fn examine_behind<S: Storage>(
     }
     segments.append(&mut examined.segments);
     examined.segments = segments;
-    examined.prefix = prefix;
     Ok(examined)
 }
 
 /// The start of the last file that has a line, which says what it follows.
 fn last_file<S: Storage>(storage: &S, layout: &Layout) -> io::Result<ScanPosition> {
-    let mut segments = layout.segments(storage)?;
-    while let Some(first_seq) = segments.pop() {
-        let file = storage.open(&layout.segment(first_seq))?;
-        let mut line = Vec::new();
-        BufReader::new(file.take(MAX_LINE_BYTES as u64 + 1)).read_until(b'\n', &mut line)?;
-        let Some(Ok(line)) = line.strip_suffix(b"\n").map(Line::decode) else {
-            continue;
-        };
-        let lengths = segments.iter().map(|it| storage.len(&layout.segment(*it)));
-        let head = Head {
-            seq: first_seq.saturating_sub(1),
-            hash: line.prev_hash,
-        };
-        return Ok(ScanPosition {
-            first_seq,
-            start: SegmentStart {
-                tip: DatedHead {
-                    head,
-                    timestamp: None,
-                },
-                offset: lengths.sum::<io::Result<u64>>()?,
-            },
-            ..ScanPosition::beginning()
-        });
+    for first_seq in layout.segments(storage)?.into_iter().rev() {
+        if let Some(start) = start_of(storage, layout, first_seq)? {
+            return Ok(start);
+        }
     }
     Ok(ScanPosition::beginning())
+}
+
+/// The start of a segment; `None` if it has no first line to say what it follows.
+fn start_of<S: Storage>(
+    storage: &S,
+    layout: &Layout,
+    first_seq: u64,
+) -> io::Result<Option<ScanPosition>> {
+    let file = storage.open(&layout.segment(first_seq))?;
+    let mut line = Vec::new();
+    BufReader::new(file.take(MAX_LINE_BYTES as u64 + 1)).read_until(b'\n', &mut line)?;
+    let Some(Ok(line)) = line.strip_suffix(b"\n").map(Line::decode) else {
+        return Ok(None);
+    };
+    let mut earlier = layout.segments(storage)?;
+    earlier.retain(|other| *other < first_seq);
+    let lengths = earlier.iter().map(|it| storage.len(&layout.segment(*it)));
+    let head = Head {
+        seq: first_seq.saturating_sub(1),
+        hash: line.prev_hash,
+    };
+    Ok(Some(ScanPosition {
+        first_seq,
+        start: SegmentStart {
+            tip: DatedHead {
+                head,
+                timestamp: None,
+            },
+            offset: lengths.sum::<io::Result<u64>>()?,
+        },
+        ..ScanPosition::beginning()
+    }))
 }
 
 /// Reads all segments from `from` on, in order, without writing anything (FILE-1).

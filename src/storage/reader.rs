@@ -11,9 +11,12 @@ use super::bookmark::{self, Bookmark};
 use super::diagnosis::{LedgerDamage, SegmentDiagnosis, TornTail};
 use super::file::KnownPart;
 use super::layout::Layout;
-use super::open::{AcknowledgedLines, OpenError, SegmentFile, check_found, examine_behind};
+use super::open::{
+    AcknowledgedLines, OpenError, SegmentFile, check_found, examine_after, examine_behind,
+};
 use super::seals::{SegmentHashes, digest, hash_of};
 use crate::chain::line::LinePosition;
+use crate::chain::place::CheckedPrefix;
 use crate::chain::verify::DatedHead;
 
 /// A ledger for readers: takes no lock, writes nothing, and works beside a writer.
@@ -42,6 +45,22 @@ impl LedgerReader {
     /// As [`open`](Self::open).
     pub fn open_last_file(dir: &Path) -> Result<Self, OpenError> {
         Self::open_but_for(Disk, dir, KnownPart::OlderFiles)
+    }
+
+    /// Reads only what follows `prefix`, and the segments from the one that starts with line `changed` on. Returns
+    /// `None` unless all of that is intact and includes the last line of `prefix`.
+    pub(crate) fn open_after(
+        dir: &Path,
+        prefix: &CheckedPrefix,
+        changed: Option<u64>,
+    ) -> Option<Self> {
+        let examined = examine_after(&Disk, &Layout::new(dir), prefix, changed).ok()??;
+        let reader = Self {
+            storage: Disk,
+            segments: examined.segments,
+            diagnosis: examined.diagnosis,
+        };
+        (reader.tip()?.head.seq >= prefix.tip.head.seq).then_some(reader)
     }
 }
 

@@ -196,6 +196,12 @@ uuid_id! {
     ProposalId
 }
 
+impl ProposalId {
+    pub(crate) const fn as_bytes(&self) -> &[u8; 16] {
+        self.0.as_bytes()
+    }
+}
+
 /// A grant has the id of the proposal that gave it (SIGN-4).
 pub type GrantId = ProposalId;
 

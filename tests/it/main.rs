@@ -32,6 +32,7 @@ mod repair;
 mod replaying;
 mod rules;
 mod silence;
+mod snapshots;
 mod specification;
 mod succession;
 

@@ -9,10 +9,13 @@
 mod proof;
 mod whole;
 
+use std::sync::Arc;
+
 use sha2::{Digest as _, Sha256};
 
 use super::digest::Digest;
 
+pub(crate) use proof::consistency_subtrees;
 pub use proof::{
     ConsistencyProof, ConsistencyProver, InclusionProof, InclusionProver, ProofError, ProofSide,
 };
@@ -64,17 +67,41 @@ pub struct TreeRoot {
 /// Computes a tree's root incrementally, in logarithmic space.
 ///
 /// It stores the roots of the perfect subtrees, one for each bit that is set in the size, largest first.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default)]
 pub struct MerkleAccumulator {
     peaks: Vec<Digest>,
     size: u64,
+    /// A ledger's tree also keeps the root of each block, so that a proof needs few of the leaves.
+    blocks: Option<Arc<Vec<Digest>>>,
 }
+
+/// The number of leaves in a block.
+pub(crate) const BLOCK_LEAVES: u64 = 256;
+
+impl PartialEq for MerkleAccumulator {
+    fn eq(&self, other: &Self) -> bool {
+        self.size == other.size && self.peaks == other.peaks
+    }
+}
+
+impl Eq for MerkleAccumulator {}
 
 impl MerkleAccumulator {
     /// The empty tree.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// Keeps the roots of blocks from now on. `earlier` has those of the complete blocks so far.
+    pub(crate) fn with_blocks(mut self, earlier: Vec<Digest>) -> Self {
+        self.blocks = Some(Arc::new(earlier));
+        self
+    }
+
+    /// The roots of the first blocks, as far as they were kept.
+    pub(crate) fn blocks(&self) -> &[Digest] {
+        self.blocks.as_deref().map_or(&[], Vec::as_slice)
     }
 
     /// Appends the leaf of a line.
@@ -95,9 +122,15 @@ impl MerkleAccumulator {
     ) {
         let mut node = leaf.0;
         // Each trailing one of the size is a perfect subtree as large as what is being added.
-        for _ in 0..self.size.trailing_ones() {
+        for height in 1..=self.size.trailing_ones() {
             if let Some(left) = self.peaks.pop() {
                 node = node_hash(&left, &node);
+            }
+            if height == BLOCK_LEAVES.ilog2()
+                && let Some(blocks) = &mut self.blocks
+                && blocks.len() as u64 == self.size / BLOCK_LEAVES
+            {
+                Arc::make_mut(blocks).push(node);
             }
         }
         self.peaks.push(node);

@@ -363,7 +363,7 @@ fn inclusion_subtrees(index: u64, size: u64) -> Result<Vec<Range<u64>>, ProofErr
 }
 
 /// `PROOF(m, D[n])` of RFC 6962, section 2.1.2.
-fn consistency_subtrees(from: u64, to: u64) -> Result<Vec<Range<u64>>, ProofError> {
+pub(crate) fn consistency_subtrees(from: u64, to: u64) -> Result<Vec<Range<u64>>, ProofError> {
     check_size(to)?;
     if from == 0 || from > to {
         return Err(ProofError::Order { to, found: from });

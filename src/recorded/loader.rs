@@ -1,0 +1,262 @@
+//! Opening a ledger from a snapshot and the entries after it.
+//!
+//! A snapshot is used only if the ledger has the snapshot's last entry in the same place, and each earlier segment is
+//! either untouched or still a hash chain up to that entry. It is then the state that those very bytes gave. If anything
+//! is in doubt, the ledger is replayed in full, and that replay gives the answer or the error.
+
+use std::fmt;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::history::{Start, replay_if_good, replay_on_all_cores};
+use super::progress::{OnProgress, Progress, Watched, Watcher};
+use super::snapshot::{Manifest, Rebuild, SnapshotDir, measure};
+use super::{LedgerError, LedgerView, SharedVerifier};
+use crate::chain::line::Head;
+use crate::replay::ReplayResult;
+use crate::storage::stamps::Stamps;
+use crate::storage::{LedgerFiles, LedgerReader, UnreadLedger};
+
+/// Fewer entries than this are quicker to replay than to save.
+const INTERVAL: u64 = 32;
+
+/// The snapshot of a ledger up to this size is written so quickly that nobody notices the wait.
+const SMALL_LEDGER_BYTES: u64 = 4 << 20;
+
+/// Opens one ledger directory, and keeps its snapshot. Not part of the stable API.
+///
+/// Failing to write a snapshot is never an error: the next opening only takes longer.
+#[derive(Clone)]
+pub struct ViewLoader {
+    dir: PathBuf,
+    verifier: SharedVerifier,
+    snapshot: Option<SnapshotDir>,
+    is_read_only: bool,
+    on_progress: Option<OnProgress>,
+}
+
+impl ViewLoader {
+    /// A loader without a snapshot.
+    #[must_use]
+    pub fn new(dir: &Path, verifier: SharedVerifier) -> Self {
+        Self {
+            dir: dir.to_owned(),
+            verifier,
+            snapshot: None,
+            is_read_only: false,
+            on_progress: None,
+        }
+    }
+
+    /// Keeps the snapshot in `dir`, which only this user may be able to write to.
+    pub fn set_snapshot_dir(&mut self, dir: Option<PathBuf>) {
+        self.snapshot = dir.map(SnapshotDir);
+    }
+
+    /// Uses a snapshot, but changes no file.
+    pub const fn set_read_only(&mut self, is_read_only: bool) {
+        self.is_read_only = is_read_only;
+    }
+
+    /// Reports how far a replay has got.
+    pub fn set_on_progress(&mut self, on_progress: Option<OnProgress>) {
+        self.on_progress = on_progress;
+    }
+
+    /// Passes progress on.
+    pub fn report(&self, progress: Progress) {
+        if let Some(on_progress) = &self.on_progress {
+            on_progress(progress);
+        }
+    }
+
+    /// Gives the same result as [`LedgerView::open_checked`].
+    pub fn open(&self, checked: Option<Head>) -> Result<LedgerView, LedgerError> {
+        match self.resume(checked) {
+            Some(view) => Ok(view),
+            None => self.replay(checked),
+        }
+    }
+
+    /// Replays every entry, and replaces the snapshot.
+    pub fn replay(&self, checked: Option<Head>) -> Result<LedgerView, LedgerError> {
+        let stamps = self.writable().and_then(|_| Stamps::of(&self.files()).ok());
+        let verifier = self.verifier.as_ref();
+        let view = self
+            .watching(|watcher| LedgerView::open_watched(&self.dir, verifier, checked, watcher));
+        match (&view, stamps) {
+            (Ok(view), Some(stamps)) => self.create(view, stamps),
+            // Bit rot changes no stamp, so the snapshot would hide it from other commands.
+            (Err(LedgerError::Replay(_) | LedgerError::Open(_)), _) => self.discard(),
+            _ => {}
+        }
+        view
+    }
+
+    /// Replays only the entries after the snapshot; `None` if that can't be done.
+    #[must_use]
+    pub fn resume(&self, checked: Option<Head>) -> Option<LedgerView> {
+        self.watching(|watcher| self.resume_watched(checked, watcher))
+    }
+
+    fn resume_watched(&self, checked: Option<Head>, watcher: Watcher<'_>) -> Option<LedgerView> {
+        let snapshot = self.snapshot.as_ref()?;
+        let manifest = snapshot.manifest()?;
+        let pages = snapshot.open_pages(self.rebuild(&manifest)).ok()?;
+        let mut replayed = manifest.replayed(&pages)?;
+
+        let files = self.files();
+        let prefix = manifest.prefix();
+        let stamps = Stamps::of(&files).ok()?;
+        let changed = stamps.first_changed(&manifest.stamps);
+        let reader = LedgerReader::open_after(&self.dir, &prefix, changed)?;
+
+        let offset = prefix.place.offset();
+        let tail_bytes = reader.bytes().checked_sub(offset)?;
+        if tail_bytes > 0 {
+            let tail = Watched::new(reader.reader_behind(offset), tail_bytes, watcher);
+            let checked = checked.filter(|checked| checked.seq > manifest.head.seq);
+            let start = Start::After(replayed, offset);
+            replayed = replay_if_good(start, tail, self.verifier.as_ref(), checked)?;
+        }
+        let bookmark = reader.bookmark(&self.dir).ok()?;
+        if *bookmark.head() != replayed.head {
+            return None;
+        }
+        let view = LedgerView::new(replayed, bookmark);
+
+        if !self.is_read_only && view.head.seq >= manifest.head.seq + INTERVAL {
+            let _ = snapshot.advance(&view, &files, &pages, stamps);
+        } else if !self.is_read_only && !stamps.equals(&manifest.stamps) {
+            let _ = snapshot.restamp(manifest, &pages, stamps);
+        }
+        Some(view)
+    }
+
+    /// Brings the snapshot up to date after this process has reached `view`. That never takes long.
+    pub fn refresh(&self, view: &LedgerView) {
+        if view.bookmark().offset() <= SMALL_LEDGER_BYTES {
+            self.save(view);
+        } else {
+            self.is_brought_up_to(view);
+        }
+    }
+
+    /// As [`refresh`](Self::refresh), but writes a whole snapshot of any size if there is none.
+    pub fn save(&self, view: &LedgerView) {
+        if view.head.seq >= INTERVAL && !self.is_brought_up_to(view) {
+            // Nobody knows what has happened to the files since they were read, so they get stamps once they are checked.
+            self.create(view, Stamps::default());
+            self.is_brought_up_to(view);
+        }
+    }
+
+    fn is_brought_up_to(&self, view: &LedgerView) -> bool {
+        self.writable().is_some() && self.resume_watched(Some(view.head), &|_| Ok(())).is_some()
+    }
+
+    /// Replays every entry of `view` with its signatures, and checks that this gives the same state.
+    ///
+    /// # Errors
+    /// If it doesn't, or `is_cancelled` returns true.
+    pub fn verify(
+        &self,
+        view: &LedgerView,
+        is_cancelled: &dyn Fn() -> bool,
+    ) -> Result<(), LedgerError> {
+        let stamps = Stamps::of(&self.files())?;
+        let watcher = |_| match is_cancelled() {
+            true => Err(io::Error::other("cancelled")),
+            false => Ok(()),
+        };
+        let (files, replayed) =
+            self.replay_up_to(view.head, view.bookmark().offset(), None, &watcher)?;
+        if !files.seals_hold() {
+            return Err(io::Error::other("a segment does not match its seal").into());
+        }
+        let (hash, bytes) = measure(&replayed.state);
+        if hash != measure(&view.state).0 || replayed.merkle != view.merkle {
+            let problem =
+                "the snapshot that this process started from is not the state of its entries";
+            return Err(io::Error::other(problem).into());
+        }
+        let stored = self.snapshot.as_ref().and_then(|it| it.bytes().ok());
+        let is_mostly_unused = stored.is_some_and(|stored| stored / 2 > bytes);
+        if is_mostly_unused || !self.is_brought_up_to(view) {
+            self.create(&LedgerView::new(replayed, view.bookmark().clone()), stamps);
+        }
+        Ok(())
+    }
+
+    /// Removes the snapshot, so that the next opening replays every entry.
+    pub fn discard(&self) {
+        if let Some(snapshot) = self.writable() {
+            let _ = snapshot.discard();
+        }
+    }
+
+    fn create(&self, view: &LedgerView, stamps: Stamps) {
+        if view.head.seq < INTERVAL {
+            self.discard();
+        } else if let Some(snapshot) = self.writable() {
+            let _ = snapshot.create(view, &self.files(), stamps);
+        }
+    }
+
+    /// The way back to a snapshot's state if one of its pages turns out to be damaged.
+    fn rebuild(&self, manifest: &Manifest) -> Rebuild {
+        let loader = self.clone();
+        let head = manifest.head;
+        let bytes = manifest.prefix().place.offset();
+        Box::new(move || {
+            loader.discard();
+            let replayed =
+                loader.watching(|watcher| loader.replay_up_to(head, bytes, Some(head), watcher));
+            Some(replayed.ok()?.1.state)
+        })
+    }
+
+    /// Replays the first `bytes` bytes, which must end with `head`.
+    fn replay_up_to(
+        &self,
+        head: Head,
+        bytes: u64,
+        checked: Option<Head>,
+        watcher: Watcher<'_>,
+    ) -> Result<(UnreadLedger, ReplayResult), LedgerError> {
+        let files = UnreadLedger::list(&self.dir);
+        let files = files.ok_or_else(|| io::Error::other("its segments can't be listed"))?;
+        let open = || Ok(Watched::new(files.reader(), bytes, watcher));
+        let replayed = replay_on_all_cores(open, self.verifier.as_ref(), checked)?;
+        if replayed.head != head {
+            return Err(LedgerError::OtherHistory(head));
+        }
+        Ok((files, replayed))
+    }
+
+    fn watching<T>(&self, work: impl FnOnce(Watcher<'_>) -> T) -> T {
+        let outcome = work(&|progress| {
+            self.report(progress);
+            Ok(())
+        });
+        self.report(Progress::Ended);
+        outcome
+    }
+
+    fn writable(&self) -> Option<&SnapshotDir> {
+        self.snapshot.as_ref().filter(|_| !self.is_read_only)
+    }
+
+    fn files(&self) -> LedgerFiles {
+        LedgerFiles::of_dir(&self.dir)
+    }
+}
+
+impl fmt::Debug for ViewLoader {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ViewLoader")
+            .field("dir", &self.dir)
+            .field("snapshot", &self.snapshot)
+            .finish_non_exhaustive()
+    }
+}

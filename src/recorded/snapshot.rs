@@ -1,0 +1,240 @@
+//! The files of a snapshot: the verified state at one entry, which is only ever a cache.
+//!
+//! ```text
+//! manifest   its SHA-256, then JSON: the version, the entry, the first page, and the segments' stamps
+//! pages      the state; a later snapshot appends the pages that have changed
+//! lock       held while either is written
+//! ```
+//!
+//! The manifest is replaced after the pages are written, so a writer that is killed leaves the snapshot before, or none.
+//! Nothing is synced: whatever a power loss damages fails its hash.
+
+mod pages;
+
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::LedgerView;
+use crate::chain::line::Head;
+use crate::chain::place::{CheckedPrefix, FilePosition};
+use crate::chain::verify::DatedHead;
+use crate::replay::ReplayResult;
+use crate::rules::State;
+use crate::rules::paged::{PageRef, PageSource, read_page};
+use crate::storage::stamps::Stamps;
+use crate::storage::{LedgerFiles, files};
+use crate::values::digest::Digest;
+use crate::values::merkle::MerkleAccumulator;
+use crate::values::time::Timestamp;
+pub(super) use pages::{PageFile, Rebuild, measure};
+
+/// Raise the number when anything in the state or its encoding changes between two releases.
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "/1");
+
+/// Enough for a ledger of some hundred million entries.
+const MAX_MANIFEST_BYTES: u64 = 256 << 20;
+
+const MANIFEST: &str = "manifest";
+const PAGES: &str = "pages";
+const LOCK: &str = "lock";
+
+/// What a snapshot is of.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Manifest {
+    version: String,
+    pub(super) head: Head,
+    timestamp: Timestamp,
+    place: FilePosition,
+    peaks: Vec<(Digest, u64)>,
+    blocks: Vec<Digest>,
+    state: PageRef,
+    /// The segments when their lines up to `head` were last known to be intact.
+    pub(super) stamps: Stamps,
+}
+
+impl Manifest {
+    fn new(view: &LedgerView, place: FilePosition, state: PageRef, stamps: Stamps) -> Self {
+        Self {
+            version: VERSION.to_owned(),
+            head: view.head,
+            timestamp: view.state.now,
+            place,
+            peaks: view.merkle.peaks().collect(),
+            blocks: view.merkle.blocks().to_vec(),
+            state,
+            stamps,
+        }
+    }
+
+    /// The part of the ledger that the snapshot stands for.
+    pub(super) const fn prefix(&self) -> CheckedPrefix {
+        CheckedPrefix {
+            tip: DatedHead {
+                head: self.head,
+                timestamp: Some(self.timestamp),
+            },
+            place: self.place,
+        }
+    }
+
+    /// The result of replaying that part. Only its first page is read.
+    pub(super) fn replayed(&self, pages: &Arc<PageFile>) -> Option<ReplayResult> {
+        let source = Arc::clone(pages) as Arc<dyn PageSource>;
+        let state: State = read_page(&pages.read(&self.state)?, &source)?;
+        let merkle = MerkleAccumulator::from_peaks(self.peaks.iter().copied());
+        Some(ReplayResult {
+            state: Arc::new(state),
+            head: self.head,
+            merkle: merkle.with_blocks(self.blocks.clone()),
+        })
+    }
+}
+
+/// The directory of one ledger directory's snapshot.
+#[derive(Debug, Clone)]
+pub(crate) struct SnapshotDir(pub(crate) PathBuf);
+
+impl SnapshotDir {
+    /// Returns `None` unless this version wrote it, it is intact, and it is this user's. The group may have write access,
+    /// because Kubernetes grants that whenever it mounts a volume.
+    pub(super) fn manifest(&self) -> Option<Manifest> {
+        let file = files::open(&self.0.join(MANIFEST)).ok()?;
+        let found = file.metadata().ok()?;
+        let user = rustix::process::geteuid();
+        let is_own = user.is_root() || found.uid() == user.as_raw();
+        if !is_own || found.mode() & 0o002 != 0 || found.len() > MAX_MANIFEST_BYTES {
+            return None;
+        }
+        let text = io::read_to_string(file).ok()?;
+        let (hash, json) = text.split_once('\n')?;
+        if hash.parse() != Ok(Digest::of(json.as_bytes())) {
+            return None;
+        }
+        let manifest: Manifest = serde_json::from_str(json).ok()?;
+        (manifest.version == VERSION).then_some(manifest)
+    }
+
+    pub(super) fn open_pages(&self, rebuild: Rebuild) -> io::Result<Arc<PageFile>> {
+        PageFile::new(files::open(&self.0.join(PAGES))?, rebuild).map(Arc::new)
+    }
+
+    /// The size of the pages, including those of earlier snapshots.
+    pub(super) fn bytes(&self) -> io::Result<u64> {
+        files::len(&self.0.join(PAGES))
+    }
+
+    /// Writes a snapshot of `view` in place of any other.
+    pub(super) fn create(
+        &self,
+        view: &LedgerView,
+        ledger: &LedgerFiles,
+        stamps: Stamps,
+    ) -> io::Result<()> {
+        let place = place_of(view, ledger)?;
+        let _lock = self.lock()?;
+        self.check_room(place.offset())?;
+        let state = self.replace(PAGES, |file| pages::write_all(file, &view.state))?;
+        self.write_manifest(&Manifest::new(view, place, state, stamps))
+    }
+
+    /// Advances the snapshot to `view`, whose state continues the one in `earlier`.
+    pub(super) fn advance(
+        &self,
+        view: &LedgerView,
+        ledger: &LedgerFiles,
+        earlier: &PageFile,
+        stamps: Stamps,
+    ) -> io::Result<()> {
+        let place = place_of(view, ledger)?;
+        let _lock = self.lock()?;
+        self.check_current(earlier)?;
+        let mut file = files::open_append(&self.0.join(PAGES))?;
+        let state = pages::write_changed(&mut file, &view.state)?;
+        self.write_manifest(&Manifest::new(view, place, state, stamps))
+    }
+
+    /// Replaces the stamps of the snapshot in `pages`.
+    pub(super) fn restamp(
+        &self,
+        manifest: Manifest,
+        pages: &PageFile,
+        stamps: Stamps,
+    ) -> io::Result<()> {
+        let _lock = self.lock()?;
+        self.check_current(pages)?;
+        self.write_manifest(&Manifest { stamps, ..manifest })
+    }
+
+    /// Processes that have it open keep their pages.
+    pub(crate) fn discard(&self) -> io::Result<()> {
+        files::remove_if_there(&self.0.join(MANIFEST))?;
+        files::remove_if_there(&self.0.join(PAGES))
+    }
+
+    /// Fails at once if another process is writing, since its snapshot is as good.
+    fn lock(&self) -> io::Result<File> {
+        files::create_state_dirs(&self.0)?;
+        let lock = files::open_lock(&self.0.join(LOCK), 0o600)?;
+        lock.try_lock()?;
+        Ok(lock)
+    }
+
+    fn check_current(&self, pages: &PageFile) -> io::Result<()> {
+        if pages.is_intact_at(&self.0.join(PAGES))? {
+            return Ok(());
+        }
+        Err(io::Error::other("the snapshot was replaced or is damaged"))
+    }
+
+    /// A cache must not take the last of the space that the ledger may need.
+    fn check_room(&self, ledger_bytes: u64) -> io::Result<()> {
+        let disk = rustix::fs::statvfs(&self.0)?;
+        if disk.f_bavail.saturating_mul(disk.f_frsize) / 2 < ledger_bytes {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        Ok(())
+    }
+
+    fn write_manifest(&self, manifest: &Manifest) -> io::Result<()> {
+        let json = serde_json::to_string(manifest)?;
+        let text = format!("{}\n{json}", Digest::of(json.as_bytes()));
+        manifest.stamps.wait_for_tick();
+        self.replace(MANIFEST, |file| file.write_all(text.as_bytes()))
+    }
+
+    fn replace<T>(
+        &self,
+        name: &str,
+        write: impl FnOnce(&mut File) -> io::Result<T>,
+    ) -> io::Result<T> {
+        let path = self.0.join(name);
+        let temporary = path.with_extension("tmp");
+        files::remove_if_there(&temporary)?;
+        let written = write_new(&temporary, &path, write);
+        if written.is_err() {
+            files::remove_if_there(&temporary)?;
+        }
+        written
+    }
+}
+
+fn write_new<T>(
+    temporary: &Path,
+    path: &Path,
+    write: impl FnOnce(&mut File) -> io::Result<T>,
+) -> io::Result<T> {
+    let written = write(&mut files::create_new(temporary, 0o600)?)?;
+    files::rename(temporary, path)?;
+    Ok(written)
+}
+
+fn place_of(view: &LedgerView, ledger: &LedgerFiles) -> io::Result<FilePosition> {
+    let prefix = ledger.prefix_of(view.bookmark())?;
+    let prefix = prefix.ok_or_else(|| io::Error::other("the last segment is still empty"))?;
+    Ok(prefix.place)
+}

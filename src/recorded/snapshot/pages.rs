@@ -1,0 +1,166 @@
+//! The file of pages. Each is its content, the locations of its children, and the length of the content.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
+use std::os::unix::fs::FileExt as _;
+use std::panic::AssertUnwindSafe;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+
+use crate::rules::State;
+use crate::rules::paged::{Location, Page, PageRef, PageSink, PageSource, write_page};
+use crate::storage::hard_links::is_same_file;
+use crate::values::digest::Digest;
+
+/// A damaged length must not allocate the whole file. A real page that is longer comes from the ledger instead.
+const MAX_PAGE_BYTES: u64 = 256 << 20;
+
+/// Replays the ledger up to the snapshot's entry.
+pub(crate) type Rebuild = Box<dyn Fn() -> Option<Arc<State>> + Send + Sync>;
+
+/// The pages of an open snapshot. If one is damaged, the ledger is replayed to get it back.
+pub(crate) struct PageFile {
+    file: File,
+    length: u64,
+    /// It is only called to fill `rebuilt`, which a panic leaves empty.
+    rebuild: AssertUnwindSafe<Rebuild>,
+    rebuilt: OnceLock<InMemory>,
+}
+
+impl PageFile {
+    pub(super) fn new(file: File, rebuild: Rebuild) -> io::Result<Self> {
+        Ok(Self {
+            length: file.metadata()?.len(),
+            file,
+            rebuild: AssertUnwindSafe(rebuild),
+            rebuilt: OnceLock::new(),
+        })
+    }
+
+    /// Returns `None` unless the file has a page with the wanted hash at that location.
+    pub(super) fn read(&self, wanted: &PageRef) -> Option<Page> {
+        let Location { offset, length } = wanted.location;
+        if length > self.length.min(MAX_PAGE_BYTES) {
+            return None;
+        }
+        let mut content = vec![0; usize::try_from(length).ok()?];
+        self.file.read_exact_at(&mut content, offset).ok()?;
+        let (rest, end) = content.split_last_chunk()?;
+        let end = usize::try_from(u64::from_le_bytes(*end)).ok()?;
+        let (numbers, _) = rest.get(end..)?.as_chunks();
+        let (pairs, _) = numbers.as_chunks();
+        let children = pairs.iter().map(|[offset, length]| Location {
+            offset: u64::from_le_bytes(*offset),
+            length: u64::from_le_bytes(*length),
+        });
+        let children = children.collect();
+        content.truncate(end);
+        (Digest::of(&content) == wanted.hash).then_some(Page { content, children })
+    }
+
+    /// Returns whether `path` still names this file, and no damage has been found in it.
+    pub(super) fn is_intact_at(&self, path: &Path) -> io::Result<bool> {
+        Ok(self.rebuilt.get().is_none() && is_same_file(&self.file, path)?)
+    }
+}
+
+impl PageSource for PageFile {
+    fn page(&self, wanted: &PageRef) -> Option<Page> {
+        if let Some(page) = self.read(wanted) {
+            return Some(page);
+        }
+        // The same entries give the same state, and so pages with the same hashes.
+        let rebuilt = self.rebuilt.get_or_init(|| {
+            let mut pages = InMemory::default();
+            if let Some(state) = (self.rebuild.0)() {
+                write_page::<State>(&state, &mut pages);
+            }
+            pages
+        });
+        rebuilt.0.get(&wanted.hash).cloned()
+    }
+}
+
+#[derive(Default)]
+struct InMemory(BTreeMap<Digest, Page>);
+
+impl PageSink for InMemory {
+    fn put(&mut self, hash: Digest, page: Page) -> Location {
+        self.0.insert(hash, page);
+        Location::default()
+    }
+
+    fn has_earlier_pages(&self) -> bool {
+        false
+    }
+}
+
+struct Appender<W> {
+    out: W,
+    offset: u64,
+    has_earlier_pages: bool,
+    /// Nothing is written after the first failure.
+    outcome: io::Result<()>,
+}
+
+impl<W: Write> Appender<W> {
+    const fn new(out: W, offset: u64, has_earlier_pages: bool) -> Self {
+        Self {
+            out,
+            offset,
+            has_earlier_pages,
+            outcome: Ok(()),
+        }
+    }
+
+    fn write(mut self, state: &State) -> io::Result<PageRef> {
+        let first = write_page(state, &mut self);
+        self.outcome?;
+        self.out.flush()?;
+        Ok(first)
+    }
+}
+
+impl<W: Write> PageSink for Appender<W> {
+    fn put(&mut self, _: Digest, page: Page) -> Location {
+        let mut bytes = page.content;
+        let end = bytes.len() as u64;
+        for child in page.children {
+            bytes.extend(child.offset.to_le_bytes());
+            bytes.extend(child.length.to_le_bytes());
+        }
+        bytes.extend(end.to_le_bytes());
+        if self.outcome.is_ok() {
+            self.outcome = self.out.write_all(&bytes);
+        }
+        let location = Location {
+            offset: self.offset,
+            length: bytes.len() as u64,
+        };
+        self.offset += location.length;
+        location
+    }
+
+    fn has_earlier_pages(&self) -> bool {
+        self.has_earlier_pages
+    }
+}
+
+/// Writes all pages of a state to an empty file, and returns the first.
+pub(super) fn write_all(file: &mut File, state: &State) -> io::Result<PageRef> {
+    Appender::new(BufWriter::with_capacity(1 << 18, file), 0, false).write(state)
+}
+
+/// Appends the pages that have changed to the file that a state was read from, and returns the first.
+pub(super) fn write_changed(file: &mut File, state: &State) -> io::Result<PageRef> {
+    let end = file.metadata()?.len();
+    Appender::new(BufWriter::with_capacity(1 << 18, file), end, true).write(state)
+}
+
+/// The hash of everything in a state, and the size of the pages that are in no snapshot. No page is read for this.
+pub(crate) fn measure(state: &State) -> (Digest, u64) {
+    let mut nowhere = Appender::new(io::sink(), 0, true);
+    let first = write_page(state, &mut nowhere);
+    (first.hash, nowhere.offset)
+}

@@ -1,0 +1,57 @@
+//! Computes the state records of one replay without hashing every grant for each of them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::rules::State;
+use crate::rules::grants::Grants;
+use crate::rules::record::{HeldGrant, StateRecord};
+use crate::values::id::GrantId;
+use crate::values::merkle::{LeafHash, MerkleAccumulator};
+use crate::values::time::Timestamp;
+
+/// The tree of grants at the last state record.
+#[derive(Default)]
+pub(super) struct RecordCache {
+    /// Holding this makes every change to the grants a change of their address.
+    grants: Option<Arc<Grants>>,
+    next_expiry: Option<Timestamp>,
+    /// In the order of the tree.
+    ids: Vec<GrantId>,
+    /// A grant's leaf never changes.
+    leaves: BTreeMap<GrantId, LeafHash>,
+    tree: MerkleAccumulator,
+}
+
+impl RecordCache {
+    /// Equals [`State::record`], for a state that continues the one of the last call.
+    pub(super) fn record(&mut self, state: &State) -> StateRecord {
+        let is_same = |known: &Arc<Grants>| Arc::ptr_eq(known, &state.grants);
+        let has_expired = self.next_expiry.is_some_and(|expiry| expiry <= state.now);
+        if has_expired || !self.grants.as_ref().is_some_and(is_same) {
+            self.update(state);
+        }
+        StateRecord {
+            grants: self.tree.root(),
+            grants_count: self.tree.size(),
+            group: state.group_summary().hash(),
+        }
+    }
+
+    fn update(&mut self, state: &State) {
+        let held = state.grants.ending_after(state.now);
+        let ids: Vec<GrantId> = held.iter().map(|(id, _)| *id).collect();
+        if !ids.starts_with(&self.ids) {
+            self.ids.clear();
+            self.tree = MerkleAccumulator::new();
+        }
+        for (id, grant) in &held[self.ids.len()..] {
+            let leaf = self.leaves.entry(*id);
+            let leaf = leaf.or_insert_with(|| HeldGrant::new(*id, grant).leaf());
+            self.tree.push_leaf(*leaf);
+        }
+        self.ids = ids;
+        self.next_expiry = held.iter().filter_map(|(_, grant)| grant.expires_at).min();
+        self.grants = Some(Arc::clone(&state.grants));
+    }
+}

@@ -1,0 +1,191 @@
+//! Finding proposals without going through all of them, which would read a whole snapshot.
+//!
+//! Each lookup equals a filter over [`Proposals::iter`]. The indexes only narrow down where to look.
+
+use std::collections::BTreeSet;
+
+use super::Proposals;
+use crate::rules::action::{Action, FreezeTarget};
+use crate::rules::kind::ProposalKind;
+use crate::rules::state::{ProposalState, ProposalStatus, VoteEnd};
+use crate::rules::statements::Proposal;
+use crate::values::digest::Digest;
+use crate::values::id::{ProposalId, Subject};
+use crate::values::time::Timestamp;
+
+/// The start of the hash of something that proposals have in common.
+pub(super) type Tag = u64;
+
+fn tag(field: &str, value: &str) -> Tag {
+    let hash = Digest::of(format!("{field} {value}").as_bytes());
+    let start = hash.as_bytes().first_chunk().copied();
+    Tag::from_be_bytes(start.unwrap_or_default())
+}
+
+/// A policy update has the empty subject.
+fn subject_of(action: &Action) -> String {
+    action.subject().unwrap_or_default()
+}
+
+fn action_tag(action: &Action) -> Tag {
+    tag("action", &serde_json::to_string(action).unwrap_or_default())
+}
+
+/// The tag that a proposal gets when it is rejected.
+pub(super) fn rejection_tag(action: &Action) -> Tag {
+    tag("rejected", &subject_of(action))
+}
+
+/// The least id whose text starts with `prefix`.
+fn first_id(prefix: &str) -> Option<ProposalId> {
+    let zeros = "00000000-0000-0000-0000-000000000000".get(prefix.len()..)?;
+    format!("{prefix}{zeros}").parse().ok()
+}
+
+#[doc(hidden)]
+impl Proposals {
+    fn tagged(&self, tag: Tag) -> impl Iterator<Item = &ProposalState> + use<'_> {
+        let entries = self.tags.after((tag, 0));
+        let first = self.tags.contains(&(tag, 0)).then_some(0);
+        let later =
+            entries.map_while(move |((other, place), ())| (*other == tag).then_some(*place));
+        let places = first.into_iter().chain(later);
+        places.filter_map(|place| self.at(place))
+    }
+
+    /// The tags of a proposal that is about to be added.
+    pub(super) fn tags_of(&self, proposal: &Proposal) -> Vec<Tag> {
+        let action = &proposal.action;
+        let subject = subject_of(action);
+        let mut tags = vec![
+            tag("kind", action.kind().name()),
+            tag("subject", &subject),
+            action_tag(action),
+        ];
+        for name in proposal.parameters.keys() {
+            tags.push(tag("parameter", name));
+        }
+        if !proposal.parameters.is_empty() {
+            tags.push(tag("described", &subject));
+        }
+        if action.revokes().is_some() {
+            tags.push(tag("revocation", &subject));
+        }
+        if action.grants().is_some() && !self.has_grant_proposal(&subject) {
+            tags.push(tag("spelling", &subject.to_ascii_lowercase()));
+        }
+        tags
+    }
+
+    fn tagged_about(
+        &self,
+        field: &str,
+        subject: &str,
+    ) -> impl Iterator<Item = &ProposalState> + use<'_> {
+        let subject = subject.to_owned();
+        let tagged = self.tagged(tag(field, &subject));
+        tagged.filter(move |vote| subject_of(&vote.content.action) == subject)
+    }
+
+    /// Those whose [subject](Action::subject) is this text, oldest first.
+    pub fn about(&self, subject: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
+        self.tagged_about("subject", subject)
+    }
+
+    /// Those about a subject that have parameters, oldest first.
+    pub fn described_about(&self, subject: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
+        let tagged = self.tagged_about("described", subject);
+        tagged.filter(|vote| !vote.content.parameters.is_empty())
+    }
+
+    /// Those about a subject that were rejected, oldest first.
+    pub fn rejected_about(&self, subject: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
+        let tagged = self.tagged_about("rejected", subject);
+        tagged.filter(|vote| vote.status == ProposalStatus::Rejected)
+    }
+
+    /// Returns whether a grant for this subject was ever proposed.
+    #[must_use]
+    pub fn has_grant_proposal(&self, subject: &str) -> bool {
+        let mut tagged = self.tagged_about("subject", subject);
+        tagged.any(|vote| vote.content.action.grants().is_some())
+    }
+
+    /// Returns whether a revocation for this subject was ever proposed.
+    #[must_use]
+    pub fn has_revocation_proposal(&self, subject: &str) -> bool {
+        let mut tagged = self.tagged_about("revocation", subject);
+        tagged.any(|vote| vote.content.action.revokes().is_some())
+    }
+
+    /// The subjects for which a grant was ever proposed, and that are this text in any letter case.
+    #[must_use]
+    pub fn spellings_of(&self, text: &str) -> BTreeSet<&Subject> {
+        let tagged = self.tagged(tag("spelling", &text.to_ascii_lowercase()));
+        let subjects = tagged.filter_map(|vote| Some(&vote.content.action.grants()?.1.subject));
+        subjects
+            .filter(|subject| subject.as_str().eq_ignore_ascii_case(text))
+            .collect()
+    }
+
+    /// Those that have this freeze target as their subject, oldest first.
+    pub fn about_target(
+        &self,
+        target: &FreezeTarget,
+    ) -> impl Iterator<Item = &ProposalState> + use<'_> {
+        self.about(&target.to_string())
+    }
+
+    /// Those with exactly this action, oldest first.
+    pub fn identical<'a>(&'a self, action: &'a Action) -> impl Iterator<Item = &'a ProposalState> {
+        let alike = self.tagged(action_tag(action));
+        alike.filter(move |vote| vote.content.action == *action)
+    }
+
+    /// Those of any of these kinds, oldest first.
+    #[must_use]
+    pub fn of_kinds(&self, kinds: &[ProposalKind]) -> Vec<&ProposalState> {
+        let mut found = Vec::new();
+        for kind in kinds {
+            let tagged = self.tagged(tag("kind", kind.name()));
+            found.extend(tagged.filter(|vote| vote.content.action.kind() == *kind));
+        }
+        found.sort_by_key(|vote| vote.entry);
+        found
+    }
+
+    /// Those that have a parameter of this name, oldest first.
+    pub fn with_parameter<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a ProposalState> {
+        let tagged = self.tagged(tag("parameter", name));
+        tagged.filter(move |vote| vote.content.parameters.contains_key(name))
+    }
+
+    /// Those whose id starts with `prefix`, in the order of their ids.
+    pub fn with_id_prefix(&self, prefix: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
+        let prefix = prefix.to_owned();
+        let ids = first_id(&prefix).into_iter();
+        let ids = ids.flat_map(|first| self.all.keys_from(first));
+        let matching = ids.take_while(move |id| id.to_string().starts_with(&prefix));
+        matching.filter_map(|id| self.get(id))
+    }
+
+    /// Those that were opened after `at`, newest first. That includes all that are dated after it.
+    pub fn opened_after(&self, at: Timestamp) -> impl Iterator<Item = &ProposalState> {
+        self.iter()
+            .rev()
+            .take_while(move |vote| vote.opened_at > at)
+    }
+
+    /// Those that have ended, with their ends, the last to end first.
+    pub fn last_ended(&self) -> impl Iterator<Item = (&ProposalState, &VoteEnd)> {
+        self.ended.iter().rev().filter_map(|(_, place)| {
+            let vote = self.at(*place)?;
+            Some((vote, vote.ended.as_ref()?))
+        })
+    }
+
+    /// The freezes and revocations that have passed, the last proposed first.
+    pub fn passed_stops(&self) -> impl Iterator<Item = ProposalId> {
+        self.stops.iter().rev().map(|(_, id)| *id)
+    }
+}

@@ -1,0 +1,158 @@
+//! Noticing that a segment was changed, without reading it.
+//!
+//! As in git's index, a file counts as unchanged while its inode, size and times are. The segment that is being written
+//! changes with every entry, so this process also keeps track of the changes that were its own appends.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File, Metadata};
+use std::io::{self, Write as _};
+use std::os::unix::fs::MetadataExt as _;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime};
+
+use serde::{Deserialize, Serialize};
+
+use super::LedgerFiles;
+use crate::values::digest::Digest;
+
+/// Linux dates files by a clock that ticks at least this often.
+const CLOCK_TICK: Duration = Duration::from_millis(10);
+
+/// Seconds and nanoseconds.
+type FileTime = (i64, i64);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct FileStamp {
+    inode: u64,
+    size: u64,
+    /// Unlike the time of modification, no program can set this.
+    changed: FileTime,
+    modified: FileTime,
+}
+
+impl FileStamp {
+    fn of(file: &Metadata) -> Self {
+        Self {
+            inode: file.ino(),
+            size: file.size(),
+            changed: (file.ctime(), file.ctime_nsec()),
+            modified: (file.mtime(), file.mtime_nsec()),
+        }
+    }
+}
+
+/// From `first` to `last`, nothing has happened to a file but this process's appends.
+#[derive(Debug, Clone, Copy)]
+struct OwnAppends {
+    first: FileStamp,
+    last: FileStamp,
+}
+
+impl OwnAppends {
+    /// Continues the run if it ends at `stamp`, and starts one there otherwise.
+    fn up_to(known: Option<&Self>, stamp: FileStamp) -> Self {
+        match known {
+            Some(run) if run.last == stamp => *run,
+            _ => Self {
+                first: stamp,
+                last: stamp,
+            },
+        }
+    }
+}
+
+/// The segments that were the last of their ledger when they were stamped, by device and inode.
+static OWN_APPENDS: Mutex<BTreeMap<(u64, u64), OwnAppends>> = Mutex::new(BTreeMap::new());
+
+fn own_appends() -> MutexGuard<'static, BTreeMap<(u64, u64), OwnAppends>> {
+    OWN_APPENDS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Writes at the end of a file, and notes that the change was only that.
+pub(super) fn append(file: &mut File, bytes: &[u8]) -> io::Result<()> {
+    let mut runs = own_appends();
+    let before = file.metadata()?;
+    let Some(run) = runs.get_mut(&(before.dev(), before.ino())) else {
+        drop(runs);
+        return file.write_all(bytes);
+    };
+    *run = OwnAppends::up_to(Some(run), FileStamp::of(&before));
+    file.write_all(bytes)?;
+    if let Ok(after) = file.metadata() {
+        run.last = FileStamp::of(&after);
+    }
+    Ok(())
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct SegmentStamp {
+    file: FileStamp,
+    seal: Option<Digest>,
+}
+
+/// A ledger's segments at one time, by their first lines.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Stamps {
+    segments: BTreeMap<u64, SegmentStamp>,
+    /// Since when the last segment has only been appended to, and only by this process.
+    #[serde(skip)]
+    appended_since: Option<FileStamp>,
+}
+
+impl Stamps {
+    /// Take them before reading the ledger, so that a change in between shows later.
+    pub(crate) fn of(files: &LedgerFiles) -> io::Result<Self> {
+        let mut stamps = Self::default();
+        let segments = files.segments()?;
+        let mut runs = own_appends();
+        for segment in &segments {
+            let found = fs::symlink_metadata(files.layout.segment(segment.first_seq))?;
+            let file = FileStamp::of(&found);
+            if Some(segment) == segments.last() {
+                let key = (found.dev(), found.ino());
+                let run = OwnAppends::up_to(runs.get(&key), file);
+                runs.insert(key, run);
+                stamps.appended_since = Some(run.first);
+            }
+            let seal = segment.sha256;
+            let stamp = SegmentStamp { file, seal };
+            stamps.segments.insert(segment.first_seq, stamp);
+        }
+        Ok(stamps)
+    }
+
+    /// Returns whether nothing at all has changed since `earlier`.
+    pub(crate) fn equals(&self, earlier: &Self) -> bool {
+        self.segments == earlier.segments
+    }
+
+    /// The first segment whose bytes at the time of `earlier` may have been changed since.
+    pub(crate) fn first_changed(&self, earlier: &Self) -> Option<u64> {
+        let mut segments = self.segments.iter();
+        let changed = segments.find(|(first_seq, now)| {
+            let then = earlier.segments.get(first_seq);
+            then.is_none_or(|then| then != *now && !self.has_only_grown(then, now))
+        });
+        changed.map(|(first_seq, _)| *first_seq)
+    }
+
+    fn has_only_grown(&self, then: &SegmentStamp, now: &SegmentStamp) -> bool {
+        self.appended_since.is_some_and(|since| {
+            then.seal == now.seal
+                && then.file.inode == since.inode
+                && now.file.inode == since.inode
+                && (since.changed..=now.file.changed).contains(&then.file.changed)
+                && (since.size..=now.file.size).contains(&then.file.size)
+        })
+    }
+
+    /// Waits until any further change would get a later time than these stamps have.
+    pub(crate) fn wait_for_tick(&self) {
+        let times = self.segments.values().map(|segment| segment.file.changed);
+        let (seconds, nanoseconds) = times.max().unwrap_or_default();
+        let changed = Duration::from_secs(seconds.unsigned_abs())
+            + Duration::from_nanos(nanoseconds.unsigned_abs());
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        std::thread::sleep(CLOCK_TICK.saturating_sub(now.saturating_sub(changed)));
+    }
+}
