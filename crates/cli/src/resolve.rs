@@ -10,7 +10,6 @@ use althing::{GrantKind, SubjectName};
 
 /// The proposal whose id starts with `text`, or the one that is open on this subject.
 pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, CliError> {
-    let all = state.proposals.iter();
     let name = text.parse::<SubjectName>().ok();
     let subjects = name.map(|name| {
         [GrantKind::Model, GrantKind::Agent].map(|kind| name.subject(kind).to_string())
@@ -18,18 +17,19 @@ pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, C
     let is_meant = |subject: String| {
         subject == text || subjects.iter().flatten().any(|meant| *meant == subject)
     };
-    let is_about = |it: &ProposalState| {
-        it.ended.is_none() && it.content.action.subject().is_some_and(is_meant)
-    };
-    let matching = all.filter(|it| it.id.to_string().starts_with(text) || is_about(it));
-    unique("proposal", text, matching.collect(), |it| it.id.to_string())
+    let is_about = |it: &&ProposalState| it.content.action.subject().is_some_and(is_meant);
+    let mut matching: Vec<_> = state.proposals.with_id_prefix(text).collect();
+    matching.extend(state.proposals.open().filter(is_about));
+    matching.sort_by_key(|it| it.entry);
+    matching.dedup_by_key(|it| it.entry);
+    unique("proposal", text, matching, |it| it.id.to_string())
         .map_err(|failure| failure.hint("`althing proposal list` shows them"))
 }
 
 /// The grant whose id starts with `text`.
 pub fn grant(state: &State, text: &str) -> Result<GrantId, CliError> {
-    let all = state.grants.iter().map(|(id, _)| id);
-    let matching = all.filter(|id| id.to_string().starts_with(text));
+    let ids = state.proposals.with_id_prefix(text).map(|vote| vote.id);
+    let matching = ids.filter(|id| state.grants.get(*id).is_some());
     unique("grant", text, matching.collect(), GrantId::to_string)
         .map_err(|failure| failure.hint("`althing grants` shows them"))
 }

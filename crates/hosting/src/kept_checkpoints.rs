@@ -7,6 +7,7 @@ use std::io;
 use std::path::Path;
 
 use crate::leases::{create_dir, list};
+use althing::ProposalKind::{AddNode, ChangeNode, RemoveNode, ReplaceKey};
 use althing::chain::note::MAX_NOTE_BYTES;
 use althing::receipts::changes_signers;
 use althing::replay::UncheckedSignatures;
@@ -26,7 +27,10 @@ pub(crate) struct Change {
 
 impl Change {
     pub(crate) fn last(state: &State) -> Option<Self> {
-        let changes = state.proposals.iter().filter(|vote| {
+        let votes = state
+            .proposals
+            .of_kinds(&[AddNode, ChangeNode, RemoveNode, ReplaceKey]);
+        let changes = votes.into_iter().filter(|vote| {
             vote.status == ProposalStatus::Passed && changes_signers(&vote.content.action)
         });
         let ended =

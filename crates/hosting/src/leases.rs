@@ -21,7 +21,7 @@ use althing::side_files::LEASES;
 use althing::storage::files;
 use althing::{Context, GrantId, GrantKind, ProposalId, Subject, Timestamp};
 
-pub(crate) use count::{Start, Stop, recorded_stops};
+pub(crate) use count::{Start, Stop};
 
 /// How often a point renews its lease.
 pub const RENEWAL: Duration = Duration::from_secs(5);

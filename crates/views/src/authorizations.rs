@@ -113,7 +113,10 @@ fn status(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> CheckReason {
 
 /// The local fact that denies a grant which the group's history allows.
 fn local_denial(state: &SettledState<'_>, id: GrantId) -> Option<(CheckReason, LocalDenial)> {
-    let denial = *state.denials.get(&id)?;
+    let denial = state.denials.as_ref()?.local_denial(id)?;
+    if denial.1 == LocalDenial::Unconfirmed {
+        return None;
+    }
     (status(state, id, state.grants.get(id)?) == CheckReason::Granted).then_some(denial)
 }
 

@@ -37,15 +37,13 @@ pub mod why;
 mod tests;
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::OnceLock;
 
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use althing::authorization::{LocalDenial, RevokedAgents};
-use althing::rules::grants::CheckReason;
+use althing::authorization::{Authorizer, RevokedAgents};
 use althing::{GrantId, State, Timestamp};
 
 /// A view with a versioned JSON format.
@@ -102,8 +100,8 @@ pub struct SettledState<'a> {
     /// The state as it is recorded.
     pub recorded: &'a State,
     settled: Cow<'a, State>,
-    /// The grants that this installation denies although the group's history doesn't.
-    denials: BTreeMap<GrantId, (CheckReason, LocalDenial)>,
+    /// Knows the grants that this installation denies although the group's history doesn't.
+    denials: Option<Authorizer>,
     revoked_agents: OnceLock<RevokedAgents>,
 }
 
@@ -121,7 +119,7 @@ impl<'a> SettledState<'a> {
             at,
             recorded,
             settled: recorded.settled(at.min(until)),
-            denials: BTreeMap::new(),
+            denials: None,
             revoked_agents: OnceLock::new(),
         }
     }
@@ -148,7 +146,7 @@ impl<'a> SettledState<'a> {
             at,
             recorded,
             settled: Cow::Borrowed(settled),
-            denials: BTreeMap::new(),
+            denials: None,
             revoked_agents: OnceLock::new(),
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::SettledState;
 use crate::answer::AnswerView;
-use althing::authorization::{Authorizer, LocalDenial, Question, Unavailable};
+use althing::authorization::{Authorizer, Question, Unavailable};
 use althing::ledger::Moment;
 
 /// The views of a [`Moment`].
@@ -46,13 +46,7 @@ impl SettledState<'_> {
             && authorizer.pending().is_empty()
             && authorizer.dropped().is_empty())
         {
-            let denied = self
-                .grants
-                .iter()
-                .filter_map(|(id, _)| Some((id, authorizer.local_denial(id)?)));
-            self.denials = denied
-                .filter(|(_, (_, denial))| *denial != LocalDenial::Unconfirmed)
-                .collect();
+            self.denials = Some(authorizer.clone());
         }
         self
     }

@@ -84,7 +84,7 @@ impl StatusView {
     #[must_use]
     pub fn of(state: &SettledState<'_>, node: Option<NodeId>, since: Option<u64>) -> Self {
         let evidence = EvidenceList::of(state).evidence.into_iter();
-        let notices = Timeline::of(state, state.at).notices().into_iter();
+        let notices = Timeline::for_notices(state, state.at).notices().into_iter();
         let expiring = notices.filter(|notice| notice.topic == Topic::Expiring);
         let ending = expiring.filter_map(|notice| {
             let id = notice.proposal_id;
@@ -274,7 +274,7 @@ impl StatusView {
     #[must_use]
     pub fn sections_in(&self, state: &State, names: &Names<'_>) -> Vec<StatusSection> {
         let member = self.node.as_ref().map(|node| node.id);
-        let mut notices = Timeline::of(state, self.at).notices();
+        let mut notices = Timeline::for_notices(state, self.at).notices();
         // A list that is always current needs no reminders, and shows an objection with its vote.
         let objections =
             Vec::from_iter(notices.extract_if(.., |notice| notice.topic == Topic::Objection));
@@ -444,12 +444,9 @@ fn ended_votes(state: &SettledState<'_>, since: Option<u64>) -> Vec<EndedVote> {
         Some(entry) => end.entry > entry,
         None => end.at.saturating_add(Seconds::days(30)) > state.at,
     };
-    let proposals = state.proposals.iter();
-    let ended =
-        proposals.filter_map(|it| Some((it.ended.as_ref().filter(|it| is_new(it))?.entry, it)));
-    let mut ended: Vec<_> = ended.collect();
-    ended.sort_by_key(|(entry, _)| *entry);
-    let votes = ended.into_iter().filter_map(|(_, proposal)| {
+    let ended = state.proposals.last_ended();
+    let ended: Vec<_> = ended.take_while(|(_, end)| is_new(end)).collect();
+    let votes = ended.into_iter().rev().filter_map(|(proposal, _)| {
         let view = ProposalView::of(state, proposal);
         Some(EndedVote {
             ended: view.ended?,

@@ -91,7 +91,8 @@ fn cause(state: &SettledState<'_>, uses: &UseCounts, subject: &Subject) -> Optio
     let grants = GrantKind::ALL
         .iter()
         .flat_map(|kind| state.grants.of(*kind, subject));
-    let ends = grants.map(|id| {
+    // Newest first, because the first grant that has not stopped ends the search.
+    let ends = grants.rev().map(|id| {
         let causes = state.grants.lineage(*id).flat_map(|grant| {
             let revoked = grant.ended.map(|(_, at)| (at, "revoked"));
             let expired = grant.expires_at.map(|at| (at, "expired"));

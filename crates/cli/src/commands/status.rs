@@ -111,7 +111,7 @@ impl StatusReport {
         let names = Invitations::new(session.ledger_dir(), settled, status.at).names();
         Self {
             sections: status.sections_in(settled, &names),
-            notices: Timeline::of(settled, status.at).worded_notices(&names),
+            notices: Timeline::for_notices(settled, status.at).worded_notices(&names),
             status,
             seen: node
                 .checkpoint

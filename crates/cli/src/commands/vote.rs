@@ -153,7 +153,7 @@ fn is_stranded_admission(state: &State, proposal: &ProposalState) -> bool {
     let Action::AddNode(new) = &proposal.content.action else {
         return false;
     };
-    let votes = state.proposals.iter().filter(
+    let votes = state.proposals.about(&new.keys.node.to_string()).filter(
         |vote| matches!(&vote.content.action, Action::AddNode(other) if other.keys.node == new.keys.node),
     );
     let mut ballots = votes

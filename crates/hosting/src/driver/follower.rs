@@ -293,8 +293,8 @@ fn heartbeat(node: &Node) -> Duration {
         return HEARTBEAT;
     };
     let now = node.ledger().now();
-    let grants = view.state.grants.iter().map(|(_, grant)| grant);
-    let live = grants
+    let grants = view.state.grants.ending_after(now.min(view.state.now));
+    let live = (grants.into_iter().map(|(_, grant)| grant))
         .filter(|grant| grant.ended.is_none() && grant.expires_at.is_none_or(|end| now < end));
     let limits = live
         .filter_map(|grant| grant.terms.fresh_within)

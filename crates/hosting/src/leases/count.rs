@@ -1,5 +1,6 @@
 //! Which leases a stop applies to, and what became of them. This is pure.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
@@ -10,6 +11,7 @@ use althing::authorization::Authorizer;
 use althing::receipts::confirmation::PointCount;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
+use althing::rules::state::ProposalState;
 use althing::{Action, GrantKind, ProposalId, ProposalStatus, Seconds, State, Timestamp};
 
 /// How long an installation keeps its confirmation of a stop up to date, and `status` shows it.
@@ -35,11 +37,8 @@ pub(crate) struct Start {
     pub(crate) is_measured: bool,
 }
 
-/// The recorded stops, the last proposed first.
-pub(crate) fn recorded_stops(state: &State) -> impl Iterator<Item = Stop> {
-    let proposals = state.proposals.iter().rev();
-    let passed = proposals.filter(|vote| vote.status == ProposalStatus::Passed);
-    passed.filter_map(|vote| {
+impl Stop {
+    fn recorded(vote: &ProposalState) -> Option<Self> {
         let (target, reason) = match &vote.content.action {
             Action::EmergencyFreeze { target, .. } => (target.clone(), CheckReason::Frozen),
             action => (
@@ -48,34 +47,47 @@ pub(crate) fn recorded_stops(state: &State) -> impl Iterator<Item = Stop> {
             ),
         };
         let end = vote.ended.as_ref()?;
-        Some(Stop {
+        (vote.status == ProposalStatus::Passed).then_some(Self {
             proposal: vote.id,
             target,
             reason,
             at: end.at,
             entry: Some(end.entry),
         })
-    })
-}
+    }
 
-impl Stop {
-    /// The pending stops, then the recorded ones.
-    pub(crate) fn all(authorizer: &Authorizer) -> impl Iterator<Item = Self> {
-        let pending = authorizer.pending().into_iter().map(|pending| Self {
+    fn pending(authorizer: &Authorizer) -> impl Iterator<Item = Self> {
+        authorizer.pending().into_iter().map(|pending| Self {
             proposal: pending.proposal,
             reason: pending.reason,
             at: pending.since().unwrap_or(Timestamp::EARLIEST),
             target: pending.target,
             entry: None,
-        });
-        pending.chain(recorded_stops(&authorizer.view().state))
+        })
+    }
+
+    /// The pending stops, then the recorded ones, the last proposed first.
+    pub(crate) fn all(authorizer: &Authorizer) -> impl Iterator<Item = Self> {
+        let proposals = &authorizer.view().state.proposals;
+        let recorded = proposals.passed_stops().filter_map(|id| proposals.get(id));
+        Self::pending(authorizer).chain(recorded.filter_map(Self::recorded))
+    }
+
+    /// The ids of [`all`](Self::all), which are much quicker to read.
+    pub(crate) fn ids(authorizer: &Authorizer) -> impl Iterator<Item = ProposalId> {
+        let pending = Self::pending(authorizer).map(|stop| stop.proposal);
+        pending.chain(authorizer.view().state.proposals.passed_stops())
     }
 
     /// The pending stops, and those of the ledger's last 30 days.
     pub(crate) fn recent(authorizer: &Authorizer) -> Vec<Self> {
-        let now = authorizer.view().state.now;
-        let is_recent = |stop: &Self| stop.entry.is_none() || now < stop.at.saturating_add(RECENT);
-        Self::all(authorizer).filter(is_recent).collect()
+        let state = &authorizer.view().state;
+        let ended = state.proposals.last_ended();
+        let recent = ended.take_while(|(_, end)| state.now < end.at.saturating_add(RECENT));
+        let mut votes: Vec<_> = recent.map(|(vote, _)| vote).collect();
+        votes.sort_by_key(|vote| Reverse(vote.entry));
+        let recorded = votes.into_iter().filter_map(Self::recorded);
+        Self::pending(authorizer).chain(recorded).collect()
     }
 
     /// `offset` is at least what the host's clock is ahead of this one, in microseconds.

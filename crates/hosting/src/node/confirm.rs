@@ -152,7 +152,7 @@ impl Signer<'_> {
 
     /// Signs an installation's statements that are still under an earlier key.
     fn sign_again(&mut self, installation: Uuid, progress: &mut Progress) -> io::Result<()> {
-        let stops = leases::recorded_stops(self.state).map(|stop| stop.proposal);
+        let stops = self.state.proposals.passed_stops();
         let slot = format!("{}.{installation}", self.member.digest());
         let names = stops
             .chain([ENROLMENTS])
@@ -405,7 +405,7 @@ impl Node {
         signer.follow_rotation(progress)?;
         let recent: BTreeSet<_> = stops.iter().map(|stop| stop.proposal).collect();
         // A changed vote or `unblock --dropped` has ended such a stop here, so its points may run again.
-        let has_lapsed = |id: &ProposalId| Stop::all(authorizer).all(|stop| stop.proposal != *id);
+        let has_lapsed = |id: &ProposalId| Stop::ids(authorizer).all(|stop| stop != *id);
         if (&progress.reported - &recent).iter().any(has_lapsed) {
             signer.withdraw(progress)?;
         }

@@ -101,7 +101,7 @@ impl Node {
         else {
             return 0;
         };
-        let stops: Vec<_> = Stop::all(&authorizer).map(|stop| stop.proposal).collect();
+        let stops: Vec<_> = Stop::ids(&authorizer).collect();
         let (mut store, state) = (
             ConfirmationStore::open(self.dir()),
             &authorizer.view().state,
@@ -197,8 +197,8 @@ impl Node {
             return Vec::new();
         };
         let members = authorizer.state().members.iter().count();
-        let latest = Stop::all(&authorizer).take(COMPARED / members.max(1));
-        latest.map(|stop| stop.proposal).collect()
+        let latest = Stop::ids(&authorizer).take(COMPARED / members.max(1));
+        latest.collect()
     }
 
     pub(super) fn missing_from(

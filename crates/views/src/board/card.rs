@@ -437,11 +437,11 @@ pub fn earlier_objections(
 
 /// The rejections in earlier votes on the same terms that had too few voters, by members who have not voted since.
 fn earlier_rejections(state: &State, names: &Names<'_>, proposal: &ProposalState) -> Vec<Reason> {
-    let earlier = state.proposals.iter().rev().filter(|earlier| {
-        earlier.entry < proposal.entry
-            && earlier.content.action == proposal.content.action
-            && progress::lacks_voters(state, earlier)
-    });
+    let identical = Vec::from_iter(state.proposals.identical(&proposal.content.action));
+    let earlier = identical
+        .into_iter()
+        .rev()
+        .filter(|earlier| earlier.entry < proposal.entry && progress::lacks_voters(state, earlier));
     let voters = |vote: &ProposalState| {
         let electorate = vote.electorate.iter();
         Vec::from_iter(

@@ -88,9 +88,25 @@ fn stopped_by_replacement(old: &Grant, new: &GrantTerms, now: Timestamp) -> Opti
 
 fn revoked_weights(state: &State, terms: &GrantTerms) -> Vec<String> {
     let proposed = words::weights(&terms.scope);
+    if proposed.is_empty()
+        && !state
+            .proposals
+            .has_revocation_proposal(terms.subject.as_str())
+    {
+        return Vec::new();
+    }
+    let grants = &state.grants;
+    let mut earlier: Vec<_> = if proposed.is_empty() {
+        let kinds = althing::GrantKind::ALL.iter();
+        let own = kinds.flat_map(|kind| grants.of(*kind, &terms.subject));
+        own.filter_map(|id| grants.get(*id)).collect()
+    } else {
+        grants.iter().map(|(_, grant)| grant).collect()
+    };
+    earlier.sort_by_key(|grant| grant.granted_at);
     let mut told = BTreeSet::new();
     let mut found = Vec::new();
-    for (_, grant) in state.grants.iter().rev() {
+    for grant in earlier.into_iter().rev() {
         let Some((by, at)) = grant.ended else {
             continue;
         };

@@ -9,7 +9,7 @@ use super::words::shortened;
 use althing::Digest;
 use althing::values::label::{Label, Name};
 
-const SYSTEM: &str = "system";
+pub(super) const SYSTEM: &str = "system";
 const MEMBER: &str = "member";
 const CITATIONS: &str = "citations";
 

@@ -10,7 +10,7 @@ use std::sync::OnceLock;
 use percent_encoding::percent_decode_str;
 use unicode_normalization::UnicodeNormalization as _;
 
-use super::facts::{member_name, system_name};
+use super::facts::{SYSTEM, member_name, system_name};
 use super::inventory::short_name;
 use super::progress::offered_key;
 use super::subjects::subject_for;
@@ -19,7 +19,9 @@ use crate::input;
 use althing::rules::preview::Preview;
 use althing::values::label::Name;
 use althing::values::slug::Slug;
-use althing::{Action, Digest, GrantKind, NodeId, ProposalStatus, State, Timestamp};
+use althing::{
+    Action, Digest, GrantKind, NodeId, ProposalKind, ProposalStatus, State, Subject, Timestamp,
+};
 
 /// A person as an inviter types them: `Åsa Lind` is the member `asa-lind`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -125,39 +127,50 @@ pub struct Names<'a> {
     cancelled_keys: BTreeSet<Digest>,
 }
 
+/// The systems that a proposal gives a name. All others go by their identifiers, and are looked up in the state.
 struct Systems<'a> {
     names: HashMap<&'a str, &'a str>,
-    /// How many systems have a name of each [`appearance`].
+    /// How many of them have a name of each [`appearance`].
     namesakes: HashMap<Cow<'a, str>, usize>,
 }
 
 impl<'a> Systems<'a> {
-    /// A mere proposal can't rename a system that the group has approved.
     fn of(state: &'a State) -> Self {
-        let mut names = HashMap::with_capacity(state.proposals.iter().count());
-        let mut proposed = HashMap::new();
-        for proposal in state.proposals.iter() {
-            if let Some((_, terms)) = proposal.content.action.grants() {
-                let known = match proposal.status {
-                    ProposalStatus::Passed => &mut names,
-                    _ => &mut proposed,
-                };
-                let name = known.entry(terms.subject.as_str()).or_insert("");
-                *name = system_name(&proposal.content.parameters).unwrap_or(name);
+        let mut systems = Self {
+            names: HashMap::new(),
+            namesakes: HashMap::new(),
+        };
+        for proposal in state.proposals.with_parameter(SYSTEM) {
+            if let Some((_, terms)) = proposal.content.action.grants()
+                && !systems.names.contains_key(terms.subject.as_str())
+            {
+                let id = terms.subject.as_str();
+                systems.add(
+                    id,
+                    given_name(state, &terms.subject).unwrap_or(short_name(id)),
+                );
             }
         }
-        for (id, name) in proposed {
-            names.entry(id).or_insert(name);
-        }
-        let mut namesakes = HashMap::with_capacity(names.len());
-        for (id, name) in &mut names {
-            if name.is_empty() {
-                *name = short_name(id);
-            }
-            *namesakes.entry(appearance(name)).or_default() += 1;
-        }
-        Self { names, namesakes }
+        systems
     }
+
+    fn add(&mut self, id: &'a str, name: &'a str) {
+        self.names.insert(id, name);
+        *self.namesakes.entry(appearance(name)).or_default() += 1;
+    }
+}
+
+/// A system's latest name. A mere proposal can't rename a system that the group has approved.
+fn given_name<'a>(state: &'a State, subject: &Subject) -> Option<&'a str> {
+    let mut kinds = GrantKind::ALL.iter();
+    let is_approved = kinds.any(|kind| !state.grants.of(*kind, subject).is_empty());
+    let described = state.proposals.described_about(subject.as_str());
+    let counting = described.filter(|proposal| {
+        proposal.content.action.grants().is_some()
+            && (proposal.status == ProposalStatus::Passed || !is_approved)
+    });
+    let names = counting.filter_map(|proposal| system_name(&proposal.content.parameters));
+    names.last()
 }
 
 /// What a name looks like, in lower case: `chen` also if its first letter is Cyrillic (Unicode TS 39).
@@ -202,7 +215,8 @@ pub fn spelled_out(text: &str) -> String {
 impl<'a> Names<'a> {
     /// Names from signed proposals.
     pub fn of(state: &'a State) -> Self {
-        let proposals = state.proposals.iter();
+        let kinds = [ProposalKind::AddNode, ProposalKind::ChangeNode];
+        let proposals = state.proposals.of_kinds(&kinds).into_iter();
         let passed = proposals.filter(|proposal| proposal.status == ProposalStatus::Passed);
         let people = passed.filter_map(|proposal| {
             let node = match &proposal.content.action {
@@ -249,9 +263,10 @@ impl<'a> Names<'a> {
     pub fn propose(&mut self, id: &'a str, name: &'a str) {
         let systems = self.systems.take();
         let mut systems = systems.unwrap_or_else(|| Systems::of(self.state));
-        if !name.is_empty() && !systems.names.contains_key(id) {
-            systems.names.insert(id, name);
-            *systems.namesakes.entry(appearance(name)).or_default() += 1;
+        let is_known =
+            systems.names.contains_key(id) || self.state.proposals.has_grant_proposal(id);
+        if !name.is_empty() && !is_known {
+            systems.add(id, name);
         }
         self.systems = systems.into();
     }
@@ -285,7 +300,28 @@ impl<'a> Names<'a> {
 
     /// Whether several systems have a name that looks like this one.
     pub fn is_shared(&self, name: &str) -> bool {
-        self.systems().namesakes.get(&*appearance(name)) > Some(&1)
+        let systems = self.systems();
+        let look = appearance(name);
+        // Identifiers are ASCII, so their appearance is their lower case.
+        let mut unnamed = BTreeSet::new();
+        for prefix in ["urn:model:", "urn:agent:", ""] {
+            let spellings = self
+                .state
+                .proposals
+                .spellings_of(&format!("{prefix}{look}"));
+            unnamed.extend(spellings.into_iter().map(Subject::as_str));
+        }
+        unnamed.retain(|id| !systems.names.contains_key(id) && appearance(short_name(id)) == look);
+        systems.namesakes.get(&*look).unwrap_or(&0) + unnamed.len() > 1
+    }
+
+    /// The name of a system that has been proposed or drafted.
+    fn known_name<'b>(&'b self, id: &'b str) -> Option<&'b str> {
+        if let Some(name) = self.systems().names.get(id) {
+            return Some(name);
+        }
+        let is_proposed = id.contains(':') && self.state.proposals.has_grant_proposal(id);
+        is_proposed.then(|| short_name(id))
     }
 
     /// The members' display names, to build other [`Names`] from.
@@ -310,7 +346,7 @@ impl<'a> Names<'a> {
     /// A system's name. Its identifier follows unless the name spells it, so that a name can't hide what is meant.
     pub fn system(&self, id: &str) -> String {
         let short = short_name(id);
-        let Some(name) = self.systems().names.get(id) else {
+        let Some(name) = self.known_name(id) else {
             return short.to_owned();
         };
         let is_shared = self.is_shared(name);
@@ -320,10 +356,10 @@ impl<'a> Names<'a> {
             GrantKind::Model
         };
         let spells_it = || subject_for(name, kind).is_ok_and(|subject| subject.as_str() == id);
-        match (*name == short, is_shared) {
+        match (name == short, is_shared) {
             (true, false) => short.to_owned(),
             (true, true) if short == id => id.to_owned(),
-            (false, false) if spells_it() => (*name).to_owned(),
+            (false, false) if spells_it() => name.to_owned(),
             (_, true) if short != id => format!("{name} ({kind} {short})"),
             _ => format!("{name} ({short})"),
         }
@@ -342,12 +378,12 @@ impl<'a> Names<'a> {
     /// A sentence of the library, with names for identifiers and members, and dates for timestamps.
     pub fn plain(&self, sentence: &str) -> String {
         let reworded = sentence.split(' ').map(|word| {
-            let core = match self.systems().names.contains_key(word) {
+            let core = match self.known_name(word).is_some() {
                 true => word,
                 false => word.strip_suffix([',', '.', ':', ';']).unwrap_or(word),
             };
             let end = &word[core.len()..];
-            if self.systems().names.contains_key(core) || short_name(core) != core {
+            if self.known_name(core).is_some() || short_name(core) != core {
                 self.system(core) + end
             } else if let Ok(at) = core.parse::<Timestamp>() {
                 words::moment(at) + end

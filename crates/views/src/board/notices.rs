@@ -31,9 +31,9 @@ const MEETING: Seconds = Seconds::days(35);
 /// The time that the last call for a renewal leaves to propose it.
 const LAST_CALL: Seconds = Seconds::days(3);
 /// How long the end of a freeze or grant is news, and how early a start is.
-const NEWS: Seconds = Seconds::days(7);
+pub(super) const NEWS: Seconds = Seconds::days(7);
 /// How long a decision counts as recent.
-const RECENT: Seconds = Seconds::days(30);
+pub(super) const RECENT: Seconds = Seconds::days(30);
 /// How the key of an objection begins. Its proposal and its member follow.
 const OBJECTION: &str = "objection:";
 

@@ -1,5 +1,7 @@
 //! The facts on record about approved systems, and changing them.
 
+use std::collections::BTreeMap;
+
 use super::facts::{FactChange, SystemFacts};
 pub use althing::guards::same_again;
 use althing::rules::grants::CheckReason;
@@ -19,7 +21,9 @@ pub fn approved_facts(
         .of(kind, subject)
         .iter()
         .take_while(|id| Some(**id) != before);
-    for proposal in earlier.filter_map(|id| state.proposals.get(*id)) {
+    let described = state.proposals.described_about(subject.as_str());
+    let described = BTreeMap::from_iter(described.map(|proposal| (proposal.id, proposal)));
+    for proposal in earlier.filter_map(|id| described.get(id)) {
         facts.update(SystemFacts::of(&proposal.content.parameters));
     }
     facts
@@ -41,6 +45,9 @@ pub fn current_grant<'a>(
     subject: &Subject,
     at: Timestamp,
 ) -> Option<(GrantId, &'a Grant)> {
+    if at >= state.now && state.grants.standing(kind, subject).next().is_none() {
+        return None;
+    }
     let newest_first = state.grants.of(kind, subject).iter().rev();
     let mut grants = newest_first.filter_map(|id| Some((*id, state.grants.get(*id)?)));
     grants

@@ -145,9 +145,10 @@ pub(super) fn would_continue(state: &State, proposal: &ProposalState) -> bool {
 
 /// The review that a system has failed, unless it has passed another or been approved afresh since.
 pub(super) fn last_failure<'a>(state: &'a State, subject: &Subject) -> Option<&'a ProposalState> {
-    for proposal in state.proposals.iter().rev() {
-        let granted = proposal.content.action.grants();
-        let Some((_, terms)) = granted.filter(|(_, terms)| terms.subject == *subject) else {
+    state.proposals.rejected_about(subject.as_str()).next()?;
+    let oldest_first = Vec::from_iter(state.proposals.about(subject.as_str()));
+    for proposal in oldest_first.into_iter().rev() {
+        let Some((_, terms)) = proposal.content.action.grants() else {
             continue;
         };
         match Outcome::of(proposal) {

@@ -7,8 +7,10 @@
 //! has had it since the last signed statement. [`notices`](super::notices) decides when to tell people.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 
+use super::notices::{NEWS, RECENT};
 use super::outcome::Outcome;
 use super::register::{approved_facts, current_grant};
 use crate::input;
@@ -16,7 +18,7 @@ use althing::authorization::RevokedAgents;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
-use althing::{Action, Grant, GrantId, GrantKind, ProposalId, State, Subject, Timestamp};
+use althing::{Action, Grant, GrantId, GrantKind, ProposalId, Seconds, State, Subject, Timestamp};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EventKind {
@@ -54,7 +56,8 @@ pub struct Timeline<'a> {
     pub now: Timestamp,
     /// The state once every open vote has ended.
     future: Cow<'a, State>,
-    revoked_agents: RevokedAgents,
+    /// Worked out for the first delegation.
+    revoked_agents: OnceLock<RevokedAgents>,
     events: Vec<Event<'a>>,
 }
 
@@ -81,10 +84,48 @@ const fn freeze_target(action: &Action) -> Option<&FreezeTarget> {
 
 impl<'a> Timeline<'a> {
     pub fn of(state: &'a State, now: Timestamp) -> Self {
+        Self::of_proposals(state, now, state.proposals.iter())
+    }
+
+    /// As much of the timeline as its [notices](Self::notices) follow from, which does not grow with the history: the
+    /// votes that are open or ended lately, the freezes and grants that may be news, and those systems' rejections.
+    pub fn for_notices(state: &'a State, now: Timestamp) -> Self {
+        let ago = |time: Seconds| {
+            let micros = now.as_micros().saturating_sub(time.get() * 1_000_000);
+            Timestamp::from_micros(micros).unwrap_or(Timestamp::EARLIEST)
+        };
+        let proposals = &state.proposals;
+        let mut chosen = Vec::from_iter(proposals.open());
+        let ended = proposals.last_ended();
+        let recent = ended.take_while(|(_, end)| end.at >= ago(RECENT));
+        chosen.extend(recent.map(|(proposal, _)| proposal));
+        let freezes = state.grants.freezes(ago(NEWS));
+        chosen.extend(freezes.filter_map(|(_, freeze)| proposals.get(freeze.by)));
+
+        let grants = state.grants.ending_after(ago(NEWS));
+        chosen.extend(grants.iter().filter_map(|(id, _)| proposals.get(*id)));
+        let mut systems = BTreeSet::from_iter(grants.iter().map(|(_, grant)| &grant.terms.subject));
+        systems.extend(
+            proposals
+                .open()
+                .filter_map(|open| system_of(&open.content.action)),
+        );
+        for system in systems {
+            chosen.extend(proposals.rejected_about(system.as_str()));
+        }
+        let in_order = BTreeMap::from_iter(chosen.into_iter().map(|it| (it.entry, it)));
+        Self::of_proposals(state, now, in_order.into_values())
+    }
+
+    fn of_proposals(
+        state: &'a State,
+        now: Timestamp,
+        proposals: impl Iterator<Item = &'a ProposalState>,
+    ) -> Self {
         let future = state.settled(Timestamp::MAX);
         let mut events = Vec::new();
-        // Time opens no proposals, so both states list the same ones.
-        for (proposal, ended) in state.proposals.iter().zip(future.proposals.iter()) {
+        for proposal in proposals {
+            let ended = future.proposals.get(proposal.id).unwrap_or(proposal);
             for (at, kind) in consequences(&future, ended) {
                 // A replica leaves a vote open past its deadline until it has heard from the host.
                 let is_past = at <= now && proposal.ended.is_some();
@@ -108,7 +149,7 @@ impl<'a> Timeline<'a> {
         Self {
             state,
             now,
-            revoked_agents: RevokedAgents::of(&future),
+            revoked_agents: OnceLock::new(),
             future,
             events,
         }
@@ -123,11 +164,7 @@ impl<'a> Timeline<'a> {
         let mut decisions = BTreeSet::<ProposalId>::new();
         let mut delegators = BTreeSet::new();
         for (own, _) in self.grants_of(subject) {
-            decisions.extend(
-                self.revoked_agents
-                    .ending(own, &self.future)
-                    .map(|(by, _)| by),
-            );
+            decisions.extend(self.holder_revocation(own).map(|(by, _)| by));
             decisions.insert(own);
             for grant in self.future.grants.lineage(own) {
                 decisions.extend(grant.parent);
@@ -188,8 +225,16 @@ impl<'a> Timeline<'a> {
 
     /// Whether a delegation has ended with the revocation of an agent.
     pub(super) fn is_holder_revoked(&self, grant: GrantId, at: Timestamp) -> bool {
-        let ending = self.revoked_agents.ending(grant, &self.future);
+        let ending = self.holder_revocation(grant);
         ending.is_some_and(|(_, end)| end <= at)
+    }
+
+    fn holder_revocation(&self, grant: GrantId) -> Option<(ProposalId, Timestamp)> {
+        self.future.grants.get(grant)?.parent?;
+        let revoked = self
+            .revoked_agents
+            .get_or_init(|| RevokedAgents::of(&self.future));
+        revoked.ending(grant, &self.future)
     }
 
     fn grants_of(&self, subject: &Subject) -> impl Iterator<Item = (GrantId, &Grant)> {

@@ -644,6 +644,20 @@ proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(150) })]
 
     #[test]
+    fn the_short_timeline_has_the_same_notices_as_the_whole_one(steps in steps(), pause in 0..25_u32) {
+        let mut group = TestGroup::of(&[1; 5]);
+        for (number, step) in steps.iter().enumerate() {
+            if let Some(id) = action(&group, step).and_then(|action| group.try_propose(0, action).ok()) {
+                approve(&mut group, &Vec::from_iter(0..step.approvals), id);
+            }
+            group.wait(step.hours * HOUR);
+            group.wait_days(if number % 3 == 2 { pause } else { 0 });
+            let [short, whole] = [Timeline::for_notices, Timeline::of].map(|of| of(&group.state, group.now).notices());
+            prop_assert_eq!(format!("{short:?}"), format!("{whole:?}"));
+        }
+    }
+
+    #[test]
     fn no_permission_changes_with_time_alone_unless_the_timeline_announced_it(steps in steps()) {
         let mut group = TestGroup::of(&[1; 5]);
         for step in &steps {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use althing::rules::state::ProposalState;
 use althing::values::share::Share;
-use althing::{Action, NodeId, Proposal, ProposalStatus, State, Timestamp};
+use althing::{Action, NodeId, Proposal, ProposalKind, ProposalStatus, State, Timestamp};
 
 type Weights = BTreeMap<NodeId, u64>;
 
@@ -62,7 +62,10 @@ impl WeightChange {
 
 impl<'a> Membership<'a> {
     pub(super) fn of(state: &'a State) -> Self {
-        let votes = state.proposals.iter();
+        let votes = state
+            .proposals
+            .of_kinds(&[ProposalKind::ChangeNode])
+            .into_iter();
         let mut changes: Vec<_> = votes.filter_map(WeightChange::of).collect();
         changes.sort_by_key(|change| change.at);
         Self { state, changes }

@@ -55,8 +55,8 @@ fn revocations(named_kind: GrantKind, subject: &Subject, state: &State) -> Vec<A
     let is_unknown =
         kinds.all(|kind| state.grants.of(kind, subject).is_empty() && !is_proposed(kind));
     let has_passed = |action: &Action| {
-        let mut votes = state.proposals.iter();
-        votes.any(|vote| vote.status == ProposalStatus::Passed && vote.content.action == *action)
+        let mut votes = state.proposals.identical(action);
+        votes.any(|vote| vote.status == ProposalStatus::Passed)
     };
     let terms = || RevocationTerms {
         grant_id: None,
@@ -140,11 +140,14 @@ fn has_grant_since(revocation: &ProposalState, state: &State) -> bool {
         return false;
     }
     is_leftover(state, revocation)
-        || state.proposals.iter().any(|grant| {
-            grant.content.created_at > revocation.created_at
-                && overtakes(&revocation.action, &grant.content.action)
-                && state.grants.stands(grant.id)
-        })
+        || state
+            .proposals
+            .opened_after(revocation.created_at)
+            .any(|grant| {
+                grant.content.created_at > revocation.created_at
+                    && overtakes(&revocation.action, &grant.content.action)
+                    && state.grants.stands(grant.id)
+            })
 }
 
 /// The open stops that `member` has not voted on, although it approved an identical one that was proposed within a day.
@@ -168,9 +171,9 @@ fn is_covered(vote: &ProposalState, member: NodeId, state: &State) -> bool {
     let is_twin = |other: &&ProposalState| {
         let earlier = vote.content.created_at.min(other.content.created_at);
         let later = vote.content.created_at.max(other.content.created_at);
-        other.content.action == *action && later <= earlier.saturating_add(Seconds::DAY)
+        later <= earlier.saturating_add(Seconds::DAY)
     };
-    let twins: Vec<_> = state.proposals.iter().filter(is_twin).collect();
+    let twins: Vec<_> = state.proposals.identical(action).filter(is_twin).collect();
     let has_passed = |twin: &&ProposalState| {
         twin.status == ProposalStatus::Passed || state.is_decided_early(twin)
     };
@@ -185,7 +188,7 @@ fn is_covered(vote: &ProposalState, member: NodeId, state: &State) -> bool {
         return false;
     };
     // The member has not agreed to revoke what was proposed after it signed.
-    let reaches_further = state.proposals.iter().any(|other| {
+    let reaches_further = state.proposals.opened_after(latest.cast_at).any(|other| {
         other.content.created_at > latest.cast_at && overtakes(action, &other.content.action)
     });
     latest.decision == Decision::Approve && !reaches_further

@@ -172,11 +172,13 @@ fn first_decision(
     let pending = pending
         .filter(|twin| twin.proposal.action == proposal.action)
         .map(|twin| twin.at);
-    let recorded = state.proposals.iter().filter_map(|twin| {
-        let is_twin =
-            twin.status == ProposalStatus::Passed && twin.content.action == proposal.action;
-        twin.ended.as_ref().filter(|_| is_twin).map(|end| end.at)
-    });
+    let recorded = state
+        .proposals
+        .identical(&proposal.action)
+        .filter_map(|twin| {
+            let is_twin = twin.status == ProposalStatus::Passed;
+            twin.ended.as_ref().filter(|_| is_twin).map(|end| end.at)
+        });
     let meanwhile = pending
         .chain(recorded)
         .filter(|at| *at > proposal.created_at);
@@ -190,7 +192,7 @@ fn has_later_grant(revocation: &Proposal, decided_at: Timestamp, state: &State) 
     if revoked.is_none_or(|(_, terms)| terms.grant_id.is_some()) {
         return false;
     }
-    state.proposals.iter().any(|grant| {
+    state.proposals.opened_after(decided_at).any(|grant| {
         grant.content.created_at > decided_at
             && overtakes(&revocation.action, &grant.content.action)
             && state.grants.stands(grant.id)

@@ -177,12 +177,14 @@ fn is_one_with(complete: &Stop<'_>, stop: &Stop<'_>) -> bool {
 }
 
 fn has_recorded_twin(stop: &Stop<'_>, state: &State) -> bool {
-    state.proposals.iter().any(|twin| {
-        let end = twin.ended.as_ref();
-        twin.status == ProposalStatus::Passed
-            && twin.content.action == stop.proposal.action
-            && end.is_some_and(|end| end.at >= stop.proposal.created_at)
-    })
+    state
+        .proposals
+        .identical(&stop.proposal.action)
+        .any(|twin| {
+            let end = twin.ended.as_ref();
+            twin.status == ProposalStatus::Passed
+                && end.is_some_and(|end| end.at >= stop.proposal.created_at)
+        })
 }
 
 /// The progress of one stop, pending or recorded; `None` if it stops nothing and no longer can.
