@@ -6,6 +6,7 @@ mod hosting;
 mod ledger;
 mod node;
 mod past;
+mod progress;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::io::{self, BufRead, IsTerminal as _, Write};
@@ -23,10 +24,8 @@ use crate::state_directory::StateDirectory;
 use crate::style::escaped;
 use crate::upstream;
 use althing::keys::KeyStore;
-use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::JournaledKey;
-use althing::replay::UncheckedSignatures;
 use althing::storage::{LockTimeout, Upstream};
 use althing::values::time::Timestamp;
 use althing_hosting::Node;
@@ -229,7 +228,7 @@ impl CliSession {
         let keys = self.keys.list()?;
         let mut names: Vec<&str> = keys.iter().map(|key| key.name.as_str()).collect();
         if names.len() > 1
-            && let Ok(view) = LedgerView::open(&self.ledger, &UncheckedSignatures)
+            && let Ok(view) = self.view_for_lookups()
         {
             // Only a member's key signs anything there.
             let members = &view.state.members;

@@ -15,19 +15,19 @@ mod switch;
 
 use std::cell::Cell;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use crate::connection::HostConnection;
 use crate::error::CopyError;
-use crate::heads::LeafCache;
 use crate::store::queue;
 use crate::store::statements::{SentStatement, sent};
 use althing::authorization::Installation;
 use althing::chain::line::Head;
 use althing::keys::KeyStore;
 use althing::ledger::signing::JournaledKey;
-use althing::ledger::{LedgerView, LedgerWriter};
+use althing::ledger::{LedgerView, LedgerWriter, ViewLoader};
 use althing::storage::{FileStore, LedgerFiles, LockTimeout};
-use althing::{Checkpoint, LedgerId, Timestamp};
+use althing::{Checkpoint, LedgerId, MlDsaVerifier, Timestamp};
 
 pub(crate) use cosign::{SKEWED, check_not_future, check_offset};
 
@@ -56,7 +56,9 @@ pub struct LedgerCopy {
     writer: Option<Writer>,
     /// The last stored checkpoint, whose signatures need no second check.
     verified: Option<Checkpoint>,
-    leaves: LeafCache,
+    pub(crate) loader: ViewLoader,
+    /// True if opening must use neither the snapshot nor `checked`.
+    pub(crate) verifies_all: bool,
 }
 
 /// A copy that holds everything that the host has signed.
@@ -105,7 +107,8 @@ impl LedgerCopy {
             view: None,
             writer: None,
             verified: None,
-            leaves: LeafCache::default(),
+            loader: ViewLoader::new(dir, Arc::new(MlDsaVerifier)),
+            verifies_all: false,
         }
     }
 

@@ -1,8 +1,5 @@
 //! The host's side of checkpoints: it signs the ledger's head and collects cosignatures.
 
-mod leaves;
-
-use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -21,8 +18,6 @@ use althing::side_files::CHECKPOINT;
 use althing::storage::LedgerFiles;
 use althing::{Checkpoint, State, Timestamp};
 
-pub(crate) use leaves::LeafCache;
-
 /// The signed heads of the ledger in a directory.
 #[derive(Debug)]
 pub struct SignedHeads {
@@ -32,7 +27,6 @@ pub struct SignedHeads {
     last: Option<Checkpoint>,
     /// The head, number of signatures and minute of the last write. Fresher signatures alone aren't worth a sync.
     stored: Option<(TreeHead, usize, u64)>,
-    leaves: LeafCache,
 }
 
 impl SignedHeads {
@@ -45,7 +39,6 @@ impl SignedHeads {
             key,
             last: None,
             stored: None,
-            leaves: LeafCache::default(),
         }
     }
 
@@ -68,14 +61,7 @@ impl SignedHeads {
             {
                 return Ok(last.clone());
             }
-            others.push(sign_head(
-                key,
-                &head,
-                state,
-                &self.dir,
-                &mut self.leaves,
-                now,
-            )?);
+            others.push(sign_head(key, &head, view, &self.dir, now)?);
         }
         let all = merge(&head, last, &others, state, now)?;
         Ok(self.keep(all, now))
@@ -118,17 +104,12 @@ impl SignedHeads {
 pub(crate) fn sign_head(
     key: &mut JournaledKey,
     head: &TreeHead,
-    state: &State,
+    view: &LedgerView,
     dir: &Path,
-    leaves: &mut LeafCache,
     now: Timestamp,
 ) -> Result<Checkpoint, SignError> {
-    let (member, leaves) = (key.head_signer(state)?, RefCell::new(leaves));
-    let proof = |from| {
-        leaves
-            .borrow_mut()
-            .prove(&LedgerFiles::of_dir(dir), from, head.tree.size)
-    };
+    let member = key.head_signer(&view.state)?;
+    let proof = |from| view.consistency(&LedgerFiles::of_dir(dir), from, head.tree.size);
     let mut cosignature =
         key.journal
             .sign_tree_head(&key.key, member, head, seconds(now), proof)?;

@@ -10,7 +10,7 @@ use althing::chain::line::Line;
 use althing::chain::verify::DatedHead;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
-use althing::ledger::proofs::{consistency, root_at};
+use althing::ledger::proofs::consistency;
 use althing::replay::Replay;
 use althing::rules::state::ProposalState;
 use althing::storage::LedgerFiles;
@@ -88,7 +88,7 @@ pub(crate) fn contains(view: &LedgerView, files: &LedgerFiles, tree: TreeRoot) -
     if tree.size >= view.head.seq {
         return Ok(view.merkle.tree_root() == tree);
     }
-    Ok(root_at(files, tree.size)? == tree)
+    Ok(view.root_at(files, tree.size)? == tree)
 }
 
 /// Returns whether the history in `files`, which ends at `view`, has this entry.

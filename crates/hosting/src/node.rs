@@ -21,6 +21,7 @@ mod record;
 mod report;
 mod requests;
 mod signing;
+mod snapshot;
 mod stop;
 mod stop_outcome;
 mod submit;
@@ -28,7 +29,7 @@ mod sync;
 
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use crate::error::CopyError;
 use crate::heads::SignedHeads;
@@ -55,6 +56,7 @@ pub use outcomes::ConfirmedStop;
 pub use parts::{ClusterRole, Elections, EnforcementPoints, Replication, StopSigning};
 pub use report::{NodeReport, Reach};
 pub use signing::{Submission, sign_first_ballot};
+pub use snapshot::BackgroundReplay;
 pub use stop::StopRequest;
 pub use stop_outcome::StopOutcome;
 pub use sync::{SyncOptions, SyncReport};
@@ -89,6 +91,9 @@ pub struct Node {
     /// True if the files must not be written directly.
     is_cache: bool,
     pins: Option<Mutex<Pins>>,
+    snapshot: Mutex<snapshot::LastUpdate>,
+    /// For subscriptions, which may outlive the caller's handle.
+    this: OnceLock<Weak<Self>>,
     /// Once the host's key has been found, a later rotation elsewhere doesn't end this process's right to record.
     is_entitled: AtomicBool,
     follower: Mutex<Replica>,
@@ -142,11 +147,21 @@ impl Node {
     }
 
     /// The entries after `after`, and then each new one. The cursor includes the hash, so the stream ends with
-    /// `ledger.other-history` if a failover has replaced that entry, and never skips one.
+    /// `ledger.other-history` if a failover has replaced that entry, and never skips one. A replica that has yet to
+    /// receive the entry waits for it.
+    ///
+    /// On a host without a server, a stream that has caught up records the deadlines that have passed, so that it agrees
+    /// with [`authorize`](Self::authorize). The guards of [`submit`](Self::submit) apply to that.
     #[must_use]
     pub fn events(&self, after: Head) -> Subscription {
-        // Only a host's server records deadlines, once it has heard from its replicas.
-        self.ledger.subscribe(after).read_only()
+        let entries = self.ledger.subscribe(after);
+        match self.this.get().and_then(Weak::upgrade) {
+            Some(node) if self.server.is_none() => {
+                entries.recording_with(move || node.record_deadlines_for_subscriber())
+            }
+            // A server records them itself, once it has heard from its replicas.
+            _ => entries.read_only(),
+        }
     }
 
     /// The open ledger, for its state and for [`Records`](althing::Records). Write through [`submit`](Self::submit).
@@ -169,7 +184,11 @@ impl Node {
     pub fn pin(&self) -> Result<(), HeadError> {
         match &self.pins {
             Some(pins) if self.options.is_offline => lock(pins).verify(&self.ledger, self.dir()),
-            Some(pins) => lock(pins).advance(&self.ledger, self.dir()),
+            Some(pins) => {
+                lock(pins).advance(&self.ledger, self.dir())?;
+                self.update_snapshot_if_due();
+                Ok(())
+            }
             None => Ok(()),
         }
     }
@@ -237,6 +256,12 @@ impl Node {
         result
     }
 
+    fn into_shared(self) -> Arc<Self> {
+        let node = Arc::new(self);
+        node.this.get_or_init(|| Arc::downgrade(&node));
+        node
+    }
+
     fn replica(&self) -> Replica {
         Replica::new(self.settings.clone())
     }
@@ -247,6 +272,7 @@ impl Drop for Node {
         if self.owns_ledger {
             self.ledger.join_threads();
         }
+        self.update_snapshot();
     }
 }
 

@@ -22,9 +22,10 @@ use crate::protocol::role::Reason;
 use crate::threads::Executor;
 use crate::transport::REQUEST_TIMEOUT;
 use althing::authorization::{Fault, Role};
+use althing::ledger::ViewLoader;
 use althing::side_files::{ELECTION, HOST_TOKEN};
 use althing::storage::LockTimeout;
-use althing::{KeyStore, Timestamp};
+use althing::{KeyStore, MlDsaVerifier, Timestamp};
 
 /// A read token is sent only to the server that issued it.
 #[derive(Serialize, Deserialize)]
@@ -48,6 +49,8 @@ pub(crate) struct Settings {
     pub connector: Option<Connector>,
     /// How to ask several servers.
     pub executor: Executor,
+    /// Opens the ledger, and keeps its snapshot.
+    pub loader: ViewLoader,
 }
 
 impl Settings {
@@ -60,6 +63,7 @@ impl Settings {
             timeout: REQUEST_TIMEOUT,
             connector: None,
             executor: Executor::Threads,
+            loader: ViewLoader::new(dir, Arc::new(MlDsaVerifier)),
         }
     }
 
@@ -139,6 +143,7 @@ impl Replica {
     pub(crate) fn new(settings: Settings) -> Self {
         let mut copy = LedgerCopy::new(&settings.dir, None, settings.wait);
         copy.keys.clone_from(&settings.keys);
+        copy.loader.clone_from(&settings.loader);
         Self {
             settings,
             copy,

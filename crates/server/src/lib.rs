@@ -74,6 +74,7 @@ use althing::LedgerError;
 use althing::ledger::signing::JournaledKey;
 use althing::ledger::{LedgerOptions, LedgerWriter};
 use althing::storage::{FileStore, LockTimeout};
+use althing_hosting::internal::BackgroundReplay;
 use althing_hosting::internal::Serving;
 use althing_hosting::{CopyError, HostError, MachineKey, Node};
 
@@ -265,10 +266,23 @@ pub fn serve_node<E: From<ServeError>>(
     let ended = runtime.block_on(async {
         let listener = listen::Listener::bind(&config, &options).await?;
         let (news, serving) = service::LedgerNews::new(&config);
-        let service = service::Service::start(config, &options, open(serving)?, news)?;
+        let node = open(serving)?;
+        let _replay = BackgroundReplay::start(&node, log_replay).map_err(ServeError::from)?;
+        let service = service::Service::start(config, &options, node, news)?;
         Ok(listener.run(service, listening).await?)
     });
     // Threads that are still at something only read.
     runtime.shutdown_background();
     ended
+}
+
+fn log_replay(outcome: Result<althing::Head, &LedgerError>) {
+    match outcome {
+        Ok(head) => tracing::debug!(entries = head.seq, "replayed the whole ledger"),
+        Err(error) => tracing::error!(
+            code = error.code(),
+            %error,
+            "the ledger failed a full replay, so this server is unavailable; run `althing verify`"
+        ),
+    }
 }

@@ -13,7 +13,6 @@ use crate::style::escaped;
 use althing::authorization::{DroppedDecision, Installation};
 use althing::ledger::LedgerView;
 use althing::records::{EventKind, RecordEvent};
-use althing::replay::UncheckedSignatures;
 use althing::storage::check_exists;
 use althing::values::time::Seconds;
 use althing::{GrantKind, Subject, SubjectName, Timestamp};
@@ -159,10 +158,7 @@ impl<'a> Operator<'a> {
 
     /// The local ledger, for looking up names.
     fn view(&self) -> Result<LedgerView, CliError> {
-        Ok(LedgerView::open(
-            self.session.ledger_dir(),
-            &UncheckedSignatures,
-        )?)
+        Ok(self.session.view_for_lookups()?)
     }
 
     fn resolve(&self, name: &SubjectName) -> Result<Subject, CliError> {

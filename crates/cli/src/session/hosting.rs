@@ -3,9 +3,7 @@
 use super::CliSession;
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use althing::ledger::LedgerView;
 use althing::ledger::signing::{JournaledKey, SignError};
-use althing::replay::UncheckedSignatures;
 use althing::rules::State;
 use althing::values::id::NodeId;
 use althing_hosting::internal::Reason;
@@ -22,7 +20,7 @@ impl CliSession {
 
     /// The key that signs heads for the member whose machine this is: the host, where that is here.
     pub fn machine_key(&self) -> Result<Option<MachineKey>, CliError> {
-        let Ok(view) = LedgerView::open(&self.ledger, &UncheckedSignatures) else {
+        let Ok(view) = self.view_for_lookups() else {
             return Ok(None);
         };
         match MachineKey::of_member(&self.keys, &view.state)? {

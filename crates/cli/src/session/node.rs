@@ -8,6 +8,7 @@ use crate::error::CliError;
 use crate::style::escaped;
 use althing::authorization::Authorizer;
 use althing::ledger::{ClockError, LedgerOptions, LedgerView};
+use althing::replay::UncheckedSignatures;
 use althing::{Command, Entry, LedgerError, Timestamp};
 use althing_hosting::internal::{EnforcementPoints, Replication, SyncOptions};
 use althing_hosting::{Node, NodeBuilder, NodeError, SyncReport};
@@ -20,7 +21,9 @@ impl CliSession {
             clock: self.clock(),
             ..LedgerOptions::default()
         };
+        let on_progress = self.has_shown().then(super::progress::on_terminal);
         Node::builder(&self.ledger)
+            .on_progress(on_progress.flatten())
             .keys(self.keys.clone())
             .other_keys(super::default_keys())
             .ledger_options(options)
@@ -30,6 +33,14 @@ impl CliSession {
             .database(self.upstream.clone())
             .offline(self.global.offline)
             .private_peers(self.global.private_peers)
+    }
+
+    /// The local ledger for looking up keys and names, which decides nothing. It may not have been verified.
+    pub fn view_for_lookups(&self) -> Result<LedgerView, LedgerError> {
+        match self.builder().view_from_snapshot() {
+            Some(view) => Ok(view),
+            None => LedgerView::open(&self.ledger, &UncheckedSignatures),
+        }
     }
 
     /// The node as it is on disk.

@@ -25,5 +25,6 @@ mod operations;
 mod receipts;
 mod records;
 mod released;
+mod start_up;
 mod story;
 mod typed;

@@ -11,6 +11,7 @@ use althing::authorization::quorum::{is_attested, quorum_time};
 use althing::authorization::{Fault, host_signature};
 use althing::chain::line::Line;
 use althing::keys::JournalError;
+use althing::ledger::LedgerView;
 use althing::side_files::{CHECKPOINT, SETTLED};
 use althing::{Checkpoint, MlDsaVerifier, State, Timestamp};
 
@@ -30,7 +31,7 @@ impl LedgerCopy {
         let (view, mut checkpoint) = self.pull(host, now)?;
         // A long download must not make the host's signature look as if it came from the future.
         let now = from_seconds(seconds(now) + start.elapsed().as_secs());
-        let cosigned = self.cosign(host, &mut checkpoint, before.as_ref(), &view.state, now);
+        let cosigned = self.cosign(host, &mut checkpoint, before.as_ref(), &view, now);
         Ok(Synced {
             status: CopyStatus {
                 view,
@@ -46,9 +47,10 @@ impl LedgerCopy {
         host: &dyn HostConnection,
         shown: &mut Checkpoint,
         before: Option<&Checkpoint>,
-        state: &State,
+        view: &LedgerView,
         now: Timestamp,
     ) -> Result<(), CopyError> {
+        let state = &*view.state;
         let signed_at = host_time(shown, state).ok_or(CopyError::Unsigned)?;
         check_not_future(signed_at, now)?;
         let at_host = shown.clone();
@@ -84,7 +86,7 @@ impl LedgerCopy {
         if is_recent && at_host.cosignature_of(node, key.key.public_key()) == own {
             return Ok(());
         }
-        let own = sign_head(key, shown.head(), state, &self.dir, &mut self.leaves, now);
+        let own = sign_head(key, shown.head(), view, &self.dir, now);
         if own.is_err() && self.keys.is_some() {
             // Its journal may have been replaced: open it again next time.
             self.key = None;

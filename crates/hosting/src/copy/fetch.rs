@@ -12,9 +12,9 @@ use crate::restore;
 use althing::authorization::quorum::vouched_at;
 use althing::chain::line::{Head, Line};
 use althing::keys::MlDsaVerifier;
-use althing::ledger::{LedgerError, LedgerView, LedgerWriter};
+use althing::ledger::{LedgerError, LedgerView, LedgerWriter, Progress};
 use althing::replay::ReplayProblem;
-use althing::storage::{FileStore, OpenError, OpenOptions};
+use althing::storage::{FileStore, OpenError};
 use althing::{Checkpoint, Entry, Event, LedgerId, Timestamp};
 
 /// Attempts to get a checkpoint that fits: the host may change its key or its term between two requests.
@@ -41,7 +41,11 @@ impl LedgerCopy {
             self.began_anew.set(true);
         }
         self.finish_interrupted_switch()?;
-        let view = LedgerView::open_checked(&self.dir, &MlDsaVerifier, self.checked)?;
+        let view = if self.verifies_all {
+            self.loader.replay(None)?
+        } else {
+            self.loader.open(self.checked)?
+        };
         Ok(self.view.insert(view).clone())
     }
 
@@ -63,9 +67,8 @@ impl LedgerCopy {
         let mut writer = match self.writer.take().and_then(resume) {
             Some(writer) => writer,
             None => {
-                let store = FileStore::open_with(&self.dir, OpenOptions::from(self.wait))?;
-                let checked = self.view.as_ref().map(|view| view.head);
-                LedgerWriter::open_checked(store, Arc::new(MlDsaVerifier), checked)?
+                let view = self.current()?;
+                LedgerWriter::open_behind(&view, &self.files(), self.wait, Arc::new(MlDsaVerifier))?
             }
         };
         // After a failure the writer is dropped: opening it again recovers a half-written batch.
@@ -76,7 +79,7 @@ impl LedgerCopy {
         Ok(result)
     }
 
-    /// Opens the writer ahead of time. That replays the ledger, which must not delay the next revocation.
+    /// Opens the writer ahead of time. That syncs the ledger, which must not delay the next revocation.
     pub(crate) fn prepare_writer(&mut self) {
         if self.writer.is_none() {
             // A failure matters only once there is something to store.
@@ -106,6 +109,12 @@ impl LedgerCopy {
 
     /// Stores everything that continues the local history.
     pub(super) fn fetch(&mut self, host: &dyn HostConnection) -> Result<Fetched, CopyError> {
+        let fetched = self.fetch_batches(host);
+        self.loader.report(Progress::Ended);
+        fetched
+    }
+
+    fn fetch_batches(&mut self, host: &dyn HostConnection) -> Result<Fetched, CopyError> {
         loop {
             let view = self.existing()?;
             self.check_group(view.as_ref().map(|view| view.state.ledger))?;
@@ -136,6 +145,8 @@ impl LedgerCopy {
                 }
                 stored => stored?,
             }
+            let entries = self.view.as_ref().map_or(0, |view| view.head.seq);
+            self.loader.report(Progress::Fetched(entries));
         }
     }
 

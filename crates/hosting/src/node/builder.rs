@@ -1,9 +1,10 @@
 //! Opening an installation, or joining a group.
 
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
+use super::snapshot::LastUpdate;
 use super::{Node, NodeError, SyncReport};
 use crate::connection::Connector;
 use crate::heads::SignedHeads;
@@ -14,7 +15,7 @@ use crate::place::followed_host;
 use crate::replica::{Replica, Settings};
 use crate::threads::Executor;
 use althing::authorization::{Installation, PinnedHeads};
-use althing::ledger::{LedgerObserver, LedgerOptions, LedgerWriter};
+use althing::ledger::{LedgerObserver, LedgerOptions, LedgerView, LedgerWriter, OnProgress};
 use althing::storage::{FileStore, Upstream};
 use althing::{Digest, KeyStore, Ledger, LedgerId, Seconds, Timestamp};
 
@@ -109,9 +110,13 @@ impl NodeBuilder {
         self
     }
 
-    /// Detects a rollback of the ledger, and saves verifying signatures twice. Keep this out of the ledger's backups.
+    /// Detects a rollback of the ledger, and keeps a snapshot, so that opening replays only the latest entries. The
+    /// snapshot determines answers: keep this directory private, and out of the ledger's backups.
     pub fn pinned_heads(mut self, heads: impl Into<Option<PinnedHeads>>) -> Self {
         self.pinned_heads = heads.into();
+        let heads = self.pinned_heads.as_ref();
+        let dir = heads.map(|heads| heads.snapshot_dir(&self.settings.dir));
+        self.settings.loader.set_snapshot_dir(dir);
         self
     }
 
@@ -130,6 +135,7 @@ impl NodeBuilder {
     /// Contacts nobody and changes no file, as for reading a backup.
     pub const fn offline(mut self, is_offline: bool) -> Self {
         self.options.is_offline = is_offline;
+        self.settings.loader.set_read_only(is_offline);
         self
     }
 
@@ -160,7 +166,7 @@ impl NodeBuilder {
     /// node opens, so that it can catch up, but its grants are unavailable.
     pub fn open(self) -> Result<Arc<Node>, NodeError> {
         let replica = self.replica()?;
-        self.open_from(replica).map(Arc::new)
+        self.open_from(replica).map(Node::into_shared)
     }
 
     /// Makes the directory a replica of the server at `url`, and opens it. `token` needs the scope `read`; members use
@@ -183,6 +189,7 @@ impl NodeBuilder {
     fn replica(&self) -> Result<Replica, NodeError> {
         let mut replica = Replica::new(self.settings.clone());
         replica.copy.group = self.group;
+        replica.copy.verifies_all = self.verifies_all;
         replica.copy.view = self
             .ledger
             .as_ref()
@@ -236,6 +243,7 @@ impl NodeBuilder {
             Some(Err(error)) if !error.is_rollback() => return Err(error.into()),
             _ => {}
         }
+        let opened_at = ledger.last_view().map(|view| view.head);
         let node = Node {
             owns_ledger,
             local: Installation::at(dir),
@@ -246,6 +254,8 @@ impl NodeBuilder {
             sender: Mutex::new(Replica::new(settings.clone())),
             receiver: Mutex::new(Replica::new(settings.clone())),
             collecting: Mutex::default(),
+            snapshot: Mutex::new(LastUpdate::now(opened_at)),
+            this: OnceLock::new(),
             follower: Mutex::new(replica),
             heads: Mutex::new(SignedHeads::open(dir, None)),
             gate: Mutex::default(),
@@ -276,7 +286,20 @@ impl NodeBuilder {
         self
     }
 
-    /// Verifies every signature again, whatever was verified before.
+    /// Reports how far a replay or a fetch has got.
+    pub fn on_progress(mut self, on_progress: Option<OnProgress>) -> Self {
+        self.settings.loader.set_on_progress(on_progress);
+        self
+    }
+
+    /// The ledger, if there is a snapshot to read it from. It is not verified against the pinned heads.
+    #[must_use]
+    pub fn view_from_snapshot(&self) -> Option<LedgerView> {
+        let checked = self.replica().ok()?.copy.checked;
+        self.settings.loader.resume(checked)
+    }
+
+    /// Replays every entry and verifies every signature again, whatever was verified before.
     pub const fn verify_all(mut self) -> Self {
         self.verifies_all = true;
         self
@@ -320,8 +343,9 @@ impl NodeBuilder {
         }
         let node = self.open_from(replica)?;
         node.gossip(true);
+        node.settings.loader.save(&synced.status.view);
         Ok((
-            Arc::new(node),
+            node.into_shared(),
             SyncReport {
                 warning: synced.warning,
                 has_switched,
@@ -365,7 +389,7 @@ impl NodeBuilder {
         });
         node.start_serving()?;
         node.begin_confirming();
-        Ok(Arc::new(node))
+        Ok(node.into_shared())
     }
 }
 

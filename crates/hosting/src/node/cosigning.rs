@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{EnforcementPoints, Node, NodeError};
 use crate::error::CopyError;
-use crate::heads::{LeafCache, merge, sign_head};
+use crate::heads::{merge, sign_head};
 use crate::installation::guards::has_replicas;
 use crate::kept_checkpoints::{self, Change};
 use crate::place::known_checkpoint;
@@ -115,17 +115,9 @@ impl Node {
         let has_moved = || self.ledger.view().is_ok_and(|now| now.head != view.head);
         let mut own = None;
         keyring::refresh(&mut own, self.settings.keys.as_ref(), state)?;
-        let mut leaves = LeafCache::default();
         let mut signed = Vec::new();
         for key in signers.iter_mut().chain(&mut own) {
-            match sign_head(
-                key,
-                &head,
-                state,
-                self.dir(),
-                &mut leaves,
-                self.ledger.now(),
-            ) {
+            match sign_head(key, &head, view, self.dir(), self.ledger.now()) {
                 Ok(checkpoint) => signed.push(checkpoint),
                 // The member's server has signed a later head with the same key.
                 Err(_) if has_moved() => return Ok(None),

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::Node;
-use crate::heads::{LeafCache, merge, sign_head};
+use crate::heads::{merge, sign_head};
 use crate::machine_key::MachineKey;
 use crate::time::{TOLERANCE, seconds};
 use althing::authorization::quorum::{attestor, quorum_time};
@@ -34,7 +34,6 @@ pub(super) struct Heartbeats {
     find_key: FindVotingKey,
     voting_keys: Vec<SigningKey>,
     machine_key: Option<JournaledKey>,
-    leaves: LeafCache,
     sent: Option<(Instant, TreeHead)>,
     /// By the fingerprint of a voting key: the latest time that it has signed, and when that arrived.
     pub(super) heard: BTreeMap<Digest, (u64, Instant)>,
@@ -65,7 +64,6 @@ impl Heartbeats {
             find_key,
             voting_keys: Vec::new(),
             machine_key: None,
-            leaves: LeafCache::default(),
             sent: None,
             heard: BTreeMap::new(),
             latest: BTreeMap::new(),
@@ -114,9 +112,7 @@ impl Heartbeats {
             let stored = MachineKey::of(node.settings.keys.as_ref()?, public);
             stored.ok()??.open().ok()
         })?;
-        let (head, leaves) = (view.tree_head(), &mut self.leaves);
-        let signed =
-            sign_head(&mut key, &head, &view.state, node.dir(), leaves, node.now()).ok()?;
+        let signed = sign_head(&mut key, &view.tree_head(), view, node.dir(), node.now()).ok()?;
         self.machine_key = Some(key);
         Some(signed)
     }

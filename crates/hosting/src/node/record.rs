@@ -16,6 +16,7 @@ use crate::protocol::statements::{Prospect, is_timely_ballot, proposal_of, prosp
 use crate::replica::Replica;
 use crate::store::queue;
 use crate::{lock, place};
+use althing::authorization::Role;
 use althing::rules::evidence::{ContradictingBallots, Evidence};
 use althing::{Command, LedgerError, Refusal, Seconds, State, Timestamp};
 
@@ -63,6 +64,18 @@ impl Node {
     /// Records the deadlines up to `at`; without it, only checks that the ledger can be written.
     pub(super) fn write_deadlines(&self, at: Option<Timestamp>) -> Result<(), NodeError> {
         self.write(&[], &Queue::default(), at).map(drop)
+    }
+
+    /// Tries to record the deadlines that have passed. Returns `None` if there are none, or this is no host.
+    pub(super) fn record_deadlines_for_subscriber(&self) -> Option<()> {
+        let view = self.ledger.view().ok()?;
+        if !is_overdue(&view.state, self.ledger.now()) || self.role() != Role::Host {
+            return None;
+        }
+        // Nobody has asked for this write, so the clock is checked first. A subscriber that can't write must keep
+        // reading what other processes record.
+        let _ = self.check_writable().and_then(|()| self.record_deadlines());
+        Some(())
     }
 
     /// Records `commands` after everything in the queue that has to precede them.
