@@ -20,6 +20,7 @@ mod pages;
 mod program;
 mod records;
 mod replicas;
+mod start_up;
 mod wrappers;
 
 use std::env;
@@ -47,8 +48,9 @@ How long Althing takes beside programs that do a part of its work, as a table.
 
 Usage: cargo run --profile dist -p althing-bench [-- PART]
 
-PART is ledgers, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, cluster, idle, inventory,
+PART is ledgers, start-up, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, cluster, idle, inventory,
 pages, formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
+`start-up ENTRIES` sets the length of the long history, 100000 by default.
 Needs openssl, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
 /// Number of members, each of whom votes once on each proposal.
@@ -85,6 +87,7 @@ fn main() -> ExitCode {
 fn run() -> Outcome {
     let parts: &[Part] = &[
         ("ledgers", start),
+        ("start-up", start_up::measure),
         ("growth", growth::ledgers),
         ("cedar", growth::cedar),
         ("summaries", growth::summaries),
@@ -113,7 +116,8 @@ fn run() -> Outcome {
     parts.try_for_each(|(_, part)| part())
 }
 
-/// Starts the program on a long ledger, beside the time that it may take and a program that only hashes the same bytes.
+/// Starts the program on a long ledger without a snapshot, beside the time that it may take and a program that only hashes
+/// the same bytes.
 fn start() -> Outcome {
     let dir = filled(10_000)?;
     let (dir, memory) = (dir.path(), dir.path().join("state"));
@@ -135,6 +139,8 @@ fn start() -> Outcome {
                 &mut || {
                     if !is_known {
                         fs::remove_dir_all(&memory)?;
+                    } else if memory.join("snapshots").exists() {
+                        fs::remove_dir_all(memory.join("snapshots"))?;
                     }
                     ask()
                 },

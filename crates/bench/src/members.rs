@@ -48,6 +48,16 @@ impl Server {
             output(&mut command(dir, &format!("join http://{}", host.address))?)?;
         }
         let access = if host.is_some() { "open" } else { "tokens" };
+        Self::serve(dir, access, address, url)
+    }
+
+    /// Serves the ledger in `dir`, and returns once the server listens.
+    pub fn serve(
+        dir: &Path,
+        access: &str,
+        address: SocketAddr,
+        url: Option<SocketAddr>,
+    ) -> Outcome<Self> {
         let mut serve = command(
             dir,
             &format!("serve --listen {address} --access {access} --json"),
@@ -61,6 +71,13 @@ impl Server {
             return Err(format!("the server did not start: {report}").into());
         }
         Ok(server)
+    }
+
+    /// Lets it end in order.
+    pub fn shut_down(mut self) -> Outcome {
+        self.signal("TERM")?;
+        self.process.wait()?;
+        Ok(())
     }
 
     /// Sends the process a signal, such as `STOP`.

@@ -1,15 +1,19 @@
 //! The program `althing` in a process of its own, as people start it.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command as Process, ExitCode, Stdio};
 
+use rustix::time::{ClockId, clock_gettime};
 use tempfile::TempDir;
 
 use crate::{Outcome, new_dir, output};
 
 /// The variable that makes this program `althing`. It names a file for the status of the process at its end.
 pub const BENCHED: &str = "ALTHING_BENCHED";
+
+const CPU_TIMES: &str = "cpu-times";
 
 /// The allocator of the program.
 #[global_allocator]
@@ -18,16 +22,40 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// Runs `althing`.
 pub fn main() -> ExitCode {
     let code = althing_cli::main();
-    if let (Some(file), Ok(status)) = (std::env::var_os(BENCHED), fs::read("/proc/self/status")) {
-        let _ = fs::write(file, status);
+    if let Some(file) = std::env::var_os(BENCHED) {
+        report_usage(Path::new(&file));
     }
     code
+}
+
+/// Writes this process's status to `file`, and adds its CPU time to a file beside that.
+pub fn report_usage(file: &Path) {
+    let used = clock_gettime(ClockId::ProcessCPUTime);
+    let line = format!("{}.{:09}\n", used.tv_sec, used.tv_nsec);
+    let times = File::options()
+        .create(true)
+        .append(true)
+        .open(file.with_file_name(CPU_TIMES));
+    // The directory may be gone by now, and then nobody asks.
+    let _ = times.and_then(|mut times| times.write_all(line.as_bytes()));
+    if let Ok(status) = fs::read("/proc/self/status") {
+        let _ = fs::write(file, status);
+    }
+}
+
+/// The CPU seconds of the commands that have ended in a directory since the last call.
+pub fn take_cpu_time(dir: &Path) -> Outcome<f64> {
+    let times = fs::read_to_string(dir.join(CPU_TIMES)).unwrap_or_default();
+    fs::write(dir.join(CPU_TIMES), "")?;
+    Ok(times.lines().map(str::parse::<f64>).sum::<Result<_, _>>()?)
 }
 
 /// A command line about the ledger in a directory, which holds keys and memory, too.
 pub fn command(dir: &Path, line: &str) -> Outcome<Process> {
     let mut althing = Process::new(std::env::current_exe()?);
-    althing.args(line.split(' ')).stdin(Stdio::null());
+    althing.stdin(Stdio::null());
+    let (own, wrapped) = line.split_at(line.find(" -- ").unwrap_or(line.len()));
+    althing.args(own.split(' '));
     althing
         .env(BENCHED, dir.join("status"))
         .arg("--ledger")
@@ -35,6 +63,7 @@ pub fn command(dir: &Path, line: &str) -> Outcome<Process> {
     for name in ["keys", "state"] {
         althing.arg(format!("--{name}")).arg(dir.join(name));
     }
+    althing.args(wrapped.split_whitespace());
     Ok(althing)
 }
 
