@@ -334,7 +334,8 @@ impl Node {
                 (reply.confirmed, reply.confirmations) = Default::default();
                 let has_left_out =
                     is_urgent && next.summary.confirmations != reply.summary.confirmations;
-                if !(has_gained || owes || has_left_out) {
+                // What was stored here during the last round has not been offered yet.
+                if !(owes || has_left_out) && next.summary == message.summary {
                     reply.answered = Some(next.summary);
                 }
                 return Ok(reply);

@@ -331,6 +331,7 @@ impl Links {
         times.extend(self.publish_at);
         for link in self.links.values() {
             times.push(link.not_before);
+            times.extend(link.exhausted.map(|_| link.retry_at()));
             times.extend(
                 link.differs_since
                     .map(|since| since + Timer::Lag.duration()),
@@ -358,6 +359,12 @@ impl Links {
 }
 
 impl Link {
+    /// When an exchange that left the two sides different is tried again. One of them may have gained something during
+    /// its last round, or may accept it by now.
+    fn retry_at(&self) -> Duration {
+        self.not_before + Timer::Refused.duration()
+    }
+
     /// `None` if there is nothing to exchange, or not yet.
     fn urgency(&mut self, mine: Summary, is_announced: bool, now: Duration) -> Option<Urgency> {
         if self.is_exchanging || now < self.not_before {
@@ -369,7 +376,8 @@ impl Link {
         if theirs.stops == mine.stops {
             self.agreed = Some(mine.stops);
         }
-        if theirs == mine || self.exhausted == Some((mine, theirs)) {
+        let is_exhausted = self.exhausted == Some((mine, theirs)) && now < self.retry_at();
+        if theirs == mine || is_exhausted {
             self.differs_since = None;
             return None;
         }

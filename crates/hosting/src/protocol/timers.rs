@@ -27,7 +27,7 @@ pub(crate) enum Timer {
     Unreachable,
     /// After any other failure. A member that was admitted a moment ago is known as soon as the entry arrives.
     Failed,
-    /// After a server turned a request down, as earlier releases do.
+    /// After a server turned a request down, as earlier releases do, or did not take all that it was offered.
     Refused,
 }
 

@@ -185,3 +185,17 @@ fn a_peer_that_fails_is_asked_again_after_its_pause_and_one_that_leaves_is_not()
     };
     assert_eq!(links.due(at(3_500)), [Effect::StopPolling(peer(2)), retry]);
 }
+
+#[test]
+fn a_peer_that_still_differs_after_an_exchange_is_tried_again_later() {
+    let mut links = agreed(true);
+    let reply = Reply {
+        theirs: summary(0, 1),
+        mine: Some(summary(0, 0)),
+        ticket: Some(TICKET),
+    };
+    links.handle(Input::Exchanged(peer(1), Ok(reply)), at(1_000));
+    assert_eq!(exchanges(&mut links, 31_000), []);
+    assert_eq!(exchanges(&mut links, 31_050), []);
+    assert_eq!(exchanges(&mut links, 31_450), [peer(1)]);
+}
