@@ -12,14 +12,14 @@ use super::config::ClusterConfig;
 use super::engine::multiaddr;
 use super::error::ClusterError;
 use super::replica::{GENESIS_FILE, begin_ledger};
-use super::run::{KEY_DIR, listen_address, read_passphrase};
+use super::run::{listen_address, read_passphrase};
 use super::store::put;
 use althing::authorization::Role;
 use althing::authorization::quorum::validators;
 use althing::keys::{KeyStore, StoredKey, StoredSecret};
 use althing::storage::{EntryStore as _, FileStore, LedgerFiles, LockTimeout};
 use althing::{NodeId, State};
-use althing_hosting::internal::{ClusterRole, ClusterStart};
+use althing_hosting::internal::{ClusterRole, ClusterStart, link_node_keys};
 use althing_hosting::{Node, NodeError};
 
 /// Arguments of `setup`.
@@ -77,7 +77,7 @@ pub fn convert(dir: &Path, keys: &Path, args: SetupArgs) -> Result<ConvertedNode
         return Err(ClusterError::new("key.passphrase", problem));
     }
     store.load(&key.name, || Ok(passphrase.clone()))?;
-    link_keys(dir, keys)?;
+    link_node_keys(dir, keys).map_err(ClusterError::file(keys))?;
     let config = ClusterConfig {
         node: member,
         peers: args
@@ -125,21 +125,6 @@ fn own_key(
         ClusterError::new("key.not-found", problem)
     })?;
     Ok((member(&key).unwrap_or(key.export.node), key))
-}
-
-/// A link, and not a copy: two journals would let the key contradict itself.
-fn link_keys(dir: &Path, keys: &Path) -> Result<(), ClusterError> {
-    let (link, keys) = (
-        dir.join(KEY_DIR),
-        keys.canonicalize().map_err(ClusterError::file(keys))?,
-    );
-    if link.canonicalize().is_ok_and(|found| found == keys) {
-        return Ok(());
-    }
-    if link.is_symlink() {
-        fs::remove_file(&link).map_err(ClusterError::file(&link))?;
-    }
-    std::os::unix::fs::symlink(keys, &link).map_err(ClusterError::file(&link))
 }
 
 fn begin(

@@ -36,6 +36,7 @@ mod convert;
 pub mod engine;
 pub mod error;
 mod judge;
+mod logging;
 mod mempool;
 mod mesh;
 pub mod outcome;

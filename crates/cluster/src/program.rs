@@ -9,13 +9,13 @@ use std::time::Duration;
 use clap::{Parser, Subcommand};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use tracing_subscriber::EnvFilter;
 
 use crate::audit::audit;
 use crate::client::ClusterClient;
 use crate::control::{ControlRequest, ReplicaStatus};
 use crate::convert::{SetupArgs, convert};
 use crate::error::ClusterError;
+use crate::logging::LogArgs;
 use crate::outcome::CommandOutcome;
 use crate::run::{KEY_DIR, NodeExit, run};
 use crate::setup;
@@ -84,6 +84,8 @@ enum ClusterCommand {
         /// Exit when standard input closes.
         #[arg(long, hide = true)]
         attached: bool,
+        #[command(flatten)]
+        log: LogArgs,
     },
     /// Show the status of a running node.
     Status {
@@ -107,6 +109,9 @@ enum ClusterCommand {
 
 /// Time that a node may take to say how it is. One that hangs must not hang those who look after it.
 const PATIENCE: Duration = Duration::from_secs(10);
+
+/// How long a node's last error may take to be written.
+const LAST_WORDS: Duration = Duration::from_secs(5);
 
 /// Exit codes, as those of `althing`.
 const FAILED: u8 = 1;
@@ -184,7 +189,9 @@ fn carry_out(
         }
         ClusterCommand::Init { dir, nodes, port } => report(setup::init(&dir, nodes, port)?),
         ClusterCommand::Join { dir, like, listen } => report(setup::join(&dir, &like, &listen)?),
-        ClusterCommand::Run { dir, attached } => run_node(&dir.unwrap_or(ledger), attached),
+        ClusterCommand::Run { dir, attached, log } => {
+            run_node(&dir.unwrap_or(ledger), attached, &log)
+        }
         ClusterCommand::Status { dir } => status(&dir.unwrap_or(ledger)),
         ClusterCommand::Submit { dir, file } => {
             submit(&mut ClusterClient::connect(&dir, None)?, &read(&file)?)
@@ -217,12 +224,7 @@ fn status(dir: &Path) -> CommandResult {
     Ok((exit, status))
 }
 
-/// What a node logs where `RUST_LOG` doesn't say it: the engine's network would report each dial to a peer that is
-/// down.
-const LOGGED: &str = "info,arc_malachitebft=warn,arc_malachitebft_network=off,\
-                      arc_malachitebft_discovery=off,libp2p=error";
-
-fn run_node(dir: &Path, is_attached: bool) -> CommandResult {
+fn run_node(dir: &Path, is_attached: bool, log: &LogArgs) -> CommandResult {
     if is_attached {
         std::thread::spawn(|| {
             let _ = io::copy(&mut io::stdin(), &mut io::sink());
@@ -230,18 +232,21 @@ fn run_node(dir: &Path, is_attached: bool) -> CommandResult {
             std::process::exit(0)
         });
     }
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(LOGGED));
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(io::stderr)
-        // It would say so on standard error, and panic where that can't be written either.
-        .log_internal_errors(false)
-        .with_ansi(false)
-        .init();
-    match run(dir)? {
-        NodeExit::Asked => report(json!({})),
-        NodeExit::CaughtUp => Err(run_again()),
-    }
+    let drain = log.start();
+    let error = match run(dir) {
+        Ok(NodeExit::Asked) => return report(json!({})),
+        Ok(NodeExit::CaughtUp) => {
+            drop(drain);
+            run_again()
+        }
+        Err(error) => error,
+    };
+    // The error goes to standard error, which nobody may be reading. The server has to see the exit.
+    std::thread::spawn(|| {
+        std::thread::sleep(LAST_WORDS);
+        std::process::exit(FAILED.into())
+    });
+    Err(error)
 }
 
 /// Replaces this process by a new one of the same kind; it returns only where that fails.

@@ -14,6 +14,7 @@ use super::mempool::{self, Mempool};
 use super::outcome::{CommandOutcome, RecordedEntry};
 use super::store::{DecisionStore, HeightDecision, UndecidedValues, put};
 use super::value::{ClusterValue, CommandBatch, MAX_COMMANDS, MAX_VALUE_BYTES, is_second};
+use althing::authorization::Installation;
 use althing::authorization::quorum::validators;
 use althing::chain::line::Line;
 use althing::keys::MlDsaVerifier;
@@ -48,6 +49,8 @@ pub struct ClusterReplica {
     judged: Option<(ValueId, Decisions)>,
     /// The nodes that are heard from, and whether the cluster runs the second protocol.
     pub running: RunningNodes,
+    /// What the directory knows about itself.
+    pub local: Installation,
     files: LedgerFiles,
 }
 
@@ -72,6 +75,7 @@ impl ClusterReplica {
         };
         Ok(Self {
             running,
+            local: Installation::at(dir),
             files: LedgerFiles::of_dir(dir),
             writer,
             decisions,

@@ -18,14 +18,14 @@ use super::error::ClusterError;
 use super::mesh::MeshLink;
 use super::replica::{ClusterReplica, genesis};
 use althing::keys::{ConsensusJournal, KeyStore};
-use althing::side_files::CLUSTER;
+use althing::side_files::{CLUSTER, NODE_KEYS};
 use althing::storage::EntryStore as _;
 use althing::{Member, PublicKey, State};
 use althing_hosting::internal::{ClusterRole, ClusterStart};
 use althing_hosting::{Node, known_checkpoint};
 
 /// The subdirectory with a node's keys.
-pub const KEY_DIR: &str = "keys";
+pub const KEY_DIR: &str = NODE_KEYS.name();
 
 /// The most requests of clients that wait for the application.
 const REQUESTS: usize = 1000;
@@ -130,7 +130,8 @@ async fn run_engine(
     }
     let signer = watches_until.is_none().then_some(signer);
     let ledger = replica.state().ledger;
-    let (channels, handle, highest) = engine::start(dir, config, ledger, signer.clone()).await?;
+    let (channels, handle, peers) =
+        engine::start_silently(dir, config, ledger, signer.clone()).await?;
     info!(node = %config.node, height = %next, "running");
     let me = ValidatorAddress(config.node);
     // A node that only observes helps no quorum, so it attests nothing.
@@ -141,7 +142,7 @@ async fn run_engine(
     let find = Box::new(move |key: &PublicKey| find.as_ref()?(key).ok());
     let mesh = MeshLink::start(node, config.node, find)?;
     let mut application =
-        ClusterApplication::new(replica, me, signer, watches_until, highest, mesh, quorum);
+        ClusterApplication::new(replica, me, signer, watches_until, peers, mesh, quorum);
     tokio::select! {
         ended = application.run(channels, requests) => ended,
         _ = handle.handle => Err(engine_stopped()),

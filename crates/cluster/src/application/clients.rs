@@ -126,7 +126,7 @@ impl ClusterApplication {
             weight: deciders.weight_of(&self.me),
             weight_of_all: deciders.total(),
             height,
-            lag: self.highest.borrow().saturating_sub(height),
+            lag: self.peers.highest.borrow().saturating_sub(height),
             round: self.round.as_u32().unwrap_or(0),
             is_idle: self.idle.is_some(),
             entries: head.seq,

@@ -1,6 +1,7 @@
 //! The engine's application: it proposes and validates values, and applies decisions.
 
 mod accusing;
+mod catching_up;
 mod clients;
 mod proposing;
 mod receiving;
@@ -21,18 +22,21 @@ use tracing::{debug, info};
 
 use crate::control::{ApplicationRequest, Quorum};
 use crate::engine::{
-    AlthingContext, ConsensusMessage, Height, SharedSigner, SignedValue, ValidatorAddress, ValueId,
-    ValuePart, message,
+    AlthingContext, ConsensusMessage, Height, Peers, SharedSigner, SignedValue, ValidatorAddress,
+    ValueId, ValuePart, message,
 };
 use crate::error::ClusterError;
 use crate::mempool::Mempool;
 use crate::mesh::MeshLink;
 use crate::outcome::CommandOutcome;
 use crate::replica::ClusterReplica;
+use althing::authorization::Fault;
+use althing::authorization::quorum::validators;
 use althing::ledger::clock::system_time;
 use althing::ledger::cluster::MessageWatch;
 use althing::rules::consensus::ConsensusEquivocation;
 use althing::{Command, Member};
+use catching_up::{CatchingUp, Heard};
 
 /// Interval at which the application looks at what is due.
 const TICK: Duration = Duration::from_millis(250);
@@ -89,7 +93,9 @@ pub struct ClusterApplication {
     is_called: bool,
     /// The engine waits for the next height.
     idle: Option<Reply<Next<AlthingContext>>>,
-    highest: watch::Receiver<u64>,
+    peers: Peers,
+    /// `None` once this node proposes and votes.
+    catching_up: Option<CatchingUp>,
     look_at: Instant,
     look_after: Duration,
     /// The height that was decided last came from peers.
@@ -100,12 +106,12 @@ pub struct ClusterApplication {
 
 impl ClusterApplication {
     /// The application of a node. Without a signer it only watches.
-    pub fn new(
+    pub(crate) fn new(
         replica: ClusterReplica,
         me: ValidatorAddress,
         signer: Option<SharedSigner>,
         watches_until: Option<u64>,
-        highest: watch::Receiver<u64>,
+        peers: Peers,
         mesh: MeshLink,
         quorum: watch::Sender<Quorum>,
     ) -> Self {
@@ -126,7 +132,8 @@ impl ClusterApplication {
             round: Round::ZERO,
             is_called: false,
             idle: None,
-            highest,
+            peers,
+            catching_up: Some(CatchingUp::default()),
             look_at: Instant::now(),
             look_after: FIRST_LOOK,
             is_syncing: false,
@@ -271,7 +278,7 @@ impl ClusterApplication {
             return;
         }
         let next = self.replica.next_height().0;
-        let is_behind = *self.highest.borrow() >= next && Instant::now() >= self.look_at;
+        let is_behind = *self.peers.highest.borrow() >= next && Instant::now() >= self.look_at;
         if is_behind {
             // A peer that lies about how far it is must not keep everybody awake.
             self.look_after = (self.look_after * 2).min(LAST_LOOK);
@@ -317,13 +324,52 @@ impl ClusterApplication {
         early.retain(|value| value.proposal.height > height);
         self.is_called = early.iter().any(|value| self.is_called_by(value));
         self.early = early;
-        if *self.highest.borrow() <= height.0 {
+        if *self.peers.highest.borrow() <= height.0 {
             self.is_syncing = false;
             self.look_after = FIRST_LOOK;
+        } else if let Some(wait) = &mut self.catching_up {
+            wait.note_progress();
         }
         self.review();
         self.follow_key();
         Ok(())
+    }
+
+    /// Begins to propose and vote once the peers have nothing that this node lacks.
+    fn join_if_caught_up(&mut self) {
+        let Some(wait) = &mut self.catching_up else {
+            return;
+        };
+        let (running, state) = (&self.replica.running, self.replica.state());
+        let height = self.replica.next_height();
+        let heard = Heard {
+            has_quorum: running.count(state).has_quorum(),
+            // Peers claim no height before they have decided the first.
+            expected: match height.0 {
+                1 => 0,
+                _ => running.keys.len().saturating_sub(1),
+            },
+            reporting: self.peers.reporting.borrow().len(),
+            enough_reporting: match running.uses_role {
+                true => (validators(state).len() * 2 / 3).max(1),
+                false => 1,
+            },
+            is_behind: *self.peers.highest.borrow() >= height.0,
+        };
+        if wait.is_over(heard, Instant::now()) {
+            info!(%height, "caught up with the peers");
+            self.catching_up = None;
+            self.peers.voice.join_at(height);
+            self.replica.local.clear(Fault::Restored);
+        }
+    }
+
+    /// The signer, if this node may propose.
+    fn proposer(&self) -> Option<SharedSigner> {
+        match self.catching_up {
+            Some(_) => None,
+            None => self.signer.clone(),
+        }
     }
 
     /// Looks at every command that waits again.
@@ -368,6 +414,7 @@ impl ClusterApplication {
             self.admit(since, command, client, channels).await;
         }
         self.report_quorum();
+        self.join_if_caught_up();
         self.ticks += 1;
         let is_due = self.ticks.is_multiple_of(TICKS_PER_REVIEW);
         if is_due && self.mempool.ready().count() < self.mempool.count() {

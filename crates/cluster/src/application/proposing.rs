@@ -24,8 +24,7 @@ impl ClusterApplication {
         reply: Reply<LocallyProposedValue<AlthingContext>>,
         channels: &Channels<AlthingContext>,
     ) -> Result<(), ClusterError> {
-        let (Some(signer), true) = (self.signer.clone(), height == self.replica.next_height())
-        else {
+        let (Some(signer), true) = (self.proposer(), height == self.replica.next_height()) else {
             return Ok(());
         };
         let before = signer.with(|signer| signer.proposed(height.0, round));
@@ -54,7 +53,8 @@ impl ClusterApplication {
         id: ValueId,
         channels: &Channels<AlthingContext>,
     ) {
-        let (Some(signer), Some(value)) = (&self.signer, self.replica.undecided.get(&id)) else {
+        let (Some(signer), Some(value)) = (&self.proposer(), self.replica.undecided.get(&id))
+        else {
             return;
         };
         match self.signed(signer, place, valid_round, value) {

@@ -4,16 +4,17 @@
 //! All input is untrusted. Implausible rounds and heights, and oversized signatures, are refused here because the
 //! engine computes with them.
 
+use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 
 use arc_malachitebft_app_channel::app::consensus::LivenessMsg;
 use arc_malachitebft_app_channel::app::streaming::StreamMessage;
-use arc_malachitebft_app_channel::app::types::ProposedValue;
 use arc_malachitebft_app_channel::app::types::codec::{Codec, HasEncodedLen};
 use arc_malachitebft_app_channel::app::types::core::{
     CommitCertificate, ExtendedCommitCertificate, NilOrVal, PolkaCertificate, Round,
     ValidatorProof, VoteExtensions, VoteType,
 };
+use arc_malachitebft_app_channel::app::types::{PeerId, ProposedValue};
 use arc_malachitebft_sync::{RawDecidedValue, Request, Response, Status, ValueResponse};
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
@@ -31,17 +32,23 @@ use althing::values::key::Signature;
 /// No round of consensus comes near this: each takes seconds.
 const MAX_ROUND: u32 = 1 << 30;
 
+/// More peers than a node connects to.
+const MAX_REPORTING: usize = 512;
+
 /// The codec for all messages.
 #[derive(Debug, Clone)]
 pub struct WireCodec {
     /// The highest height that any peer claims to have decided.
     highest: watch::Sender<u64>,
+    /// The peers that have said how far they are.
+    reporting: watch::Sender<BTreeSet<PeerId>>,
 }
 
 impl Default for WireCodec {
     fn default() -> Self {
         Self {
             highest: watch::Sender::new(0),
+            reporting: watch::Sender::default(),
         }
     }
 }
@@ -50,6 +57,11 @@ impl WireCodec {
     /// The highest height that any peer claims to have decided. The claim is not verified.
     pub fn highest(&self) -> watch::Receiver<u64> {
         self.highest.subscribe()
+    }
+
+    /// The peers whose claims [`highest`](Self::highest) includes.
+    pub fn reporting(&self) -> watch::Receiver<BTreeSet<PeerId>> {
+        self.reporting.subscribe()
     }
 }
 
@@ -177,6 +189,8 @@ impl Codec<Status<AlthingContext>> for WireCodec {
             *highest = tip.max(*highest);
             is_higher
         });
+        self.reporting
+            .send_if_modified(|peers| peers.len() < MAX_REPORTING && peers.insert(status.peer_id));
         Ok(status)
     }
 

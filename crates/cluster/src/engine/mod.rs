@@ -11,10 +11,12 @@ mod signing;
 mod start;
 mod types;
 mod validators;
+mod voice;
 
 pub use codec::without_extensions;
 pub(crate) use node_config::multiaddr;
 pub use signing::{ConsensusSigner, FindKey, SharedSigner, Signed, is_signed};
+pub(crate) use start::{Peers, start_silently};
 pub use start::{WAL, start};
 pub use types::{
     AlthingContext, ConsensusMessage, ConsensusProposal, ConsensusVote, EngineSignature, Height,

@@ -1,12 +1,13 @@
 //! Starting the engine.
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::fs;
 use std::path::Path;
 
 use arc_malachitebft_app_channel::app::config::NodeConfig as _;
 use arc_malachitebft_app_channel::app::metrics::SharedRegistry;
-use arc_malachitebft_app_channel::app::types::Keypair;
+use arc_malachitebft_app_channel::app::types::{Keypair, PeerId};
 use arc_malachitebft_app_channel::spawn::spawn_network_actor;
 use arc_malachitebft_app_channel::{
     Channels, ConsensusContext, EngineBuilder, EngineHandle, NetworkIdentity, RequestContext,
@@ -18,7 +19,8 @@ use super::codec::WireCodec;
 use super::hearing::keep_heard;
 use super::node_config::EngineConfig;
 use super::signing::{ConsensusVerifier, SharedSigner};
-use super::types::{AlthingContext, ValidatorAddress};
+use super::types::{AlthingContext, Height, ValidatorAddress};
+use super::voice::Voice;
 use crate::config::ClusterConfig;
 use crate::error::ClusterError;
 use crate::run::KEY_DIR;
@@ -31,6 +33,16 @@ pub const WAL: &str = "wal/consensus.wal";
 /// The most requests of ours that wait for the engine.
 const REQUESTS: usize = 100;
 
+/// What the application knows of the peers, and what they hear of it.
+#[derive(Debug)]
+pub(crate) struct Peers {
+    /// The highest height that any peer claims to have decided.
+    pub(crate) highest: watch::Receiver<u64>,
+    /// The peers that have made such a claim.
+    pub(crate) reporting: watch::Receiver<BTreeSet<PeerId>>,
+    pub(crate) voice: Voice,
+}
+
 /// Starts the engine of the node in `dir`; without a signer, it only observes. Also returns the highest height that any
 /// peer claims to have decided.
 pub async fn start(
@@ -39,6 +51,18 @@ pub async fn start(
     ledger: LedgerId,
     signer: Option<SharedSigner>,
 ) -> Result<(Channels<AlthingContext>, EngineHandle, watch::Receiver<u64>), ClusterError> {
+    let (channels, handle, peers) = start_silently(dir, config, ledger, signer).await?;
+    peers.voice.join_at(Height(0));
+    Ok((channels, handle, peers.highest))
+}
+
+/// As [`start`], but the peers get none of its votes until it [joins](Voice::join_at).
+pub(crate) async fn start_silently(
+    dir: &Path,
+    config: &ClusterConfig,
+    ledger: LedgerId,
+    signer: Option<SharedSigner>,
+) -> Result<(Channels<AlthingContext>, EngineHandle, Peers), ClusterError> {
     let error = |error: &dyn Display| {
         let problem = format!("the consensus engine failed to start: {error}");
         ClusterError::new("cluster.engine", problem)
@@ -61,7 +85,6 @@ pub async fn start(
         None => ConsensusContext::new_full_node(address, verifier),
     };
     let wire = WireCodec::default();
-    let highest = wire.highest();
     let (network, to_network) = spawn_network_actor(
         identity,
         config.consensus(),
@@ -71,11 +94,17 @@ pub async fn start(
     )
     .await
     .map_err(|it| error(&it))?;
+    let peers = Peers {
+        highest: wire.highest(),
+        reporting: wire.reporting(),
+        voice: Voice::new(network.clone()),
+    };
+    let relay = peers.voice.relay().await.map_err(|it| error(&it))?;
     // Who only watches hears everything all the same. The engine would ask a member to sign.
     config.consensus_mut().enabled = takes_part;
     let (channels, handle) = EngineBuilder::new(AlthingContext, config)
         .with_default_wal(WalContext::new(log, wire.clone()))
-        .with_custom_network(network.clone(), to_network)
+        .with_custom_network(relay, to_network)
         .with_default_sync(SyncContext::new(wire))
         .with_default_consensus(consensus)
         .with_default_request(RequestContext::new(REQUESTS))
@@ -83,5 +112,5 @@ pub async fn start(
         .await
         .map_err(|it| error(&it))?;
     tokio::spawn(keep_heard(network));
-    Ok((channels, handle, highest))
+    Ok((channels, handle, peers))
 }

@@ -6,6 +6,7 @@ import shutil
 import signal
 import socket
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 from members import GroupTest, Member, propose, wait_for
 
@@ -257,6 +258,48 @@ class Product(GroupTest):
         a.become_node(members)
         a.serve()
         a.awaits("triage", ALLOWED, FRESH)
+
+    def test_a_node_is_backed_up_under_load_and_restored_after_a_total_loss(self):
+        a, b, c, d = self.cluster()
+
+        def work(number):
+            propose([a, b, c], f"authorize-model load-{number}")
+            self.assertEqual(d.get("/v1/records/prediction?subject=triage", '{"score":1}')[0], 200)
+
+        work(0)
+        with ThreadPoolExecutor(1) as threads:
+            load = threads.map(work, [1, 2])
+            d.run("backup d.tar.gz --with-keys")
+            list(load)
+        work(3)
+        d.run("records anchor")
+        anchored = d.run("records verify")["anchored"]
+        propose([a, b, d], "revoke-model triage")
+        d.kill()
+        shutil.rmtree(d.home)
+
+        restored = d.run("restore d.tar.gz")
+        self.assertEqual(d.run("check triage", UNAVAILABLE)["error"]["code"], "restore.waiting")
+        d.serve()
+        d.awaits("triage", DENIED)
+        wait_for("the node to catch up", lambda: d.get("/readyz")[0] == 200)
+        a.kill()
+        propose([d, b, c], "authorize-model sepsis")
+        d.awaits("sepsis", ALLOWED)
+        self.assertEqual(b.run("evidence list")["evidence"], [])
+        d.run("verify")
+        [loss] = d.run("records verify")["restores"]
+        self.assertEqual((loss["kept"], loss["anchored"]), (restored["records"], anchored))
+        d.stop()
+        d.run("cluster verify")
+
+    def test_a_node_starts_after_its_directories_were_moved(self):
+        [a] = self.found("a")
+        self.move_into_cluster([a])
+        a.stop()
+        a.env["ALTHING_KEYS"] = str((a.home / "keys").rename(a.home / "moved-keys"))
+        a.serve()
+        propose([a], "authorize-model sepsis")
 
     def test_a_node_that_cannot_listen_exits_and_takes_its_server_with_it(self):
         [a] = self.found("a")

@@ -1,0 +1,68 @@
+//! A node's log, which is that of its server: the same level and format, and never a reason to wait.
+
+use clap::{Args, ValueEnum};
+use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::LevelFilter;
+
+use althing::log_writer::{self, Drain};
+
+/// The options of the log.
+#[derive(Debug, Args)]
+pub struct LogArgs {
+    /// The log level: off, error, warn, info, debug or trace. RUST_LOG overrides it.
+    #[arg(
+        long,
+        value_name = "LEVEL",
+        env = "ALTHING_LOG",
+        default_value = "info"
+    )]
+    log: LevelFilter,
+    /// The log format.
+    #[arg(
+        long,
+        value_name = "FORMAT",
+        env = "ALTHING_LOG_FORMAT",
+        default_value = "text"
+    )]
+    log_format: LogFormat,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum LogFormat {
+    /// For people.
+    Text,
+    /// One JSON object a line.
+    Json,
+}
+
+impl LogArgs {
+    /// Starts the log. Keep the result until the last line.
+    pub fn start(&self) -> Drain {
+        let (writer, drain) = log_writer::start(16_384, |lines| {
+            tracing::warn!(lines, "log lines were dropped because nobody read them");
+        });
+        let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| self.filter());
+        let subscriber = tracing_subscriber::fmt()
+            .with_env_filter(filter)
+            .with_writer(move || writer.clone())
+            // It would say so on standard error, and panic where that can't be written either.
+            .log_internal_errors(false)
+            .with_ansi(false);
+        match self.log_format {
+            LogFormat::Text => subscriber.init(),
+            LogFormat::Json => subscriber.json().init(),
+        }
+        drain
+    }
+
+    /// The engine would report each dial to a peer that is down, and each turn in which this node does not propose.
+    fn filter(&self) -> EnvFilter {
+        let own = self.log;
+        let engine = own.min(LevelFilter::WARN);
+        let network = own.min(LevelFilter::ERROR);
+        EnvFilter::new(format!(
+            "{own},arc_malachitebft={engine},arc_malachitebft_network=off,arc_malachitebft_discovery=off,\
+             arc_malachitebft_app_channel::connector=off,libp2p={network}"
+        ))
+    }
+}
