@@ -72,6 +72,11 @@ def test_an_untrusted_certificate_never_runs_the_model(founded, runs, monkeypatc
     try:
         assert not runs(f"https://{founded.address}")
         assert not runs(f"http://{founded.address}")
+        monkeypatch.setenv("ALTHING_CA_FILE", key)
+        assert not runs(f"https://{founded.address}")
+        monkeypatch.setenv("ALTHING_CA_FILE", certificate)
+        assert runs(f"https://{founded.address}")
+        monkeypatch.delenv("ALTHING_CA_FILE")
         monkeypatch.setenv("SSL_CERT_FILE", certificate)
         assert runs(f"https://{founded.address}")
         assert not runs(f"https://{founded.address.replace('127.0.0.1', 'localhost')}")

@@ -19,6 +19,8 @@ const STAGING: &str = "restore.tmp";
 pub struct Staging {
     dir: PathBuf,
     target: PathBuf,
+    /// False if the operator has prepared the directory, whose mode then stays.
+    is_new: bool,
     /// Keeps a second restore out.
     _lock: File,
 }
@@ -26,6 +28,7 @@ pub struct Staging {
 impl Staging {
     /// Prepares to fill the ledger directory `target`, which must be empty except for the directories in `others`.
     pub fn begin(target: &Path, others: &[&Path]) -> Result<Self, CliError> {
+        let is_new = !target.exists();
         files::create_state_dirs(target).map_err(at(target))?;
         let target = fs::canonicalize(target).map_err(at(target))?;
         let lock = File::open(&target).map_err(at(&target))?;
@@ -52,6 +55,7 @@ impl Staging {
         Ok(Self {
             dir,
             target,
+            is_new,
             _lock: lock,
         })
     }
@@ -117,6 +121,11 @@ impl Staging {
     /// Moves the ledger directory's contents into place. The history goes last, so that until then there is no ledger.
     pub fn finish(self) -> Result<(), CliError> {
         let from = self.ledger();
+        if self.is_new {
+            // Other users' programs may read the ledger.
+            let archived = from.metadata().map_err(at(&from))?.permissions();
+            fs::set_permissions(&self.target, archived).map_err(at(&self.target))?;
+        }
         let mut names = list(&from)?;
         names.sort_by_key(|name| name == LEDGER);
         for name in names {
@@ -134,6 +143,10 @@ impl Drop for Staging {
     fn drop(&mut self) {
         // The next restore removes what is left.
         let _ = fs::remove_dir_all(&self.dir);
+        if self.is_new {
+            // This works only after a failure, when it is empty.
+            let _ = fs::remove_dir(&self.target);
+        }
     }
 }
 

@@ -69,6 +69,11 @@ impl Snapshot {
             history,
         };
         snapshot.add_journals(keys)?;
+        snapshot.items.push(Item {
+            name: LEDGER.to_owned(),
+            mode: own_mode(files::examine_dir(&dir).map_err(at(&dir))?.mode()),
+            content: Content::Directory,
+        });
         let later = [LEDGER, DECISIONS, RECORDS];
         for name in list(&dir)? {
             let name = name.as_str();

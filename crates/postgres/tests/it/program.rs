@@ -84,6 +84,42 @@ fn local_data_follows_the_ledger_not_the_url() {
 
 #[test]
 #[ignore = "needs ALTHING_PROGRAM"]
+fn local_data_is_backed_up_under_load_and_restored_beside_its_database() {
+    let cluster = server::start();
+    let (home, url) = (cluster.new_dir(), cluster.url());
+    found(&home, &url);
+    let restored = cluster.new_dir();
+    let archive = restored.join("backup.tar.gz");
+    let work = |number: u32| {
+        let line = format!("propose authorize-model m{number} --title T --approve --wait 60");
+        ok(&home, &url, &line);
+        ok(&home, &url, "record prediction --subject m0 --wait 60");
+    };
+    std::thread::scope(|scope| {
+        scope.spawn(|| (0..3).for_each(work));
+        let line = format!("backup {} --with-keys", archive.display());
+        ok(&home, &url, &line);
+    });
+    work(3);
+    ok(&home, &url, "records anchor");
+    ok(&home, &url, "propose revoke-model m0 --title T --approve");
+    fs::remove_dir_all(&home).unwrap();
+
+    let other = cluster.url_of("other");
+    found(&cluster.new_dir(), &other);
+    let refused = run(&restored, &other, "restore backup.tar.gz");
+    assert_eq!(refused.status.code(), Some(12), "{refused:?}");
+
+    ok(&restored, &url, "restore backup.tar.gz");
+    assert_eq!(run(&restored, &url, "check m0").status.code(), Some(3));
+    assert_has_local_data(&restored, &url);
+    ok(&restored, &url, "verify");
+    assert!(ok(&restored, &url, "records verify").contains("including records"));
+    ok(&restored, &url, "records anchor");
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
 fn directories_named_after_a_url_are_migrated() {
     let cluster = server::start();
     let (home, url) = (cluster.new_dir(), cluster.url());

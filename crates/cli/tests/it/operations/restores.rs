@@ -329,6 +329,10 @@ fn every_file_comes_back_through_a_pipe_and_keys_only_on_request() {
     // Longer than what is read at once.
     place.file("althing-ledger/operator.jsonl", "{}\n".repeat(400_000));
     let before = lasting_files(&place.path(LEDGER));
+    let dir_mode = fs::metadata(place.path(LEDGER))
+        .unwrap()
+        .permissions()
+        .mode();
     apply_fs_group(&place.path(LEDGER));
     let archive = place.command("backup -").output().unwrap();
     assert!(
@@ -342,6 +346,8 @@ fn every_file_comes_back_through_a_pipe_and_keys_only_on_request() {
     restore.stdin(fs::File::open(restored.path("piped")).unwrap());
     let report = ran("restore -", restore.output().unwrap()).exits(0).json();
     assert_eq!(report["has_keys"], false);
+    let dir = fs::metadata(restored.path(LEDGER)).unwrap();
+    assert_eq!(dir.permissions().mode() & 0o777, dir_mode & 0o777);
     let after = lasting_files(&restored.path(LEDGER));
     for (path, mode, content) in before {
         let found = after.iter().find(|(other, ..)| *other == path);
@@ -400,6 +406,7 @@ fn a_refused_restore_changes_nothing() {
         let before = contents(target.dir.path());
         assert_eq!(error_code(&target, "restore backup.tar.gz"), expected);
         assert!(contents(target.dir.path()) == before, "{expected}");
+        assert!(!target.path(LEDGER).exists());
     }
     let before = contents(place.dir.path());
     assert_eq!(
