@@ -83,7 +83,7 @@ fn decide_models(group: &mut TestGroup, count: usize) {
         group.wait(3_600);
         let model = format!("model-{}", group.state.entries);
         group.pass(&[0, 1], actions::authorize(&model));
-        if group.state.entries % 3 > 0 {
+        if !group.state.entries.is_multiple_of(3) {
             group.pass(&[1, 2], actions::revoke(&model));
             group.submit(&Command::RecordState).unwrap();
         }
