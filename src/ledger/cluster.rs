@@ -121,7 +121,7 @@ pub fn proposer_index(height: u64, round: u32, count: usize) -> usize {
     usize::try_from(turn).unwrap_or(0)
 }
 
-/// Checks that a command would bring in nobody who could halt the cluster for good by being offline.
+/// Checks that a command admits no member whose absence would halt the cluster permanently.
 fn check_newcomer(state: &State, command: &Command) -> Result<(), Objection> {
     let Command::Propose(proposal) = command else {
         return Ok(());

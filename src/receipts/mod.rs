@@ -341,8 +341,8 @@ impl Receipt {
         Err(ReceiptError::OtherState { part: "grants" })
     }
 
-    /// The grants as the rules see them, so that they give the answer. Only what the record holds can allow anything:
-    /// whoever made the receipt chose its entries, and may have left out how a grant ended.
+    /// Builds the grants from which the rules answer a check. Only grants in the state record can allow anything,
+    /// because the receipt's maker chose its entries and may have left out the one that ended a grant.
     fn grants(&self, as_of: Timestamp, entries: &[Entry]) -> Result<Grants, ReceiptError> {
         let mut grants = Grants::held(&self.group.freezes, self.held.iter().map(|it| &it.grant));
         let given = entries.iter().find_map(|entry| match &entry.event {

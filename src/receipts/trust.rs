@@ -41,7 +41,7 @@ pub struct TrustBasis {
 }
 
 impl ReceiptTrust {
-    /// Returns why a checkpoint is believed: more than half of the weight that the reader believes has signed it.
+    /// Returns the grounds for trusting a checkpoint: more than half of the trusted members' weight has signed it.
     pub(super) fn basis(
         &self,
         checkpoint: &Checkpoint,

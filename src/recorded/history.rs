@@ -46,7 +46,7 @@ pub fn replay_on_all_cores<R: Read>(
     Ok(replay(open()?, verifier)?)
 }
 
-/// A signature that is taken for good until a thread has checked it.
+/// A signature that is assumed to be valid until a worker thread has verified it.
 type Claim = (PublicKey, Vec<u8>, Signature);
 
 struct Deferred {

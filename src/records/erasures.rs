@@ -73,7 +73,8 @@ pub(super) fn destroy(
     Ok((keys, stones))
 }
 
-/// Opens the keys for recording. It fails if tombstones are gone for good, since erased rows would become readable.
+/// Opens the keys for recording. It fails if tombstones are missing and can't be recovered, because erased rows would
+/// then be recorded in readable form again.
 pub(super) fn keys_for_writing(
     ledger: &Path,
     settings: &Settings,

@@ -121,7 +121,7 @@ impl RecordLog {
     /// Verifies the chain, and checks it against the anchors that `owners` signed under `name`
     /// (by default the log's own) and against the anchor that this directory remembers.
     ///
-    /// Whoever can rewrite the records can also remove that memory, so auditors name the owner.
+    /// Anyone who can rewrite the records can also delete the remembered anchor, so an auditor should name the owner.
     ///
     /// # Errors
     /// [`VerifyLogError`].

@@ -204,7 +204,7 @@ impl Rules<'_> {
         Ok(Some(Event::ProposalCreated(signed.clone())))
     }
 
-    /// Whoever takes a key holds it.
+    /// Checks that the holder of a new key has proved possession of it.
     fn check_claim(&self, action: &Action) -> Result<(), Refusal> {
         match action {
             Action::AddNode(new) => self.check_claimed(&new.keys),

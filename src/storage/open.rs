@@ -140,7 +140,7 @@ impl ScanPosition {
         }
     }
 
-    /// A prefix that the ledger holds is taken for good.
+    /// Starts after a prefix that was verified before, without reading it again.
     const fn behind(prefix: &CheckedPrefix) -> Self {
         Self {
             first_seq: prefix.place.segment,
@@ -161,8 +161,8 @@ impl ScanPosition {
 pub(super) struct AcknowledgedLines {
     /// By a checkpoint: a ledger that ends before it was cut.
     pub(super) checkpoint: Option<u64>,
-    /// By this user's memory, which only tells damage from a torn tail: whoever cut or swapped the
-    /// ledger on purpose is asked about it by name elsewhere.
+    /// By this user's pinned head. Here it only distinguishes corruption from a torn write; a ledger that was truncated
+    /// or replaced is reported by the rollback check.
     pub(super) seen: Option<u64>,
 }
 
@@ -185,7 +185,7 @@ pub(super) struct ExaminedSegments {
     pub(super) seals: SegmentHashes,
     /// The hashes of the segments that others follow, as far as they were read from their beginning.
     pub(super) hashes: Vec<(u64, Digest)>,
-    /// The part that was taken for good without being read.
+    /// The prefix that was trusted without being read.
     pub(super) prefix: Option<CheckedPrefix>,
 }
 

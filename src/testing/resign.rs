@@ -132,7 +132,7 @@ impl Resigner {
         children(json).for_each(|child| self.replace_names(child));
     }
 
-    /// The real key of whoever made a stand-in signature.
+    /// The real key of the member that made a stand-in signature.
     fn signer(&self, message: &[u8], signature: &Signature) -> SeededKey {
         let mut keys = self.keys.iter();
         let found = keys.find(|(key, _)| StandInVerifier.verify(key, message, signature));

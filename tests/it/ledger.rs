@@ -1,4 +1,4 @@
-//! A ledger in use: it answers as of now, does by itself what is due, and tells what is recorded, whoever writes.
+//! A ledger in use: it answers as of now, applies deadlines by itself, and reports entries from every writer.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};

@@ -232,7 +232,7 @@ fn g20_a_receipt_gives_the_answer_of_the_ledger() {
     }
 }
 
-/// Whoever makes a receipt chooses what is in it.
+/// The maker of a receipt chooses what is in it.
 #[test]
 fn nothing_that_is_left_out_or_put_in_makes_a_yes_of_a_no() {
     for (what, prepare, (kind, subject, artifact), expected) in CASES {

@@ -227,7 +227,7 @@ fn served(dir: &Path, writer: LedgerWriter<FileStore>) -> Outcome<SocketAddr> {
     Ok(address.recv()?)
 }
 
-/// Records votes durably, beside whoever checks and decides nothing.
+/// Times durable votes, beside programs that write the same bytes without verifying or deciding anything.
 fn write() -> Outcome {
     let (group, ballots) = ballots(2 * ROUNDS * VOTES);
     let dir = new_dir()?;

@@ -34,7 +34,7 @@ pub fn grant(state: &State, text: &str) -> Result<GrantId, CliError> {
         .map_err(|failure| failure.hint("`althing grants` shows them"))
 }
 
-/// The member with this name, or whoever is or was a member and has an id that starts with `text`.
+/// Finds the member with this name, or the current or former member whose id starts with `text`.
 pub fn member(state: &State, text: &str) -> Result<NodeId, CliError> {
     if let Some((node, _)) = state.members.named(text) {
         return Ok(node);

@@ -181,7 +181,7 @@ impl CliSession {
         !self.global.json && !self.global.quiet
     }
 
-    /// Shows what is about to be signed, and asks whoever can answer. Nobody signs a title.
+    /// Shows the terms that are about to be signed, and asks for confirmation if the session is interactive.
     ///
     /// # Errors
     /// `signing.declined` where the answer is no.
@@ -198,7 +198,7 @@ impl CliSession {
         )
     }
 
-    /// Asks whoever can answer whether to go on with what can't be undone.
+    /// Asks for confirmation of a step that can't be undone, if the session is interactive.
     ///
     /// # Errors
     /// `destroying.declined` where the answer is anything but yes.
@@ -309,7 +309,7 @@ enum Answer {
     No,
 }
 
-/// Asks a question; whoever closes the input has not said yes.
+/// Asks a question. The end of the input counts as no.
 fn ask(
     question: &str,
     usual: Answer,

@@ -77,7 +77,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
     REAL.state.grants.iter().map(receipt).collect()
 }
 
-/// A receipt is written as it was read. Whoever believes the members believes nothing that they did not sign.
+/// Checks that a parsed receipt encodes to the same bytes, and that it proves nothing that the members did not sign.
 pub fn run(bytes: &[u8]) -> bool {
     let Ok(receipt) = Receipt::parse(bytes) else {
         return false;

@@ -45,7 +45,7 @@ fn compare(ledger: &[u8]) -> bool {
     }
 }
 
-/// Takes signatures for good that begin with anything but a zero: a forger can make any, and some are bad.
+/// Accepts every signature that does not begin with a zero, so that the fuzzer can produce both valid and invalid ones.
 struct Judge;
 
 impl SignatureVerifier for Judge {

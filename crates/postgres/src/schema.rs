@@ -7,9 +7,9 @@ pub(super) const VERSION: i32 = 1;
 
 /// A row is a batch, so that constraints are looked at once for each and not for each line.
 ///
-/// - A row continues the head, or is refused: `continue_head` holds its number and its first line to the
-///   last row, and its columns to its lines. It believes nothing that the caller could put into its
-///   search path.
+/// - A row continues the head, or is refused: `continue_head` verifies its number and its first line against
+///   the last row, and its columns against its lines. It uses nothing that the caller could override through
+///   the search path.
 /// - Two writers that continue the same head collide in the primary key.
 /// - A batch is there whole or not at all, as any row.
 /// - Nothing is changed or removed, whatever the role. A superuser can take the triggers off, which

@@ -119,7 +119,7 @@ impl AccessMode {
 #[derive(Debug, Clone)]
 pub(crate) struct PeerAddress(pub(crate) SocketAddr, pub(crate) Arc<str>);
 
-/// Whoever asks.
+/// The sender of a request.
 #[derive(Debug, Clone)]
 pub(crate) struct Client {
     /// The id of its token, or its address: in its name it has a share of the service.

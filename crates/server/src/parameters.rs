@@ -16,8 +16,8 @@ use crate::service::{Asker, Service};
 use crate::shares::ShareGuard;
 use althing::ProposalStatus;
 
-/// Parameters behind the question mark of an address, each of which is taken by whoever knows it: what is left in the end was a mistake. One without a value
-/// is not there, as in a form that was not filled in.
+/// A request's query parameters. The handler takes those that it knows, and any that remain are an error. A parameter
+/// with an empty value counts as absent, like a form field that was left blank.
 #[derive(Debug, Default)]
 pub(crate) struct Parameters(Vec<(String, String)>);
 

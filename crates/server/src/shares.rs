@@ -12,9 +12,9 @@ const WAITING: usize = 256;
 
 /// A number of places, for requests or for bytes.
 ///
-/// A client is given more only while it would have no more than is left for others. One alone can have half of
-/// all places, two a third each, and there is something left for whoever comes next. Whoever gets nothing waits;
-/// the client that has least is next, and among equals the one that has waited longest.
+/// A client gets another place only if it would then hold no more than remain free. So one client can hold half of all
+/// places, two can hold a third each, and some are always left for a newcomer. A client that gets no place waits. The
+/// client with the fewest places goes next, and among equals the one that has waited longest.
 #[derive(Clone)]
 pub(crate) struct FairShares(Arc<Mutex<Places>>);
 

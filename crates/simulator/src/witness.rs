@@ -120,7 +120,7 @@ const fn tree_of(head: &SignedHead) -> TreeRoot {
     }
 }
 
-/// The head of a history, signed by the host for whoever follows it.
+/// The head of a history, signed by the host for its replicas.
 pub(crate) fn signed_head(
     history: &Replica,
     size: u64,
@@ -142,8 +142,8 @@ pub(crate) fn signed_head(
     }
 }
 
-/// Evidence that the host showed somebody else another history than this one, of which it has signed `shown`. Where the
-/// other one is longer, whoever has that finds out.
+/// Builds evidence that the host, which signed `shown` for this history, showed another member a different one. If the
+/// other history is longer, the member who holds it finds the fork instead.
 pub(crate) fn two_histories(
     own: &Replica,
     shown: &SignedHead,

@@ -13,7 +13,7 @@ use althing_simulator::{Engine, Promise, Report, Scenario, Simulation};
 
 type Decided = Result<Option<Event>, Refusal>;
 
-/// A ballot is its voter's, whoever signed it.
+/// Accepts a ballot without checking who signed it.
 fn believe_ballots(
     state: &State,
     it: &Command,
@@ -57,7 +57,7 @@ fn drop_evidence(
     Ok(decided.filter(|event| !matches!(event, Event::ByzantineDetected(_))))
 }
 
-/// Whoever contradicts itself is out.
+/// Removes a member that equivocates.
 fn punish(state: &mut State, at: Timestamp, event: &Event) {
     state.apply(at, event);
     if let Event::ByzantineDetected(found) = event {
@@ -97,7 +97,7 @@ fn forget_deadlines(state: &State, _: Timestamp) -> Option<DatedEvent> {
     rules::due(state, state.now)
 }
 
-/// Whoever changes its mind ends the vote.
+/// Ends a vote when a member changes its ballot.
 fn lose_patience(state: &mut State, at: Timestamp, event: &Event) {
     let voted = event.proposal().and_then(|vote| {
         let elector = state.proposals.get(vote)?.electorate.get(&event.actor()?)?;
@@ -109,7 +109,7 @@ fn lose_patience(state: &mut State, at: Timestamp, event: &Event) {
     }
 }
 
-/// Every hundredth entry is lost on the way to the memory of whoever applies it.
+/// Skips every hundredth entry instead of applying it.
 fn forget_now_and_then(state: &mut State, at: Timestamp, event: &Event) {
     static APPLIED: AtomicU64 = AtomicU64::new(0);
     if APPLIED.fetch_add(1, Ordering::Relaxed) % 100 < 99 {

@@ -98,7 +98,7 @@ fn items(sections: &[StatusSection]) -> impl Iterator<Item = (&StatusSection, &S
         .flat_map(|it| it.items.iter().map(move |item| (it, item)))
 }
 
-/// An id that stays the same as long as the item does, whoever it waits for.
+/// An id that stays the same for the life of the item, even as the members that it waits for change.
 #[must_use]
 pub fn id_of(item: &StatusItem) -> String {
     let sort = item.time.map_or("", |(what, _)| what);

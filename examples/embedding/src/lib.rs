@@ -16,7 +16,7 @@ impl Service {
         Ok(Self { ledger, seen })
     }
 
-    /// Runs a model if it may run. A recall counts from the next call on, whoever recorded it.
+    /// Runs a model if it is allowed. A revocation applies from the next call on, whichever process recorded it.
     pub fn run(&self, model: &Subject, input: f64) -> Result<f64, String> {
         let verdict = self
             .ledger

@@ -82,7 +82,7 @@ impl<'a> Line<'a> {
         })
     }
 
-    /// The line without its text, for whoever has looked at that.
+    /// The line without its text, for callers that no longer need it.
     #[must_use]
     pub(crate) const fn without_text(&self) -> Line<'static> {
         Line {

@@ -1,4 +1,4 @@
-//! What no crash leaves behind is refused, whoever opens it, and stays untouched.
+//! Readers and writers both refuse damage that no crash could cause, and leave it untouched.
 
 use std::io::Cursor;
 

@@ -256,7 +256,7 @@ fn recovery_after_a_failure_may_itself_be_interrupted() {
     }
 }
 
-/// Whoever opens a ledger answers from what it finds there, so that must not vanish later.
+/// A process answers from the entries that it finds, so they must not vanish later.
 #[test]
 fn what_a_writer_found_survives_a_loss_of_power() {
     let sync = next_write() + 1;

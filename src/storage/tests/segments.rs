@@ -214,7 +214,7 @@ fn every_cut_of_every_segment_is_found() {
     }
 }
 
-/// Whoever cuts a ledger removes the segments behind the cut as well, and may mend the seals.
+/// An attacker who truncates a ledger also removes the later segments, and may fix the seals.
 #[test]
 fn every_truncation_is_refused_for_a_checkpoints_sake() {
     let (image, paths) = image();
@@ -398,9 +398,9 @@ fn a_file_of_the_same_length_in_the_segments_place_is_written_to() {
     assert_eq!(open_small(dir.path()).unwrap().head().seq, 6);
 }
 
-/// A writer that took the beginning of a segment for good has never hashed it, and seals it all the
-/// same. Once another segment follows, nobody reads that beginning to compare the seal; in the last
-/// segment the seal is all that shows that no batch is missing.
+/// A writer that trusted the beginning of a segment has never hashed it, and still has to seal it. Once another segment
+/// follows, nobody reads that beginning to compare the seal. In the last segment, only the seal shows that no batch is
+/// missing.
 #[test]
 fn a_segment_whose_beginning_was_not_read_is_sealed() {
     let three_lines = OpenOptions {

@@ -1,4 +1,4 @@
-//! Golden histories: small ledgers that tell one story each, for whoever writes another implementation.
+//! Golden histories: small ledgers that tell one story each, for testing other implementations.
 //!
 //! `tests/golden/histories/NAME/` is the directory of a ledger, really signed (ML-DSA-44), with `expected.json`: what the
 //! history shows, its head, its Merkle root, the hash of its state, and what became of everybody and everything.
@@ -102,7 +102,7 @@ fn proposals(state: &State) -> Value {
     proposals.collect()
 }
 
-/// All grants, each with the answer to whoever asks for its subject without any circumstances.
+/// All grants, each with the answer to a check of its subject with an empty context.
 fn grants(state: &State) -> Value {
     let grants = state.grants.iter().map(|(id, grant)| {
         let (kind, subject, now) = (grant.kind, &grant.terms.subject, state.now);

@@ -307,7 +307,7 @@ proptest! {
         }
     }
 
-    /// Whoever has no key of a member says nothing for it, whatever it copies.
+    /// Without a member's key, nobody can speak for it, even by copying its statements.
     #[test]
     fn what_is_not_signed_by_its_member_has_no_effect(history in strategies::histories(16)) {
         let mut group = history.play();

@@ -1,5 +1,5 @@
-//! Histories that are rightly hashed and illegal: whoever can write the file can compute the hashes, but not make the
-//! rules agree.
+//! Histories with correct hashes and illegal events. Anyone who can write the file can compute the hashes, but the
+//! rules still refuse it.
 
 use althing::Decision::Reject;
 use althing::replay::replay;

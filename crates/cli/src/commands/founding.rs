@@ -199,7 +199,7 @@ pub struct FoundingReport {
     #[serde(skip)]
     founders: Vec<Founder>,
     missing: Vec<String>,
-    /// True once whoever reads this has been shown the terms.
+    /// True once the user has been shown the terms.
     #[serde(skip)]
     is_known: bool,
     #[serde(skip)]

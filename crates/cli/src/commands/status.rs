@@ -52,7 +52,7 @@ struct StatusReport {
     status: StatusView,
     /// The last head that the host signed; none where nobody follows the ledger.
     seen: Option<SeenHead>,
-    /// The reason why the copy is not up to date, or why its host is not to be believed.
+    /// Why the replica is not up to date, or why its host can't be trusted.
     trouble: Option<String>,
     /// Statements that were sent in time and are not recorded.
     missing: Vec<String>,

@@ -169,7 +169,7 @@ impl Year {
         fs::write(file, (self.seconds.get() + ahead).to_string()).unwrap();
     }
 
-    /// Lets days pass. Servers are started anew, as nobody believes a clock that jumps.
+    /// Lets days pass. Servers are restarted, because a running one refuses a clock that jumps.
     fn wait_days(&self, days: i64) {
         self.seconds.set(self.seconds.get() + days * 86_400);
         let running: Vec<_> = self

@@ -261,7 +261,7 @@ fn control_characters_are_shown_and_not_obeyed() {
     }
 }
 
-/// Whoever writes into a mere copy would write for nobody.
+/// An entry written to a copy would never reach the group.
 #[test]
 fn a_mere_copy_says_whose_it_is() {
     let (place, elsewhere) = (Place::founded(), Place::empty());

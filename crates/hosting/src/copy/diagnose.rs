@@ -86,8 +86,8 @@ impl SignedHistory {
     }
 }
 
-/// Returns whether the host of `theirs` speaks for the group that `ours` describes. A history that branches off before
-/// the host's last key change doesn't: whoever stole the retired key could have written it.
+/// Returns whether the host of `theirs` speaks for the group that `ours` describes. It does not if its history branches
+/// off before the host's last key change, because a thief of the retired key could have written that history.
 pub(super) fn may_succeed(theirs: &State, ours: &State) -> bool {
     let host = ours.members.get(ours.host.node);
     let key = host.and_then(|host| host.head_key());

@@ -64,7 +64,7 @@ pub fn discard_signed(
     let peers = peers(dir, view);
     if !peers.is_empty() {
         let detail = format!("the later entries may still come from {}", peers.join(", "));
-        let hint = "leave --discard-history out; if a host's entries are lost for good, have another member take over \
+        let hint = "leave --discard-history out; if no member has the host's entries, have another member take over \
                     with `althing host stand`";
         return Err(CopyError::coded("restore.has-peers", detail, hint));
     }

@@ -139,7 +139,7 @@ type Content = Result<PageContent, HttpError>;
 
 type MakePage = fn(&PageSource<'_>, &mut Parameters) -> Content;
 
-/// The pages' routes. Whoever reads them needs what reading needs elsewhere.
+/// The pages' routes. Reading a page needs the same permission as reading through the API.
 pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
     let read = |handler| gated(service, TokenScope::Read, handler);
     let sign = |handler| gated(service, TokenScope::Sign, handler);
@@ -376,7 +376,7 @@ fn wants_html(headers: &HeaderMap) -> bool {
     accepted.any(|value| value.contains("text/html"))
 }
 
-/// Shows problems as pages to whoever asks for pages, and says what a browser may do with them.
+/// Renders errors as pages for clients that accept HTML, and sets the browser's security headers.
 async fn for_people(request: Request, next: Next) -> Response {
     let wants_html = wants_html(request.headers());
 

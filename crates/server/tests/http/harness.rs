@@ -144,8 +144,8 @@ pub fn machine_key(dir: &Path) -> MachineKey {
     MachineKey::of(&keys, key(0).public_key()).unwrap().unwrap()
 }
 
-/// The service in a process of its own: [`Server::start`] starts the tests' own program once more. Whoever starts it with
-/// an empty directory finds a small group there, and a token.
+/// The service in a process of its own: [`Server::start`] starts the test program once more. Given an empty directory,
+/// it creates a small group and a token there.
 #[test]
 fn serve_in_this_process() {
     let Ok(dir) = env::var("ALTHING_SERVED").map(PathBuf::from) else {

@@ -116,7 +116,7 @@ fn a_filter_finds_what_a_member_did_and_what_happened_to_it() {
     assert_eq!(operations("proposal", &first[..13]).len(), 6);
 }
 
-/// Whoever reads a history is told what each entry means, not only what it is called.
+/// The history says what each entry means, not only what it is called.
 #[test]
 fn events_speak_of_what_they_do() {
     let group = eventful();

@@ -60,7 +60,7 @@ fn every_code_has_an_attempt() {
     assert_eq!(codes.difference(&reached).next(), None);
 }
 
-/// Whoever is told no learns what to do, where the reason does not say so.
+/// A refusal has a hint, unless its message already says what to do.
 #[test]
 fn a_refusal_helps() {
     let founded = TestGroup::of(&[1; 3]);
