@@ -151,8 +151,9 @@ fn an_unhealthy_replica_shows_in_answers_metrics_pages_and_mail() {
     .unwrap();
     let (_, metrics) = server.get("/metrics");
     let words = alerts.split(|letter: char| !letter.is_ascii_lowercase() && letter != '_');
-    // Only a cluster node has the cluster's gauges.
-    let words = words.filter(|word| !word.starts_with("althing_cluster_"));
+    // Only a cluster node has the cluster's gauges, and only a server with a certificate has its expiry.
+    let others = ["althing_cluster_", "althing_tls_"];
+    let words = words.filter(|word| !others.iter().any(|prefix| word.starts_with(prefix)));
     for name in words.filter(|word| word.starts_with("althing_")) {
         assert!(metrics.contains(&format!("# TYPE {name} gauge")), "{name}");
     }
