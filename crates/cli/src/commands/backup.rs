@@ -1,6 +1,7 @@
 //! `althing backup`: write one verified archive, also while the server runs.
 
-use std::io::{self, BufReader, BufWriter, IsTerminal as _, Write};
+use std::fs::File;
+use std::io::{self, BufReader, BufWriter, IsTerminal as _, Read as _, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -133,10 +134,22 @@ fn check_destination(file: &Path, is_piped: bool, ledger: &Path) -> Result<(), C
         "expected the name of a regular file, or '-' for standard output"
     } else if !is_piped && is_inside() {
         "a backup inside the ledger directory would be lost with it: name a file elsewhere"
+    } else if !is_piped && is_other_file(file) {
+        "that file exists and is not an archive, so it is not replaced: choose another name"
     } else {
         return Ok(());
     };
     Err(CliError::usage("backup.destination", problem))
+}
+
+/// Returns whether a file has content that does not start as gzip does. It could be a key or a journal.
+fn is_other_file(path: &Path) -> bool {
+    let mut start = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(2).read_to_end(&mut start));
+    match read {
+        Ok(_) => !start.is_empty() && start != [0x1f, 0x8b],
+        Err(error) => error.kind() == io::ErrorKind::PermissionDenied,
+    }
 }
 
 /// A cluster node signs with the keys that its directory links to, whatever `--keys` says.

@@ -417,6 +417,19 @@ fn a_refused_restore_changes_nothing() {
 }
 
 #[test]
+fn a_backup_replaces_an_archive_and_no_other_file() {
+    let place = recent_group();
+    place.file("secret.pem", "a key");
+    assert_eq!(
+        error_code(&place, "backup secret.pem"),
+        "backup.destination"
+    );
+    assert_eq!(fs::read(place.path("secret.pem")).unwrap(), b"a key");
+    json(&place, "backup backup.tar.gz");
+    json(&place, "backup backup.tar.gz");
+}
+
+#[test]
 fn a_damaged_installation_does_not_replace_its_last_backup() {
     let place = recent_group();
     record(&place, "anna");
