@@ -9,10 +9,10 @@ mod receiving;
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
+use althing::ledger::cluster::timeouts;
 use arc_malachitebft_app_channel::app::engine::host::{HeightParams, Next};
 use arc_malachitebft_app_channel::app::engine::util::events::Event;
 use arc_malachitebft_app_channel::app::streaming::StreamContent;
-use althing::ledger::cluster::timeouts;
 use arc_malachitebft_app_channel::app::types::core::{CommitCertificate, LinearTimeouts, Round};
 use arc_malachitebft_app_channel::app::types::sync::RawDecidedValue;
 use arc_malachitebft_app_channel::{AppMsg, Channels, Reply};
