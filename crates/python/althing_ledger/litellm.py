@@ -6,7 +6,8 @@ a client's request says nothing about aliases, pools and fallbacks.
 
 import asyncio
 import os
-from collections.abc import AsyncGenerator, AsyncIterable, Callable, Iterable
+import re
+from collections.abc import AsyncGenerator, AsyncIterable, Callable, Iterable, Mapping
 from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
@@ -40,8 +41,19 @@ _CHOSEN, _ALLOWED = "althing_model", "althing_allowed"
 _UNCHECKABLE: tuple[str, ...] = ("create_batch", "pass_through", "passthrough", "realtime", "websocket")
 _UNCHECKABLE += ("run_thread", "create_run", "video_remix", "video_edit", "video_extension", "model_list")
 
-# Calls about work that was started earlier. They are checked, but run no model.
-_POLLS = ("get_responses", "list_input_items", "delete_responses", "get_interaction", "delete_interaction")
+# Parts of the call types that start a job at the provider, and the job's name in `ALTHING_UNCHECKED`. A job outlives
+# the request and this process, and its end shows only if a client polls for it.
+_JOBS = {
+    "video_generation": "video_generation",
+    "create_fine_tuning_job": "fine_tuning",
+    "vector_store_file_create": "indexing",  # The provider runs an embedding model over the documents.
+    "ingest": "indexing",
+}
+
+# Words in the call types that are about earlier work or stored objects, and run no model. Deleting is the only way to
+# cancel some jobs.
+_CANCELLATIONS = re.compile(r"(^a?|_)(cancel|delete)(_|$)")
+_POLLS = re.compile(r"(^a?|_)(get|list|retrieve|video_status|video_content|file_content)(_|$)")
 
 _LOGGING_WAIT = 3.0
 """Seconds that LiteLLM gets to log an ended stream with its token counts, before it is recorded without them."""
@@ -81,7 +93,37 @@ def _call_type(request: object) -> str:
 
 
 def _is_cancellation(request: object) -> bool:
-    return _call_type(request).startswith(("acancel_", "cancel_"))
+    return bool(_CANCELLATIONS.search(_call_type(request)))
+
+
+def _is_poll(request: object) -> bool:
+    return bool(_POLLS.search(_call_type(request)))
+
+
+def _has_option(request: object, name: str) -> bool:
+    parts = (parsed(request), parsed(parsed(request).get("extra_body")))
+    return any(value for part in parts for key, value in part.items() if str(key).lower() == name)
+
+
+def _job_of(request: object, call_type: object) -> str | None:
+    """The kind of job that a call would leave running at the provider, as `ALTHING_UNCHECKED` names it."""
+    # LiteLLM gives its deployment hook no call type for some routes.
+    name = str(getattr(call_type, "value", call_type) or _call_type(request))
+    for part, job in _JOBS.items():
+        if part in name:
+            return job
+    if "vector_store_create" in name and _has_option(request, "file_ids"):
+        return "indexing"
+    # For images, the same name chooses the picture's background.
+    if _has_option(request, "background") and "image" not in name + _call_type(request):
+        return "background"
+    return None
+
+
+def _is_always_background(deployment: Mapping[str, object]) -> bool:
+    """Manus and Bedrock's asynchronous route answer every call with the id of a job."""
+    model = str(deployment.get("model"))
+    return "async_invoke/" in model or "manus" in (model.partition("/")[0], deployment.get("custom_llm_provider"))
 
 
 def _spellings(model: str) -> list[str]:
@@ -245,22 +287,19 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
                 # Some of these routes turn LiteLLM's own errors into a bare 500.
                 raise _fastapi.HTTPException(403, f"Althing cannot tell which model this {name} call runs; {advice}")
 
-    def _require_foreground(self, request: object) -> None:
-        """A background job outlives its request and this process, so nothing here would see it end."""
-        parts = (parsed(request), parsed(parsed(request).get("extra_body")))
-        asked = [value for part in parts for key, value in part.items() if str(key).lower() == "background"]
-        # For images, the same name chooses the picture's background.
-        if any(asked) and "image" not in _call_type(request) and "background" not in self._unchecked:
-            advice = "stream it instead, or add background to ALTHING_UNCHECKED on the proxy"
-            raise _fastapi.HTTPException(403, f"Althing cannot stop a call that goes on in the background; {advice}")
+    def _refuse_job(self, job: str | None) -> None:
+        """Nothing here would see the job end, so the member would confirm a stop while it goes on."""
+        if job and job not in self._unchecked:
+            advice = f"to run it anyway, add {job} to ALTHING_UNCHECKED on the proxy"
+            raise _fastapi.HTTPException(403, f"Althing cannot stop a job that goes on at the provider; {advice}")
 
     async def async_pre_call_hook(
         self, user_api_key_dict: object, cache: object, data: object, call_type: object
     ) -> None:
         self._require_checkable(call_type)
-        if call_type in ("aresponses", "acreate_interaction"):
-            # LiteLLM's `polling_via_cache` removes the option before the deployment's hook.
-            self._require_foreground(data)
+        if not _is_cancellation(data):
+            # LiteLLM's `polling_via_cache` removes `background` before the deployment's hook.
+            self._refuse_job(_job_of(data, call_type))
         if call_type in ("completion", "acompletion") and "," in str(parsed(data).get("model")):
             # LiteLLM runs them at once with one set of details, so their records and streams would get mixed up.
             self._require_checkable("model_list")
@@ -286,7 +325,9 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
         if _is_cancellation(kwargs):
             return
         self._require_checkable(call_type)
-        self._require_foreground(kwargs)
+        self._refuse_job(_job_of(kwargs, call_type))
+        if _is_always_background(kwargs) and not _is_poll(kwargs):
+            self._refuse_job("background")
         model, call = kwargs.get("model"), kwargs.get("litellm_logging_obj")
         # LiteLLM's own fallbacks name groups of deployments, and each attempt comes through this hook.
         request = {key: value for key, value in kwargs.items() if key != "fallbacks"}
@@ -296,7 +337,7 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             raise _client_error(NotAllowed("extra_body.model must name a model, or be left out"), str(model))
         models = [*([model] if model else []), *named_models(request), *deployments_in(request.get("api_base"))]
         allowed = await asyncio.to_thread(self._require, models)
-        if call and not _call_type(kwargs).endswith(_POLLS):
+        if call and not _is_poll(kwargs):
             calls = _calls_of_attempt(call, model)
             _note(calls, allowed, _Use(model) if model else None)
             # Only this method sees the request that is sent. The hook that it calls cannot refuse one.

@@ -30,8 +30,11 @@ class Handler(BaseHTTPRequestHandler):
         self.send_response(200)
         self.end_headers()
 
+    def do_DELETE(self):
+        self.do_GET()
+
     def do_POST(self):
-        body = self.rfile.read(int(self.headers["Content-Length"]))
+        body = self.rfile.read(int(self.headers["Content-Length"] or 0))
         self.server.requests.append(f"{self.path} {self.headers} {body}")
         request = json.loads(body) if body.startswith(b"{") else {}
         if ":streamGenerateContent" in self.path:
@@ -70,6 +73,8 @@ class Handler(BaseHTTPRequestHandler):
 
     def answer(self):
         usage = {"prompt_tokens": 3, "completion_tokens": 2, "total_tokens": 5}
+        if self.path.endswith("/videos"):
+            return {"object": "video", "created_at": 1, "status": "queued"}
         if self.path.endswith("/embeddings"):
             return {"object": "list", "data": [{"object": "embedding", "index": 0, "embedding": [0.5]}], "usage": usage}
         if self.path.endswith("/responses"):

@@ -15,6 +15,7 @@ from websockets.sync.client import connect
 
 IMAGE = [{"role": "user", "content": [{"type": "image_url", "image_url": {"url": "data:image/png;base64,AAAA"}}]}]
 CHAT = "chat/completions"
+MARENGO = "async_invoke/twelvelabs.marengo-embed-2-7-v1:0"
 
 # The path, the request, and the status once `risky` is revoked.
 ROUTES = {
@@ -71,7 +72,6 @@ OVERRIDES = {
     "moderations": ("moderations", {"model": "risky", "input": "a"}),
     "rerank": ("rerank", {"model": "vllm-risky", "query": "a", "documents": ["a"]}),
     "compaction": ("responses/compact", {"model": "risky", "input": "a"}),
-    "videos": ("videos", {"model": "risky", "prompt": "a"}),
     "queue": ("../queue/chat/completions", {"model": "risky", "priority": 0, **ASK}),
     "Gemini's agent": ("../v1beta/interactions", {"agent": "risky", "input": "a"}),
 }
@@ -88,6 +88,30 @@ UNCHECKABLE = {
     "videos/edits": {"model": "safe", "prompt": "a", "video": {"id": "video-1"}},
     "videos/extensions": {"model": "safe", "prompt": "a", "seconds": "4", "video": {"id": "video-1"}},
 }
+
+DOCUMENT = {"filename": "a.txt", "content": "YQ==", "content_type": "text/plain"}
+STORE = {"custom_llm_provider": "openai", "vector_store_id": "store-1"}
+
+# Calls that leave a job running at the provider: the path, the request, and the value that lets it through.
+JOBS = [
+    ("videos", {"model": "risky", "prompt": "a"}, "video_generation"),
+    ("embeddings", {"model": "asynchronous", "input": "a", "input_type": "text"}, "background"),
+    ("responses", {"model": "manus", "input": "a"}, "background"),
+    ("vector_stores", {"name": "a", "file_ids": ["file-1"]}, "indexing"),
+    ("vector_stores/store-1/files", {"file_id": "file-1"}, "indexing"),
+    ("rag/ingest", {"file": DOCUMENT, "ingest_options": {"vector_store": STORE}}, "indexing"),
+]
+
+# The proxy's fine-tuning routes need a commercial licence, so this makes the calls that they would make.
+FINE_TUNING = """
+import asyncio, sys, litellm
+from althing_ledger.litellm import callback
+litellm.telemetry, litellm.callbacks = False, [callback]
+if sys.argv[1] == "create":
+    asyncio.run(litellm.acreate_fine_tuning_job(model="risky", training_file="file-1", max_retries=0))
+else:
+    asyncio.run(litellm.acancel_fine_tuning_job(fine_tuning_job_id="job-1", model="risky", max_retries=0))
+"""
 
 
 def start_proxy(clinic, provider, start, directory, unchecked="", named=()):
@@ -107,6 +131,8 @@ def start_proxy(clinic, provider, start, directory, unchecked="", named=()):
     others = {name: {"model": f"{name}/safe"} for name in ("azure", "openrouter", "anthropic")}
     others |= {
         "bedrock": {"model": "bedrock/converse/claude", "model_id": "profile", **aws},
+        "asynchronous": {"model": f"bedrock/{MARENGO}", "output_s3_uri": "s3://results", **aws},
+        "manus": {"model": "manus/risky"},
         "failing": {"model": "openai/broken"},
         "renamed": {"model": "openai/old"},
         "gemini/*": {"model": "gemini/*"},
@@ -276,6 +302,70 @@ def test_unchecked_background_work_can_always_be_cancelled_and_a_poll_is_no_use(
     assert client.get(f"responses/{job}").status_code == 403
     client.post(f"responses/{job}/cancel", json={})
     assert "/cancel" in provider.requests[-1]
+
+
+def fine_tune(client, provider, action):
+    """Returns LiteLLM's errors, and the paths that reached the provider."""
+    provider.requests.clear()
+    command = [sys.executable, "-c", FINE_TUNING, action]
+    done = subprocess.run(command, env=client.proxy_env, capture_output=True, text=True, check=False)
+    return done.stderr, [request.split()[0] for request in provider.requests]
+
+
+def test_jobs_that_outlive_their_request_are_refused_although_their_models_are_allowed(
+    clinic, provider, start, tmp_path
+):
+    for model in ("risky", MARENGO):
+        clinic.propose("authorize-model", model)
+    client = start_proxy(clinic, provider, start, tmp_path)
+    for path, body, value in JOBS:
+        response = client.post(path, json=body)
+        assert (response.status_code, f"add {value} to" in response.text) == (403, True), (path, response.text)
+    # LiteLLM lists some providers' models by itself.
+    assert set(provider.requests) <= {"/v1/models"}
+    errors, paths = fine_tune(client, provider, "create")
+    assert ("add fine_tuning to" in errors, paths) == (True, []), errors
+
+    # Neither of these starts a job.
+    for path, body in {
+        "vector_stores": {"name": "a"},
+        "images/generations": {"model": "risky", "prompt": "a", "background": "transparent"},
+    }.items():
+        assert "ALTHING_UNCHECKED" not in client.post(path, json=body).text, path
+
+
+def test_unchecked_jobs_need_a_grant_and_their_polls_are_no_uses(clinic, provider, start, tmp_path):
+    for model in ("risky", MARENGO):
+        clinic.propose("authorize-model", model)
+    unchecked = {"fine_tuning"} | {value for _, _, value in JOBS}
+    client = start_proxy(clinic, provider, start, tmp_path, ",".join(unchecked))
+
+    def reached(method, path, body=None):
+        provider.requests.clear()
+        client.request(method, path, json=body)
+        return bool(set(provider.requests) - {"/v1/models"})
+
+    def call_types():
+        records = clinic.run("records", "find")
+        return [json.loads(record["output"])["call_type"] for record in records if record["kind"] == "prediction"]
+
+    video = client.post("videos", json={"model": "risky", "prompt": "a"}).json()["id"]
+    polls = [f"videos/{video}", f"videos/{video}/content", "vector_stores/store-1/files/file-1?model=risky"]
+    assert [path for path in polls if not reached("GET", path)] == []
+    # A record of a poll would precede this call's.
+    client.post(CHAT, json={"model": "risky", **ASK})
+    wait_until(lambda: "acompletion" in call_types())
+    assert len(call_types()) == 2, call_types()
+    assert [path for path, body, _ in JOBS if not reached("POST", path, body)] == []
+    assert fine_tune(client, provider, "create")[1] == ["/v1/fine_tuning/jobs"]
+
+    clinic.propose("revoke-model", "risky")
+    assert not reached("POST", "videos", {"model": "risky", "prompt": "a"})
+    assert not reached("GET", polls[0])
+    assert reached("POST", "batches/batch-1/cancel?model=risky", {})
+    assert reached("DELETE", polls[2])
+    assert fine_tune(client, provider, "create")[1] == []
+    assert fine_tune(client, provider, "cancel")[1] == ["/v1/fine_tuning/jobs/job-1/cancel"]
 
 
 def test_no_override_or_spelling_reaches_a_revoked_model(clinic, provider, start, tmp_path):
