@@ -248,22 +248,24 @@ def opens(entry, proposal):
     return proposal_id(sha(canonical(entry.data["statement"])).hex()) == proposal
 
 
-def listed_weight(receipt, founding, changes, seq):
-    """The total weight just before an entry, as far as the receipt shows it (CONF-5)."""
+def members_before(seq, receipt, founding, changes):
+    """Each member's name and weight just before an entry, as far as the receipt shows them (CONF-5)."""
     if not changes:
-        return sum(member["weight"] for member in receipt["group"]["members"])
-    weights = {node: one.weight for node, one in founders(founding).items()}
+        return {member["node"]: (member["name"], member["weight"]) for member in receipt["group"]["members"]}
+    members = {node: (one.name, one.weight) for node, one in founders(founding).items()}
     for entry in changes:
         if entry.seq >= seq:
             continue
         if entry.operation == "node_added":
-            weights[entry.data["member"]["keys"]["node"]] = entry.data["member"]["weight"]
-        elif entry.operation == "node_changed" and entry.data["change"]["node"] in weights:
+            member = entry.data["member"]
+            members[member["keys"]["node"]] = (member["name"], member["weight"])
+        elif entry.operation == "node_changed" and entry.data["change"]["node"] in members:
             change = entry.data["change"]
-            weights[change["node"]] = change.get("weight", weights[change["node"]])
+            name, weight = members[change["node"]]
+            members[change["node"]] = (name, change.get("weight", weight))
         elif entry.operation == "node_removed":
-            weights.pop(entry.data["node"], None)
-    return sum(weights.values())
+            members.pop(entry.data["node"], None)
+    return members
 
 
 def check_stop(receipt, entries, ledger, founding, changes):
@@ -284,7 +286,9 @@ def check_stop(receipt, entries, ledger, founding, changes):
     opening = next((entry for entry in entries if opens(entry, receipt["proposal"])), None)
     if cause == "revoked" and (not opening or "grant_id" in opening.data["statement"]["action"]):
         print(f"  only the grants {', '.join(effect.data['grant_ids'])}")
-    listed = max(listed_weight(receipt, founding, changes, entry.seq) for entry in (opening, decision) if entry)
+    then = members_before(decision.seq, receipt, founding, changes)
+    at_opening = members_before(opening.seq, receipt, founding, changes) if opening else {}
+    listed = max(sum(weight for _, weight in group.values()) for group in (at_opening, then))
     if listed < decision.data["total"]:
         print(f"  members with a weight of {decision.data['total'] - listed} are left out")
     for entry in entries:
@@ -300,13 +304,7 @@ def check_stop(receipt, entries, ledger, founding, changes):
         if entry.operation == "node_added" and entry.seq > decision.seq:
             members.pop(entry.data["member"]["keys"]["node"], None)
     statements = [one for one in statements if one["member"] in members]
-    then = {node: one.name for node, one in founders(founding).items()} if changes else {}
-    for entry in changes:
-        if entry.operation == "node_added" and entry.seq < decision.seq:
-            then[entry.data["member"]["keys"]["node"]] = entry.data["member"]["name"]
-        elif entry.operation == "node_removed" and entry.seq < decision.seq:
-            then.pop(entry.data["node"], None)
-    members |= {node: {"name": name, "key": None} for node, name in then.items() if node not in members}
+    members |= {node: {"name": name, "key": None} for node, (name, _) in then.items() if node not in members}
     for node, member in members.items():
         own = [one for one in statements if one["member"] == node]
         if not own and member["key"] in voting_keys or predates(own, decision.seq) or predates(statements, decision.seq):

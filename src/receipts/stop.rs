@@ -25,7 +25,9 @@ use crate::values::canonical;
 use crate::values::id::{GrantId, LedgerId, NodeId, ProposalId, Subject};
 use crate::values::key::SignatureVerifier;
 use crate::values::scope::ScopeDimension;
+use crate::values::slug::Slug;
 use crate::values::time::Timestamp;
+use crate::values::weight::Weight;
 
 /// The format that such a receipt states.
 pub const FORMAT: &str = "althing/stop-receipt/v1";
@@ -218,7 +220,16 @@ impl StopReceipt {
             has_machine_key: !is_voting_key(member, founding, history),
         });
         let mut members: Vec<_> = members.collect();
-        members.extend(departed(&self.group, founding, history, decision.seq));
+        let members_at = |entry: &Entry| members_before(entry.seq, &self.group, founding, history);
+        // The receipt can't hold the confirmations of those who have left since, but removing a member that did not
+        // stop must not make the stop look complete.
+        let mut departed = members_at(decision);
+        departed.retain(|then| self.group.members.iter().all(|now| now.node != then.node));
+        members.extend(departed.into_iter().map(|member| Confirmer {
+            node: member.node,
+            name: member.name.to_string(),
+            has_machine_key: true,
+        }));
         let stop = DecidedStop {
             proposal,
             at: decision.timestamp,
@@ -229,7 +240,8 @@ impl StopReceipt {
         let opening = about().find(|entry| matches!(entry.event, Event::ProposalCreated(_)));
         // A vote counts against the larger of the weights at its opening and at its end.
         let weights = opening.into_iter().chain([decision]);
-        let weights = weights.map(|entry| listed_weight(&self.group, founding, history, entry.seq));
+        let weights = weights.map(|entry| total_weight(&members_at(entry)));
+        // The decision states the true total, which exposes a history from which a member was cut out.
         let total = match &decision.event {
             Event::ConsensusReached(count) => count.total,
             _ => 0,
@@ -249,65 +261,61 @@ impl StopReceipt {
     }
 }
 
-/// Those who were members at the entry `decision` and have left since. The receipt can't hold their confirmations, but
-/// removing a member that did not stop must not make the stop look complete.
-fn departed(
-    group: &GroupSummary,
-    founding: &Founding,
-    history: &[Entry],
-    decision: u64,
-) -> Vec<Confirmer> {
-    // The first version does not show when a founder left.
-    if history.is_empty() {
-        return Vec::new();
-    }
-    let founders = founding.founders.iter();
-    let mut members: Vec<_> = founders
-        .map(|founder| (founder.node(), &founder.name))
-        .collect();
-    for entry in history.iter().filter(|entry| entry.seq < decision) {
-        match &entry.event {
-            Event::NodeAdded { member, .. } => members.push((member.keys.node, &member.name)),
-            Event::NodeRemoved { node, .. } => members.retain(|(member, _)| member != node),
-            _ => {}
-        }
-    }
-    members.retain(|(node, _)| group.members.iter().all(|member| member.node != *node));
-    let members = members.into_iter().map(|(node, name)| Confirmer {
-        node,
-        name: name.to_string(),
-        has_machine_key: true,
-    });
-    members.collect()
+/// A member at some entry, as far as the receipt shows it.
+struct ListedMember<'a> {
+    node: NodeId,
+    name: &'a Slug,
+    weight: Weight,
 }
 
-/// The total weight just before the entry `seq`, as far as the receipt shows it. The decision states the true total, so
-/// comparing the two exposes a history from which a member was cut out.
-fn listed_weight(group: &GroupSummary, founding: &Founding, history: &[Entry], seq: u64) -> u64 {
+/// The members just before the entry `seq`, in the order in which they joined. The first version of a receipt has no
+/// history, and shows only those of its state record.
+fn members_before<'a>(
+    seq: u64,
+    group: &'a GroupSummary,
+    founding: &'a Founding,
+    history: &'a [Entry],
+) -> Vec<ListedMember<'a>> {
     if history.is_empty() {
-        let weights = group.members.iter().map(|member| member.weight.get());
-        return weights.fold(0, u64::saturating_add);
+        let recorded = group.members.iter().map(|member| ListedMember {
+            node: member.node,
+            name: &member.name,
+            weight: member.weight,
+        });
+        return recorded.collect();
     }
-    let founders = founding.founders.iter();
-    let mut weights: BTreeMap<_, _> = founders.map(|it| (it.node(), it.weight)).collect();
+    let founders = founding.founders.iter().map(|founder| ListedMember {
+        node: founder.node(),
+        name: &founder.name,
+        weight: founder.weight,
+    });
+    let mut members: Vec<_> = founders.collect();
     for entry in history.iter().filter(|entry| entry.seq < seq) {
         match &entry.event {
             Event::NodeAdded { member, .. } => {
-                weights.insert(member.keys.node, member.weight);
+                // A history that admits a member twice must not count its weight twice.
+                members.retain(|known| known.node != member.keys.node);
+                members.push(ListedMember {
+                    node: member.keys.node,
+                    name: &member.name,
+                    weight: member.weight,
+                });
             }
             Event::NodeChanged { change, .. } => {
-                if let (Some(known), Some(weight)) = (weights.get_mut(&change.node), change.weight)
-                {
-                    *known = weight;
+                let changed = members.iter_mut().find(|known| known.node == change.node);
+                if let (Some(known), Some(weight)) = (changed, change.weight) {
+                    known.weight = weight;
                 }
             }
-            Event::NodeRemoved { node, .. } => {
-                weights.remove(node);
-            }
+            Event::NodeRemoved { node, .. } => members.retain(|known| known.node != *node),
             _ => {}
         }
     }
-    let weights = weights.values().map(|weight| weight.get());
+    members
+}
+
+fn total_weight(members: &[ListedMember<'_>]) -> u64 {
+    let weights = members.iter().map(|member| member.weight.get());
     weights.fold(0, u64::saturating_add)
 }
 
