@@ -1,6 +1,7 @@
 //! A mapping says where a log keeps each field, and what its names mean.
 
 pub(super) mod flags;
+pub(super) mod placeholders;
 pub(super) mod rules;
 pub(super) mod text;
 pub(super) mod values;
@@ -14,6 +15,7 @@ use super::times::Offsets;
 use super::{RecordsError, disk};
 use crate::storage::files;
 use crate::values::digest::Digest;
+use placeholders::Choices;
 use rules::Rules;
 
 const MAX_BYTES: usize = 1 << 20;
@@ -61,29 +63,45 @@ impl Mapping {
         text: &str,
         find_zone: impl FnOnce(&str) -> Option<Offsets>,
     ) -> Result<Self, MappingError> {
+        match Self::parse_draft(text, find_zone)? {
+            (mapping, None) => Ok(mapping),
+            (_, Some(placeholder)) => Err(placeholder),
+        }
+    }
+
+    /// As [`parse`](Self::parse), but leaves out the entries that still have a placeholder, and also returns the error for them.
+    #[doc(hidden)]
+    pub fn parse_draft(
+        text: &str,
+        find_zone: impl FnOnce(&str) -> Option<Offsets>,
+    ) -> Result<(Self, Option<MappingError>), MappingError> {
         if text.len() > MAX_BYTES {
             let message = "a mapping may have at most 1 MiB; is this the log itself?";
             return Err(MappingError::at(text, 0, message));
         }
-        let rules: Rules = toml::from_str(text).map_err(|error| {
+        let locate = |error: toml::de::Error| {
             let offset = error.span().map_or(0, |span| span.start);
             MappingError::at(text, offset, error.message())
-        })?;
+        };
+        let mut rules: Rules = toml::from_str(text).map_err(locate)?;
         if rules.version.is_none() {
             let message = "expected a mapping that starts with `version = 1`";
             return Err(MappingError::at(text, 0, message));
         }
         check_placement(text, &rules)?;
+        let choices: Choices = toml::from_str(text).map_err(locate)?;
+        let placeholder = choices.remove_open(&mut rules, text);
         let zone = rules.timezone.as_ref().map(|name| {
             let message = "expected a time zone such as Europe/Berlin, UTC or +02:00";
             find_zone(name.get_ref())
                 .ok_or_else(|| MappingError::at(text, name.span().start, message))
         });
-        Ok(Self {
+        let mapping = Self {
             text: text.into(),
             zone: zone.transpose()?,
             rules: Arc::new(rules),
-        })
+        };
+        Ok((mapping, placeholder))
     }
 }
 

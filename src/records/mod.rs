@@ -77,7 +77,7 @@ pub use persons::{forget, pseudonym};
 pub use positions::{PositionLock, Positions};
 pub use presets::Preset;
 #[doc(hidden)]
-pub use preview::{MappingDraft, Survey};
+pub use preview::{MappingDraft, RecordSurvey, Survey};
 pub use proof::prove;
 pub use report::{CallGroup, LogReport, LogWarning};
 pub use reported::{Prediction, PredictionLog, RecordedPrediction};

@@ -2,6 +2,7 @@
 
 mod draft;
 mod guesses;
+mod stored;
 mod unmapped;
 
 use indexmap::IndexMap;
@@ -13,6 +14,7 @@ use super::presets::{CALL, DISTINCT};
 use super::{LogOptions, Preset};
 
 pub use draft::MappingDraft;
+pub use stored::RecordSurvey;
 
 const MAX_PATHS: usize = 4_096;
 const MAX_DEPTH: usize = 12;
@@ -37,6 +39,8 @@ struct Field {
     key: String,
     count: u64,
     is_leaf: bool,
+    /// One of its values [is text](is_text).
+    has_text: bool,
     /// The JSON of its first distinct values.
     values: Vec<String>,
 }
@@ -53,11 +57,21 @@ impl Field {
     }
 
     fn add_value(&mut self, json: &str) {
+        self.has_text = self.has_text || is_text(json);
         let has_room = self.values.len() < MAX_VALUES && json.len() <= MAX_VALUE_BYTES;
         if has_room && !self.values.iter().any(|known| known == json) {
             self.values.push(json.to_owned());
         }
     }
+}
+
+/// Returns whether a JSON value has words, unlike a number, an id or a time. Some scripts don't separate their words.
+fn is_text(json: &str) -> bool {
+    let text = unquoted(json);
+    // A URL separates words with `+` or `%20`.
+    let words = text.split([' ', '\n', '\t', '+', '%']);
+    let words = words.filter(|word| word.contains(char::is_alphabetic));
+    !text.is_ascii() || words.take(2).count() == 2
 }
 
 /// Returns the form in which paths that reach the same fields are equal.
@@ -113,6 +127,7 @@ impl Survey {
                 key: key.clone(),
                 count: 0,
                 is_leaf: inner.is_none(),
+                has_text: false,
                 values: Vec::new(),
             });
             seen.count += 1;

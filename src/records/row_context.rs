@@ -7,11 +7,11 @@ use indexmap::IndexMap;
 
 use super::judgement::question;
 use super::log_line::unquoted;
-use super::mapping::values::{UNAPPROVED, quoted};
+use super::mapping::values::UNAPPROVED;
 use super::report::{Problem, excerpt};
 use super::row::{Doubt, Row};
 use super::subject_keys::{RowValues, SubjectKeys};
-use super::subjects::{Names, Standing, name_of};
+use super::subjects::{Names, Standing};
 use super::unmapped_names::{self, UnmappedName};
 use super::{EventKind, LogMember, LogOptions, LogReport, RecordEvent, RecordKind};
 use crate::authorization::Authorizer;
@@ -453,25 +453,19 @@ fn doubt_name(
     report: &mut LogReport,
 ) {
     let shown = excerpt(&name.text);
-    let (why, target) = match &name.standing {
-        Standing::Snapshot(subject) | Standing::Similar(subject) => (
-            format!("the name {shown} is not listed, and may mean {subject}"),
-            name_of(subject, row.kind).map(|name| name.to_string()),
-        ),
-        Standing::Mistyped(subject) => (
-            format!("the name {shown} is mapped to {subject}, which the group does not know"),
-            None,
-        ),
-        _ => (format!("the name {shown} is not listed"), None),
+    let why = match &name.standing {
+        Standing::Snapshot(subject) | Standing::Similar(subject) => {
+            format!("the name {shown} is not listed, and may mean {subject}")
+        }
+        Standing::Mistyped(subject) => {
+            format!("the name {shown} is mapped to {subject}, which the group does not know")
+        }
+        _ => format!("the name {shown} is not listed"),
     };
-    let advice = match (is_closed, target) {
-        (false, _) => {
-            "map it with --subjects, or draft a mapping with --mapping FILE --dry-run".to_owned()
-        }
-        (true, Some(target)) => format!("if so, add {shown} = {} under [names]", quoted(&target)),
-        (true, None) => {
-            format!("under [names], give it a subject, or write {shown} = \"{UNAPPROVED}\"")
-        }
+    let advice = if is_closed {
+        format!("under [names], give it a subject, or write {shown} = \"{UNAPPROVED}\"")
+    } else {
+        "map it with --subjects, or draft a mapping with --mapping FILE --dry-run".to_owned()
     };
     row.doubt(Doubt::Subject, problem, &why, &advice, report);
 }

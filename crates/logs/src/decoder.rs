@@ -27,6 +27,8 @@ pub(crate) struct Notes {
     pub(crate) titles: u64,
     /// Spans that are no calls.
     pub(crate) spans: u64,
+    /// Spans that may stand for the same call as another one.
+    pub(crate) doubled: u64,
     /// Rows that were skipped under the reader's [`Tolerance`].
     pub(crate) unreadable: u64,
     /// The line of the last of them, in a table.
@@ -220,6 +222,7 @@ impl Decoder {
         let notes = self.rows.notes;
         Notes {
             is_reshaped: notes.is_reshaped || !self.text.is_plain() || !self.format().is_live(),
+            doubled: self.rows.traces.doubled,
             ..notes
         }
     }

@@ -221,6 +221,12 @@ impl Importer {
                 let skipped = report.ignored;
                 (self.warn)(&format!("rows and spans that would be skipped: {skipped}"));
             }
+            if notes.doubled > 0 {
+                (self.warn)(&format!(
+                    "spans of calls that repeat or wrap another one: {}; each counts as a call, unless the mapping leaves it out",
+                    notes.doubled
+                ));
+            }
             Ok(checked)
         };
         run().map_err(|error| error.in_file(path))

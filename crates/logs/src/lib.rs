@@ -39,7 +39,7 @@ pub use preview::Unmapped;
 pub use table::Table;
 pub use text::unicode_text;
 pub use workbook::Workbook;
-pub use zone::{Zone, read_mapping};
+pub use zone::{Zone, read_draft, read_mapping};
 
 type Result<T = ()> = std::result::Result<T, LogError>;
 

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::path::PathBuf;
 
-use althing::records::{MappingDraft, RecordsError, Survey};
+use althing::records::{MappingDraft, RecordSurvey, RecordsError, Survey};
 use serde::Serialize;
 
 use crate::file::{FileReader, LogFile};
@@ -16,7 +16,7 @@ pub struct Unmapped {
     /// The outermost paths that no verdict or field of a record comes from.
     #[serde(rename = "unmapped")]
     pub paths: Vec<String>,
-    /// Sentences about paths that probably need an entry in the mapping.
+    /// Sentences about paths and calls that probably need an entry in the mapping.
     pub hints: Vec<String>,
 }
 
@@ -27,7 +27,8 @@ impl Importer {
     /// [`LogError`] if a file or the ledger cannot be read.
     pub fn draft_mapping(&self, paths: &[PathBuf]) -> Result<String> {
         let state = self.ledger.state().map_err(RecordsError::Ledger)?;
-        let survey = self.survey(paths)?;
+        let mut survey = Survey::default();
+        self.each_chunk(paths, |lines| survey.add(lines))?;
         let mut draft = MappingDraft::new(&survey, &self.options, &state, self.ledger.now());
         self.each_chunk(paths, |lines| draft.add(lines))?;
         Ok(draft.finish())
@@ -39,17 +40,18 @@ impl Importer {
     /// [`LogError`] if a file or the ledger cannot be read.
     pub fn unmapped(&self, paths: &[PathBuf]) -> Result<Unmapped> {
         let state = self.ledger.state().map_err(RecordsError::Ledger)?;
-        let survey = self.survey(paths)?;
+        let mut survey = Survey::default();
+        let mut records = RecordSurvey::default();
+        self.each_chunk(paths, |lines| {
+            survey.add(lines);
+            records.add(lines, &self.options, self.ledger.now());
+        })?;
+        let mut hints = survey.hints(&self.options, &state);
+        hints.extend(records.hints());
         Ok(Unmapped {
             paths: survey.unmapped(&self.options, &state),
-            hints: survey.hints(&self.options, &state),
+            hints,
         })
-    }
-
-    fn survey(&self, paths: &[PathBuf]) -> Result<Survey> {
-        let mut survey = Survey::default();
-        self.each_chunk(paths, |lines| survey.add(lines))?;
-        Ok(survey)
     }
 
     /// Shows the rows of files as JSON Lines, some at a time.

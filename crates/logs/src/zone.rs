@@ -55,8 +55,18 @@ impl Zone {
 /// Parses the text of a mapping file.
 ///
 /// # Errors
-/// [`LogError`] with the code `record.mapping` and the line of the first mistake.
+/// [`LogError`] with the code `record.mapping` and the line of the first mistake, or of a draft's placeholder.
 pub fn read_mapping(text: &str) -> Result<Mapping, LogError> {
     Mapping::parse(text, |name| name.parse().ok().map(Zone::offsets))
         .map_err(|error| LogError::new("record.mapping", error))
+}
+
+/// As [`read_mapping`], for a preview: leaves out the entries that still have a placeholder, and also
+/// returns the error that an import would give for them.
+#[doc(hidden)]
+pub fn read_draft(text: &str) -> Result<(Mapping, Option<LogError>), LogError> {
+    let coded = |error| LogError::new("record.mapping", error);
+    let find_zone = |name: &str| name.parse().ok().map(Zone::offsets);
+    let (mapping, placeholder) = Mapping::parse_draft(text, find_zone).map_err(coded)?;
+    Ok((mapping, placeholder.map(coded)))
 }

@@ -107,6 +107,9 @@ impl<'a> MappingDraft<'a> {
             text += &format!("# {remark}\n");
         }
         text += "version = 1\n";
+        for line in &names.defaults {
+            text += &format!("{line}\n");
+        }
         text += &self.rules.to_toml(&self.notes);
         text += &section("constants", &constants);
         text += &section("names", &names.lines);

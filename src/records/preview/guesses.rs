@@ -149,9 +149,6 @@ fn is_named_like(field: &Field, words: &[&str]) -> bool {
 
 /// Returns a rule for each unmapped object that has the shape of a tool call: a name beside arguments.
 pub(super) fn calls(survey: &Survey, rules: &Rules) -> Vec<CallRule> {
-    if survey.has_spans() {
-        return Vec::new();
-    }
     let names_of = |rule: &CallRule| -> Vec<String> {
         let places = rule.places().into_iter();
         let paths = places.flat_map(|at| rule.name.iter().map(move |name| joined(at, name)));

@@ -1,7 +1,7 @@
 //! Says what a mapping leaves out of a log, and what it names in vain.
 
 use super::{Survey, guesses, is_within, joined, normal};
-use crate::records::mapping::rules::Rules;
+use crate::records::mapping::rules::{CallRule, Rules};
 use crate::records::presets::DISTINCT;
 use crate::records::subject_keys::bare_name;
 use crate::records::{LogOptions, RecordKind};
@@ -35,14 +35,7 @@ impl Survey {
                 ));
             }
         }
-        if kind == RecordKind::Action {
-            for rule in guesses::calls(self, &rules) {
-                hints.push(format!(
-                    "{} may hold tool calls, which are not judged",
-                    rule.at
-                ));
-            }
-        }
+        hints.extend(self.unjudged_tool_calls(&rules, kind));
         if let Some(path) = guesses::status(self, &rules) {
             hints.push(format!(
                 "{path} may say that a call was refused; see `denied`"
@@ -58,6 +51,38 @@ impl Survey {
             }
         }
         hints
+    }
+
+    /// Describes each place with tool calls that an import of this kind would not judge.
+    fn unjudged_tool_calls(&self, rules: &Rules, kind: RecordKind) -> Vec<String> {
+        if self.has("althing.tool") {
+            let mut hints = Vec::new();
+            if rules.calls.is_empty() {
+                let hint =
+                    "the spans of tool calls are skipped, because the mapping has no [[calls]]";
+                hints.push(hint.to_owned());
+            }
+            return hints;
+        }
+        let (found, advice) = match kind {
+            _ if self.has_spans() => {
+                let mut found = guesses::calls(self, rules);
+                // Any span has a name and an input, like a tool call.
+                found.retain(|rule| !rule.at.is_empty());
+                (found, "a trace's tool calls need spans of their own")
+            }
+            RecordKind::Action => (guesses::calls(self, rules), "see [[calls]]"),
+            RecordKind::Prediction => (
+                guesses::calls(self, &Rules::default()),
+                "`althing record action` judges them",
+            ),
+            _ => return Vec::new(),
+        };
+        let hint = |rule: &CallRule| {
+            let at = rule.at.first().map_or("each row", String::as_str);
+            format!("{at} may hold tool calls, which are not judged; {advice}")
+        };
+        found.iter().map(hint).collect()
     }
 }
 

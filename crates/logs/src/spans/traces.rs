@@ -32,6 +32,7 @@ pub(crate) fn own_part(row: &[u8]) -> &[u8] {
 
 #[derive(Clone)]
 struct Lineage {
+    is_model_call: bool,
     parent: Option<String>,
     agent: Option<String>,
     aliases: Vec<String>,
@@ -63,6 +64,8 @@ pub(crate) struct Traces {
     /// Rows, each either complete or the own fields of a call.
     waiting: VecDeque<(String, Option<Call>)>,
     waiting_bytes: usize,
+    /// The calls whose span has the id of an earlier one, or is nested with that of another model call.
+    pub(crate) doubled: u64,
     /// No call waits, because only its own fields are needed.
     pub(crate) is_hurried: bool,
     /// Calls wait beyond the end of the input, because a rotated log continues in another file.
@@ -86,6 +89,10 @@ impl Traces {
         self.spans[0].extend(spans);
     }
 
+    fn lineage(&self, id: &str) -> Option<&Lineage> {
+        self.spans.iter().find_map(|spans| spans.get(id))
+    }
+
     /// Takes the spans of another file as possible ancestors.
     pub(crate) fn adopt(&mut self, other: &mut Self) {
         self.remember(std::mem::take(&mut other.spans).into_iter().flatten());
@@ -99,6 +106,12 @@ impl Traces {
             .as_ref()
             .and_then(|id| self.below.remove(id))
             .unwrap_or_default();
+        let parent = span.parent.as_deref().and_then(|id| self.lineage(id));
+        let is_nested = below.model || parent.is_some_and(|parent| parent.is_model_call);
+        let is_repeated = span.id.as_deref().and_then(|id| self.lineage(id)).is_some();
+        if span.operation == Operation::Model && is_nested || span.is_call() && is_repeated {
+            self.doubled += 1;
+        }
         let mut calls = Vec::new();
         if span.is_remote_agent && !below.model && span.model.is_some() {
             calls.push(Span {
@@ -132,6 +145,8 @@ impl Traces {
     /// Remembers a span for its descendants, and queues it if it `is_recorded`.
     pub(crate) fn push_span(&mut self, span: Span, is_recorded: bool) {
         let lineage = Lineage {
+            is_model_call: span.operation == Operation::Model
+                || span.is_remote_agent && span.model.is_some(),
             parent: span.parent,
             agent: span.agent,
             aliases: span.aliases,
@@ -225,7 +240,7 @@ impl Traces {
             let Some(parent) = own.parent.as_ref().filter(|_| !is_complete) else {
                 break;
             };
-            let Some(ancestor) = self.spans.iter().find_map(|spans| spans.get(parent)) else {
+            let Some(ancestor) = self.lineage(parent) else {
                 return false;
             };
             if own.agent.is_none() && own.within.is_some() && own.within != ancestor.within {

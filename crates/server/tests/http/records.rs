@@ -195,6 +195,9 @@ fn a_named_mapping_reads_a_body_and_unjudged_calls_are_counted_apart() {
     post("..%2Fgateway").is(400);
     std::fs::write(dir.join("gateway.toml"), "version = 1\nmodle = 'llm'").unwrap();
     assert!(post("gateway").is(400).text().contains("line 2"));
+    let draft = "version = 1\nmodel = 'llm'\nnames = { tri = 'NAME' }";
+    std::fs::write(dir.join("gateway.toml"), draft).unwrap();
+    assert!(post("gateway").is(400).text().contains("line 3: replace"));
     std::fs::write(
         dir.join("gateway.toml"),
         "version = 1\nmodel = 'llm'\nnames = { tri = 'triage' }",

@@ -4,13 +4,16 @@ use std::collections::BTreeSet;
 
 use super::MappingDraft;
 use crate::records::RecordKind;
+use crate::records::mapping::placeholders::NAME;
 use crate::records::mapping::rules::name_key;
 use crate::records::mapping::text::{entries, entry};
-use crate::records::mapping::values::{Target, quoted};
-use crate::records::subjects::{Names, Standing, name_of};
+use crate::records::mapping::values::{UNAPPROVED, quoted};
+use crate::records::subjects::{Names, Standing};
 use crate::values::id::Subject;
 
 pub(super) struct NameList {
+    /// The entries for the calls without a name.
+    pub(super) defaults: Vec<String>,
     /// The lines of `[names]`.
     pub(super) lines: Vec<String>,
     /// The subjects that calls may be judged under, once the draft is settled.
@@ -18,7 +21,8 @@ pub(super) struct NameList {
 }
 
 impl MappingDraft<'_> {
-    pub(super) fn list_names(&mut self) -> NameList {
+    pub(super) fn list_names(&self) -> NameList {
+        let mut defaults = Vec::new();
         let mut lines = entries(&self.rules.names);
         let mut subjects = BTreeSet::new();
         let mut listed = BTreeSet::new();
@@ -27,16 +31,13 @@ impl MappingDraft<'_> {
             let default = self.rules.default_subject(kind);
             if name.is_empty() {
                 if default.is_none() && kind.is_judged() {
-                    let choices = self.choices_for_unnamed(&names, count);
-                    self.remarks.extend(choices);
+                    defaults.extend(self.choices_for_unnamed(kind, count));
                     subjects.extend(names.subjects().cloned());
                 }
                 subjects.extend(default);
                 continue;
             }
-            let standing = Standing::of(&names, name);
-            let is_likely = matches!(standing, Standing::Snapshot(_)) || default.is_some();
-            let subject = match standing {
+            let subject = match Standing::of(&names, name) {
                 Standing::Listed(subject) => {
                     subjects.extend(subject);
                     continue;
@@ -46,13 +47,10 @@ impl MappingDraft<'_> {
             };
             // One table serves both kinds of call.
             if listed.insert(name) {
-                let target = Target(subject.as_ref().and_then(|subject| name_of(subject, kind)));
-                let entry = entry(name, target);
-                lines.push(if is_likely {
-                    format!("{entry}  # guess; calls: {count}")
-                } else {
-                    format!("# {entry}  # decide; calls: {count}")
-                });
+                lines.push(format!(
+                    "{}  # decide: the group's name for it, or \"{UNAPPROVED}\"; calls: {count}",
+                    entry(name, quoted(NAME))
+                ));
             }
             // An unknown agent is mostly the log's own name for an approved one.
             if subject.is_none() && kind == RecordKind::Action {
@@ -60,20 +58,18 @@ impl MappingDraft<'_> {
             }
             subjects.extend(subject);
         }
-        NameList { lines, subjects }
+        NameList {
+            defaults,
+            lines,
+            subjects,
+        }
     }
 
-    /// Offers a default for the rows without a name, and a filter in case they are no calls, as in an application's log.
-    fn choices_for_unnamed(&self, names: &Names<'_>, count: u64) -> Vec<String> {
-        let kind = names.kind;
-        let example = names
-            .subjects()
-            .min()
-            .and_then(|subject| name_of(subject, kind));
-        let example = quoted(&example.map_or("NAME".to_owned(), |name| name.to_string()));
+    /// Asks for the subject of the rows without a name, and offers a filter in case they are no calls, as in an application's log.
+    fn choices_for_unnamed(&self, kind: RecordKind, count: u64) -> Vec<String> {
         let key = name_key(kind);
         let mut choices = vec![format!(
-            "default_{key} = {example}  # decide: calls without a name: {count}"
+            "default_{key} = \"{NAME}\"  # decide: the {key} of the calls without a name; calls: {count}"
         )];
         let mut paths = self.rules.names_of(kind).iter();
         if self.rules.filter.0.is_empty()
@@ -81,7 +77,7 @@ impl MappingDraft<'_> {
         {
             let path = quoted(path);
             choices.push(format!(
-                "where = {{ {path} = \"*\" }}  # decide: or else, those rows are not calls"
+                "# where = {{ {path} = \"*\" }}  # decide: use this line instead if those rows are not calls"
             ));
         }
         choices

@@ -33,7 +33,7 @@ impl MappingDraft<'_> {
             self.guess_fields();
         }
         self.guess_names(is_platform);
-        if is_action {
+        if is_action && !self.survey.has_spans() {
             self.guess_calls(is_platform);
         }
     }

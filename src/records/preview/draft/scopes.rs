@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::MappingDraft;
+use crate::records::mapping::placeholders::VALUE;
 use crate::records::mapping::rules::ContextPaths;
 use crate::records::mapping::text::{entry, inline};
 use crate::records::mapping::values::{List, quoted};
@@ -35,9 +36,7 @@ impl MappingDraft<'_> {
         for (key, dimension) in dimensions {
             match dimension {
                 ScopeDimension::Limit(_) => self.guess_amounts(key, &mut amounts),
-                ScopeDimension::Values(allowed) => {
-                    lines.constants.extend(self.guess_value(key, allowed))
-                }
+                ScopeDimension::Values(_) => lines.constants.extend(self.guess_value(key)),
             }
         }
         for (tool, arguments) in &self.tools {
@@ -73,7 +72,7 @@ impl MappingDraft<'_> {
     }
 
     /// Maps a key whose values a grant lists, or returns a line for `[constants]` if the log does not have it.
-    fn guess_value(&mut self, key: &ScopeKey, allowed: &BTreeSet<String>) -> Option<String> {
+    fn guess_value(&mut self, key: &ScopeKey) -> Option<String> {
         let is_argument = self
             .tools
             .values()
@@ -87,9 +86,9 @@ impl MappingDraft<'_> {
             return None;
         }
         let Some(path) = guesses::named(self.survey, &self.rules, &normal(key.as_str())) else {
-            let entry = entry(key, quoted(allowed.first()?));
+            let entry = entry(key, quoted(VALUE));
             return Some(format!(
-                "# {entry}  # decide: a grant needs this, and the log does not have it"
+                "{entry}  # decide: a grant needs this; if the log has it, use `context` instead"
             ));
         };
         self.rules.context.insert(key.clone(), List::of(&path));

@@ -65,11 +65,11 @@ impl CommandReport for CallPreview {
             } else {
                 format!(", and {} more (see --json)", rest.len())
             };
-            text += &format!(
-                "{}\n  {}{more}\n",
-                bold("Unmapped paths"),
-                escaped(&listed.join(", "))
-            );
+            let listed = match listed {
+                [] => "(none)".to_owned(),
+                paths => escaped(&paths.join(", ")),
+            };
+            text += &format!("{}\n  {listed}{more}\n", bold("Unmapped paths"));
             text.extend(
                 hints
                     .iter()
@@ -117,9 +117,12 @@ pub(super) fn run(
     let draft = draft
         .map(|path| write_draft(path, paths, kind, log, session, output))
         .transpose()?;
-    let options = &Arc::new(log.rows.options(kind)?);
+    let (options, placeholder) = log.rows.options_for_preview(kind)?;
+    let options = &Arc::new(options);
     let files = Vec::from_iter(paths.iter().filter(|path| path.is_file()).cloned());
-    let (mut previews, mut total, mut refusal) = (Vec::new(), LogReport::default(), Ok(()));
+    let mut previews = Vec::new();
+    let mut total = LogReport::default();
+    let mut refusal = placeholder.map_or(Ok(()), Err);
     let judged = paths.iter().try_for_each(|path| -> Result<(), CliError> {
         let lines = first_lines(path, log, options)?;
         let calls = options.preview_calls(&lines, session.now());

@@ -11,7 +11,7 @@ use crate::statement_file::read_text;
 use althing::records::{LogForm, LogMember, LogOptions, Preset, RecordKind};
 use althing::values::scope::ScopeKey;
 use althing::{GrantKind, SubjectName};
-use althing_logs::{Format, Zone, read_mapping};
+use althing_logs::{Format, LogError, Zone, read_draft};
 
 /// How to read the rows of a log.
 #[derive(Debug, Args)]
@@ -105,18 +105,29 @@ fn parse_filter(text: &str) -> Result<(String, String), &'static str> {
 impl RowArgs {
     /// Builds the library's options.
     pub fn options(&self, kind: RecordKind) -> Result<LogOptions, CliError> {
+        match self.options_for_preview(kind)? {
+            (options, None) => Ok(options),
+            (_, Some(placeholder)) => Err(placeholder),
+        }
+    }
+
+    /// Also accepts a draft that still has placeholders, and returns the error for the first of them.
+    pub fn options_for_preview(
+        &self,
+        kind: RecordKind,
+    ) -> Result<(LogOptions, Option<CliError>), CliError> {
         let options = self.without_mapping(kind)?;
         let Some(path) = &self.mapping else {
-            return Ok(options);
+            return Ok((options, None));
         };
         let text = read_text(path).map_err(|error| match path.exists() {
             true => error,
             false => error.hint("add --dry-run to draft this mapping from the log"),
         })?;
-        let mapping = read_mapping(&text).map_err(|error| {
-            CliError::usage(error.code(), format!("{}: {error}", path.display()))
-        })?;
-        Ok(options.mapping(mapping))
+        let in_file =
+            |error: LogError| CliError::usage(error.code(), format!("{}: {error}", path.display()));
+        let (mapping, placeholder) = read_draft(&text).map_err(in_file)?;
+        Ok((options.mapping(mapping), placeholder.map(in_file)))
     }
 
     /// Builds the options that a draft starts from.

@@ -29,27 +29,20 @@ fn a_preview_drafts_a_mapping_that_one_edit_completes() {
     );
     let record = "record prediction log --mapping log.toml";
     assert!(place.run(record).stderr.contains("add --dry-run"));
-    let preview = place.run(&format!("{record} --dry-run")).exits(1);
+    let preview = place.run(&format!("{record} --dry-run")).exits(2);
     for shown in [
         "Unmapped paths",
         "took",
         "1  unjudged",
         "\"shadow\" is not listed",
+        "may mean urn:model:small",
         "1  denied-attempt",
-        "1  granted",
     ] {
         assert!(preview.stdout.contains(shown), "{shown}: {preview:?}");
     }
-    assert!(
-        place
-            .run(record)
-            .exits(1)
-            .stderr
-            .contains("\"shadow\" = \"unapproved\"")
-    );
-    assert!(!place.path("althing-ledger/records").exists());
-
-    let draft = read(&place, "log.toml").replace("# \"shadow\"", "\"shadow\"");
+    let draft = read(&place, "log.toml")
+        .replace("\"shadow\" = \"NAME\"", "\"shadow\" = \"unapproved\"")
+        .replace("\"NAME\"", "\"small\"");
     place.file("log.toml", &draft);
     place.ok(&format!("{record} --dry-run"));
     assert_eq!(read(&place, "log.toml"), draft);
@@ -75,6 +68,118 @@ fn a_preview_drafts_a_mapping_that_one_edit_completes() {
     );
     assert_eq!(records[1]["model"], "shadow");
     assert_eq!(take_verdicts(&place), [RUN[0], "no-grant", "model:small"]);
+}
+
+#[test]
+fn a_draft_offers_nothing_from_the_ledger_and_records_nothing_until_its_placeholders_are_replaced()
+{
+    let place = Place::founded();
+    place.file("weights", "1");
+    place.pass("authorize-model triage --artifact weights --scope environment=production");
+    place.pass("authorize-agent booker --scope region=north");
+    let digest = althing::Digest::of(b"1").to_string();
+    let cases = [
+        ("prediction", json!({"model": "triage-2024-08-06"}), 3),
+        ("prediction", json!({"model": "triage:70b"}), 3),
+        ("prediction", json!({"risk": 1, "at": place.now()}), 3),
+        ("action", json!({"tool": "refill"}), 2),
+        ("action", json!({"agent": "rogue", "tool": "refill"}), 2),
+        ("prediction --subject triage", json!({"model": "shadow"}), 3),
+    ];
+    for (index, (options, row, placeholders)) in cases.into_iter().enumerate() {
+        place.file("log", lines(&[row]));
+        let name = format!("{index}.toml");
+        let record = format!("record {options} log --mapping {name}");
+        place.run(&format!("{record} --dry-run")).exits(2);
+        let mut draft = read(&place, &name);
+        // An option is the user's own statement.
+        let offered = draft.replace("default_model = \"triage\"", "");
+        let has_option = options.contains("--subject");
+        assert_eq!(offered != draft, has_option, "{draft}");
+        for granted in ["triage\"", "booker", "production", "north", &digest] {
+            assert!(!offered.contains(granted), "{granted}: {draft}");
+        }
+        let is_open = |line: &str| line.contains("\"NAME\"") || line.contains("\"VALUE\"");
+        for _ in 0..placeholders {
+            let open = draft.lines().position(is_open).expect(&draft);
+            for more in ["", "--lenient", "--dry-run"] {
+                let told = place.run(&format!("{record} {more}")).exits(2);
+                let expected = format!("{name}: line {}: replace the placeholder", open + 1);
+                assert!(told.stderr.contains(&expected), "{told:?}");
+            }
+            let line = draft.lines().nth(open).unwrap();
+            let settled = line.replace("NAME", "other").replace("VALUE", "other");
+            draft = draft.replace(line, &settled);
+            place.file(&name, &draft);
+        }
+        assert!(!draft.lines().any(is_open), "{draft}");
+        assert!(!place.path("althing-ledger/records").exists());
+    }
+}
+
+#[test]
+fn a_preview_says_what_would_be_counted_twice_left_out_or_stored_readable() {
+    let place = place();
+    let at = place.now();
+    let call = |id: &str| json!({"at": at, "model": "small", "request_id": id});
+    let with = |mut row: Value, field: &str, value: Value| {
+        row[field] = value;
+        row
+    };
+    let span = |id: &str, parent: &str, attributes: Value| json!({"context": {"trace_id": "t", "span_id": id}, "parent_id": parent, "start_time": at, "attributes": attributes});
+    let chat = |id: &str, parent: &str| span(id, parent, json!({"gen_ai.request.model": "small"}));
+    let tool = span("2", "0", json!({"gen_ai.tool.name": "refill"}));
+    let asked = json!([{"function": {"name": "refill", "arguments": "{}"}}]);
+    let question = json!({"said": ["Is my rash catching?"]});
+    let twice = "repeat an earlier request id or row: 1";
+    let wrapped = "wrap another one: 1";
+    let tools = "tool_calls.*.function may hold tool calls, which are not judged";
+    let tool_spans = "spans of tool calls are skipped";
+    let readable = "readable permanently at turn.said.*";
+    let talk = with(with(call("a"), "turn", question), "user", "Anna".into());
+    let url = with(call("a"), "turn", json!({"said": ["/ask?q=my+rash"]}));
+    let ended = json!({"gen_ai.request.model": "small", "gen_ai.response.id": "a"});
+    let no_id = json!({"at": at, "model": "small"});
+    let cases = [
+        ("", vec![call("a"), call("b")], None),
+        (
+            "",
+            vec![call("a"), with(call("a"), "took", 3.into())],
+            Some(twice),
+        ),
+        ("", vec![no_id.clone(), no_id], Some(twice)),
+        ("", vec![chat("1", "0"), chat("2", "0")], None),
+        ("", vec![chat("1", "0"), chat("2", "1")], Some(wrapped)),
+        ("", vec![chat("2", "1"), chat("1", "0")], Some(wrapped)),
+        (
+            "",
+            vec![chat("1", "0"), span("1", "0", ended)],
+            Some(wrapped),
+        ),
+        ("", vec![url], Some(readable)),
+        ("", vec![with(call("a"), "tool_calls", asked)], Some(tools)),
+        ("", vec![chat("1", "0"), tool], Some(tool_spans)),
+        ("", vec![talk.clone()], Some(readable)),
+        ("--input turn", vec![talk.clone()], None),
+        ("--erasable", vec![talk], None),
+    ];
+    let mapping = "version = 1\nmodel = ['model', 'althing.actor']\ntime = ['at', 'althing.start']\n\
+        request = ['request_id', 'althing.request']\nperson = 'user'";
+    place.file("m.toml", mapping);
+    for (options, rows, expected) in cases {
+        place.file("log", lines(&rows));
+        let told = place.ok(&format!(
+            "record prediction log --mapping m.toml --dry-run {options}"
+        ));
+        let text = told.stdout + &told.stderr;
+        for note in [twice, wrapped, tools, tool_spans, readable] {
+            assert_eq!(
+                text.contains(note),
+                expected == Some(note),
+                "{note}: {text}"
+            );
+        }
+    }
 }
 
 #[test]
@@ -109,7 +214,9 @@ fn a_draft_tells_calls_from_the_rows_and_results_around_them() {
     place.file("app", lines(&rows));
     let record = "record prediction app --mapping app.toml";
     place.run(&format!("{record} --dry-run")).exits(2);
-    let draft = read(&place, "app.toml").replace("# where", "where");
+    let draft = read(&place, "app.toml")
+        .replace("default_model", "# default_model")
+        .replace("# where", "where");
     place.file("app.toml", draft);
     place.ok(record);
     assert_eq!(take_verdicts(&place), [RUN[0]]);
