@@ -186,15 +186,12 @@ impl Authorizer {
     }
 
     /// A pending or dropped stop that denies this grant here, and that the ledger does not show.
+    #[doc(hidden)]
     #[must_use]
-    pub fn unrecorded_stop(&self, grant: GrantId) -> Option<DroppedDecision> {
+    pub fn unrecorded_stop(&self, grant: GrantId) -> Option<&DroppedDecision> {
         let time = self.interval(self.clock);
-        lineage(&self.state.grants, grant).find_map(|(id, grant)| {
-            let mut stops = self.dropped_in(time);
-            stops
-                .find(|stop| stop.covers(id, grant, true, &self.state))
-                .cloned()
-        })
+        lineage(&self.state.grants, grant)
+            .find_map(|(id, grant)| self.covering_stop(id, grant, true, time))
     }
 
     /// The ledger as it is recorded.
@@ -365,10 +362,7 @@ impl Authorizer {
             if self.is_blocked(subject, time) || self.was_blocked(subject, time.latest) {
                 return Some((CheckReason::Frozen, LocalDenial::Blocked));
             }
-            let mut unrecorded = self.dropped_in(time);
-            if let Some(stop) =
-                unrecorded.find(|stop| stop.covers(id, grant, is_shared, &self.state))
-            {
+            if let Some(stop) = self.covering_stop(id, grant, is_shared, time) {
                 return Some((stop.reason, stop.denial()));
             }
             let unsigned = || {
@@ -381,6 +375,17 @@ impl Authorizer {
             ))
         });
         objections.min_by_key(|(_, denial)| (*denial == LocalDenial::Unconfirmed, *denial))
+    }
+
+    fn covering_stop(
+        &self,
+        id: GrantId,
+        grant: &Grant,
+        is_shared: bool,
+        time: Interval,
+    ) -> Option<&DroppedDecision> {
+        self.dropped_in(time)
+            .find(|stop| stop.covers(id, grant, is_shared, &self.state))
     }
 
     fn is_blocked(&self, subject: &Subject, time: Interval) -> bool {

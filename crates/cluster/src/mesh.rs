@@ -1,9 +1,9 @@
-//! The threads beside the engine. One signs heartbeats and shares pending stops, and one resends kept statements.
-//! Both wait for the disk, which must not hold up consensus.
+//! The threads beside the engine. One signs heartbeats and shares pending stops, one resends kept statements, and one
+//! keeps a checkpoint after each change of members. All wait for the disk, which must not hold up consensus.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -13,12 +13,18 @@ use tracing::debug;
 use crate::error::ClusterError;
 use althing::{Digest, NodeId};
 use althing_hosting::Node;
-use althing_hosting::internal::{ClusterRole, FindVotingKey, Mesh};
+use althing_hosting::internal::{CheckpointKeeper, ClusterRole, FindVotingKey, Mesh};
 
 /// How often the directory is examined for what other processes have stored.
 const POLL: Duration = Duration::from_millis(40);
 
 const RESEND: Duration = Duration::from_millis(500);
+
+/// How often the last change of members and its checkpoint are examined.
+const KEEP: Duration = Duration::from_millis(200);
+
+/// The pause after the state could not be recorded, or its checkpoint not be stored.
+const KEEP_RETRY: Duration = Duration::from_secs(2);
 
 /// The most messages that wait in either direction. What is dropped is repeated.
 const QUEUE: usize = 256;
@@ -51,10 +57,14 @@ impl MeshLink {
                 thread::sleep(RESEND);
             }
         };
+        let keeper = CheckpointKeeper::for_cluster_node(&node);
+        let kept_for = Arc::downgrade(&node);
+        let keep = move || keep_checkpoints(keeper, &kept_for);
         let mesh = Mesh::new(node, member, find_key);
         let named = |name: &str| thread::Builder::new().name(name.into());
         (named("mesh").spawn(move || run(mesh, &received, &send, &tell)))
             .and_then(|_| named("resend").spawn(resend))
+            .and_then(|_| named("checkpoints").spawn(keep))
             .map_err(|error| ClusterError::new("cluster.runtime", error))?;
         Ok(Self {
             incoming,
@@ -73,6 +83,19 @@ impl MeshLink {
         let heard = self.heard.borrow();
         let recent = heard.iter().filter(|(_, at)| at.elapsed() < period);
         recent.map(|(key, _)| *key).collect()
+    }
+}
+
+/// In a thread of its own, because it waits for a decision, and that needs the heartbeats.
+fn keep_checkpoints(mut keeper: CheckpointKeeper, node: &Weak<Node>) {
+    while let Some(stepped) = node.upgrade().map(|node| keeper.step(&node)) {
+        match stepped {
+            Ok(()) => thread::sleep(KEEP),
+            Err(error) => {
+                debug!("no checkpoint was kept for the last change of members: {error}");
+                thread::sleep(KEEP_RETRY);
+            }
+        }
     }
 }
 

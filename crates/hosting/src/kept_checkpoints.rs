@@ -13,13 +13,14 @@ use althing::receipts::changes_signers;
 use althing::replay::UncheckedSignatures;
 use althing::side_files::KEPT_CHECKPOINTS;
 use althing::storage::files;
-use althing::{Action, Checkpoint, NodeId, ProposalStatus, State};
+use althing::{Action, Checkpoint, NodeId, ProposalStatus, State, Timestamp};
 
 /// The last decision that changed who signs checkpoints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Change {
     term: u64,
     pub(crate) entry: u64,
+    pub(crate) at: Timestamp,
     /// The number of voting keys that the members have had, which each rotation increases.
     keys: usize,
     newcomer: Option<NodeId>,
@@ -33,12 +34,12 @@ impl Change {
         let changes = votes.into_iter().filter(|vote| {
             vote.status == ProposalStatus::Passed && changes_signers(&vote.content.action)
         });
-        let ended =
-            changes.filter_map(|vote| Some((vote.ended.as_ref()?.entry, &vote.content.action)));
-        let (entry, action) = ended.max_by_key(|(entry, _)| *entry)?;
+        let ended = changes.filter_map(|vote| Some((vote.ended.as_ref()?, &vote.content.action)));
+        let (end, action) = ended.max_by_key(|(end, _)| end.entry)?;
         Some(Self {
             term: state.term,
-            entry,
+            entry: end.entry,
+            at: end.at,
             keys: state
                 .members
                 .iter()

@@ -84,11 +84,13 @@ pub mod internal {
     pub use crate::installation::restored::{Restoration, discard_signed, mark_restored};
     pub use crate::installation::roster::ReplicaId;
     pub use crate::leases::{Lease, Point, RENEWAL};
+    pub use crate::node::cosigning::CheckpointKeeper;
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{
         ClusterRole, Election, Elections, EnforcementPoints, JoinOptions, Replication, Serving,
         StopSigning, SyncOptions, check_address, sign_first_ballot,
     };
+    pub use crate::node::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
     pub use crate::peers::{PeerRequest, StopFeed, SyncMessage};
     pub use crate::place::{check_room, is_node_running, link_node_keys};
     pub use crate::protocol::exchange::Summary;

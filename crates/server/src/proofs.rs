@@ -20,7 +20,7 @@ use althing::rules::tree_head::TreeHead;
 use althing::storage::LedgerReader;
 use althing::values::merkle::{ConsistencyProver, InclusionProver, ProofError};
 use althing::{Checkpoint, Command, Event, GrantId, LedgerError, Receipt, Seconds};
-use althing_hosting::internal::EnforcementPoints;
+use althing_hosting::internal::{CompletionError, Receipts};
 
 fn refused(error: ProofError) -> HttpError {
     HttpError::bad_request("proof.range", error)
@@ -163,6 +163,13 @@ fn not_selected(error: SelectError) -> HttpError {
         .hint("POST /v1/state-records returns a checkpoint that members can sign for receipts")
 }
 
+fn not_completed(error: CompletionError) -> HttpError {
+    match error {
+        CompletionError::Select(error) => not_selected(error),
+        CompletionError::Unverifiable(error) => HttpError::conflict(error.code(), error),
+    }
+}
+
 /// Makes a receipt.
 pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response, HttpError> {
     let ReceiptRequest {
@@ -174,7 +181,8 @@ pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response,
     let checkpoint = checkpoint.map_err(|error| HttpError::bad_request(error.code(), error))?;
     let service = Arc::clone(&asker.service);
     let receipt = asker.read_through(move || {
-        EnforcementPoints::of(&service.node).check_provable(grant)?;
+        let receipts = Receipts::of(&service.node);
+        receipts.check_provable(grant)?;
         let ledger = LedgerReader::open(&service.dir).map_err(LedgerError::from);
         let ledger = ledger.map_err(|error| HttpError::from(&error))?;
         // The signatures of the entries were checked when the ledger was opened, those of the checkpoint are below.
@@ -186,17 +194,17 @@ pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response,
             &UncheckedSignatures,
         );
         let receipt = receipt.map_err(not_selected)?;
-        let verified = receipt.verify(&ReceiptTrust::Nobody, &MlDsaVerifier);
-        verified.map_err(|error| HttpError::conflict(error.code(), error))?;
-        let mut receipt = ReceiptFile::from(receipt);
-        if history {
-            let kept = service.node.kept_checkpoints();
-            receipt = receipt
-                .with_history(ledger.reader(), &kept, &MlDsaVerifier)
-                .map_err(not_selected)?;
-            let verified = receipt.verify_as_maker(&MlDsaVerifier);
+        let receipt = if history {
+            // Without the followed server's checkpoints the receipt may rely on ballots, and its verifier says so.
+            receipts
+                .complete(receipt.into(), &ledger)
+                .map_err(not_completed)?
+                .file
+        } else {
+            let verified = receipt.verify(&ReceiptTrust::Nobody, &MlDsaVerifier);
             verified.map_err(|error| HttpError::conflict(error.code(), error))?;
-        }
+            ReceiptFile::from(receipt)
+        };
         receipt
             .to_text()
             .map_err(|error| HttpError::internal("receipt.unwritable", error))

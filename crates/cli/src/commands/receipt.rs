@@ -24,7 +24,6 @@ use crate::session::CliSession;
 use crate::statement_file::write_text;
 use crate::style::{escaped, fields};
 use althing::Checkpoint;
-use althing::keys::MlDsaVerifier;
 use althing::receipts::file::{MAX_RECEIPT_BYTES, MalformedReceipt, Receipt, ReceiptEntry};
 use althing::receipts::stop::StopReceiptError;
 use althing::receipts::{
@@ -42,7 +41,7 @@ use althing::rules::statements::RecordsAnchor;
 use althing::values::canonical::canonicalize;
 use althing::values::id::{GrantId, LedgerId};
 use althing::values::time::{Seconds, Timestamp};
-use althing_hosting::internal::EnforcementPoints;
+use althing_hosting::internal::{CompletedReceipt, CompletionError, Receipts};
 use althing_views::text;
 
 /// A stop or a record stays true, so any state record after it will do.
@@ -225,16 +224,20 @@ fn create(
         Some(named) => stop::create(named, checkpoint, session)?,
         None => create_for_grant(options, checkpoint, session)?,
     };
-    let node = session.node()?;
-    let mut kept = node.kept_checkpoints();
-    match node.fetch_kept_checkpoints() {
-        Ok(fetched) => kept.extend(fetched),
-        Err(error) => session.warn(&escaped(&format!(
+    let completed = Receipts::of(session.node()?).complete(receipt, &session.reader()?);
+    let CompletedReceipt {
+        file: receipt,
+        verified,
+        warning,
+    } = completed.map_err(|error| match error {
+        CompletionError::Select(error) => error.into(),
+        CompletionError::Unverifiable(error) => not_made(error),
+    })?;
+    if let Some(error) = warning {
+        session.warn(&escaped(&format!(
             "earlier checkpoints were not fetched: {error}"
-        ))),
+        )));
     }
-    let receipt = receipt.with_history(session.reader()?.reader(), &kept, &MlDsaVerifier)?;
-    let verified = receipt.verify_as_maker(&MlDsaVerifier).map_err(not_made)?;
     let text = disclosure::write(&receipt, &RecordLog::at(session.dir()?))?;
     write_text(&options.out, &text, output)?;
 
@@ -317,7 +320,7 @@ fn create_for_grant(
         .as_ref()
         .map(|(_, line, anchor)| (line.clone(), anchor));
     if record.is_none() {
-        EnforcementPoints::of(session.node()?).check_provable(grant)?;
+        Receipts::of(session.node()?).check_provable(grant)?;
     }
     let needs_fresh = state
         .grants

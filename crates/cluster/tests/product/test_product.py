@@ -147,6 +147,32 @@ class Product(GroupTest):
         self.assertEqual(b.get("/readyz")[0], 503)
         propose([a, c, d], "authorize-model after")
 
+    def test_nodes_keep_a_checkpoint_after_each_change_so_that_receipts_need_no_ballots(self):
+        a, b, c, d, e = members = self.found("abcde")
+        grant = a.run("proposal list")["proposals"][0]["proposal_id"]
+        self.move_into_cluster(members)
+        group = a.cluster()["ledger"]
+        # A node needs no server for this.
+        a.stop()
+        a.spawn("cluster", "run")
+        a.hears()
+
+        def has_kept(member, changes):
+            return len(list((member.ledger / "checkpoints-v1").glob("*.txt"))) == changes
+
+        # In the end `a` and `b` remain, who are no majority of the founders. Only the checkpoints lead to them.
+        for changes, removed in enumerate([e, d, c], 1):
+            members.remove(removed)
+            propose(members, f"remove-node {removed.name}")
+            for member in members:
+                wait_for(f"{member.name}'s checkpoint", lambda m=member, n=changes: has_kept(m, n))
+            removed.kill()
+        self.assertEqual(a.attempt("log --json").stdout.count("state_recorded"), 3)
+
+        a.run(f"receipt create {grant} --out receipt.json")
+        trust = Member(self, "auditor").run(f"receipt show receipt.json --group {group}")["trust"]
+        self.assertEqual((trust["signers"], trust["caveats"]), (["a", "b"], ["ledger-id-only"]))
+
     def test_a_key_that_the_quorum_needs_is_rotated_only_on_its_node(self):
         a, b, c, d = self.cluster()
         laptop = Member(self, "laptop")

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{EnforcementPoints, Node, NodeError};
+use super::{ClusterRole, Node, NodeError};
 use crate::error::CopyError;
 use crate::heads::{merge, sign_head};
 use crate::installation::guards::has_replicas;
@@ -18,7 +18,7 @@ use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;
 use althing::replay::UncheckedSignatures;
 use althing::side_files::CHECKPOINT;
-use althing::{Checkpoint, Command, Event, GrantId, Head, Member, Seconds, State};
+use althing::{Checkpoint, Command, Event, Head, Member, Seconds, State, Timestamp};
 
 /// How long the other members' servers get to cosign. One that is running needs a fraction of a second.
 const TIMEOUT: Duration = Duration::from_secs(8);
@@ -69,8 +69,8 @@ impl Node {
             must_record = true;
         }
         older.ok_or_else(|| {
-            refusal("try again when fewer statements are being recorded")
-                .because("new entries were recorded each time before enough members had signed")
+            refusal("try again when fewer statements are being submitted")
+                .because("new entries were added each time before enough members had signed")
         })
     }
 
@@ -81,18 +81,9 @@ impl Node {
         kept_checkpoints::load(self.dir())
     }
 
-    /// Those that the followed server has kept, not verified. A member that joined later, or has no server, lacks some.
-    ///
-    /// # Errors
-    /// If that server can't be reached.
-    pub fn fetch_kept_checkpoints(&self) -> Result<Vec<Checkpoint>, NodeError> {
-        let Some(url) = self.followed_url().filter(|_| !self.options.is_offline) else {
-            return Ok(Vec::new());
-        };
-        match self.settings.connect(&url)?.kept_checkpoints() {
-            Err(error) if error.is_unknown_route() => Ok(Vec::new()),
-            fetched => Ok(fetched?),
-        }
+    /// Returns whether no other installation will send signatures or confirmations, so that waiting is pointless.
+    pub(super) fn expects_nobody(&self) -> bool {
+        self.options.is_offline || self.is_host() && !has_replicas(self.dir())
     }
 
     fn ends_with_record(&self, view: &LedgerView) -> bool {
@@ -128,11 +119,14 @@ impl Node {
             merge(&head, all, more, state, self.now()).map_err(CopyError::from)
         };
         let mut all = add(None, &signed)?;
-        let is_alone = self.options.is_offline || self.is_host() && !has_replicas(self.dir());
-        let timeout = if is_alone { Duration::ZERO } else { TIMEOUT };
+        let timeout = if self.expects_nobody() {
+            Duration::ZERO
+        } else {
+            TIMEOUT
+        };
         let ended = threads::retry(timeout, POLL, || {
             if self.role() == Role::Replica && !has_majority(&all, state) {
-                // Whoever can't be heard from is named as missing.
+                // If the sync fails, the result names the members whose signatures are missing.
                 let _ = self.sync();
             }
             let stored = Vec::from_iter(known_checkpoint(self.dir()));
@@ -143,25 +137,6 @@ impl Node {
         });
         let is_overtaken = ended.is_some() && !has_majority(&all, state);
         Ok((!is_overtaken).then_some(all))
-    }
-}
-
-impl EnforcementPoints<'_> {
-    /// Refuses a receipt for a grant that is stopped here. A receipt shows only the ledger, so it would still allow.
-    pub fn check_provable(&self, grant: GrantId) -> Result<(), NodeError> {
-        let Some(stop) = self.node.authorizer()?.unrecorded_stop(grant) else {
-            return Ok(());
-        };
-        let reason = Reason::Guarded {
-            code: "receipt.pending-stop",
-            hint: "a receipt proves only what is in the ledger; `althing status` says what the stop waits for",
-        };
-        Err(reason.because(format!(
-            "grant {} is {} by the stop {}, which is not recorded",
-            grant.short(),
-            stop.reason,
-            stop.proposal.short()
-        )))
     }
 }
 
@@ -207,23 +182,34 @@ fn too_few(checkpoint: &Checkpoint, state: &State) -> NodeError {
     ))
 }
 
-/// A server's progress in keeping a checkpoint for the last change of members. The members who were there before have to
-/// cosign it while they still can.
-#[derive(Default)]
-pub(crate) struct CheckpointKeeper {
+/// The progress of a server or a cluster node in keeping a checkpoint for the last change of members. The members who
+/// were there before have to cosign it while they still can.
+#[derive(Debug, Default)]
+pub struct CheckpointKeeper {
+    /// When the cluster node started, if this is its process.
+    node_started_at: Option<Timestamp>,
     head: Option<Head>,
     change: Option<Change>,
     /// The first state record after the change.
     record: Option<u64>,
-    /// The head at which the state was last submitted. A write that fails is tried again after the next entry.
+    /// The head at which the state was last submitted. A host's write that fails is tried again after the next entry.
     submitted_at: Option<Head>,
     /// The stored checkpoint when it was last offered.
     offered: Option<Stamp>,
 }
 
 impl CheckpointKeeper {
-    /// Does what is due. While nothing changes, this costs one `stat`.
-    pub(crate) fn step(&mut self, node: &Node) -> Result<(), NodeError> {
+    /// For the process of a cluster node that is starting.
+    #[must_use]
+    pub fn for_cluster_node(node: &Node) -> Self {
+        Self {
+            node_started_at: Some(node.now()),
+            ..Self::default()
+        }
+    }
+
+    /// Does what is due. While nothing changes, this only looks at the metadata of a few files.
+    pub fn step(&mut self, node: &Node) -> Result<(), NodeError> {
         let Some(view) = node.ledger.last_view() else {
             return Ok(());
         };
@@ -233,20 +219,18 @@ impl CheckpointKeeper {
         let Some(change) = self.change else {
             return Ok(());
         };
-        let Some(record) = self.record else {
-            // A host that has just started may have been restored, and must not write by itself.
-            if self.submitted_at != Some(view.head)
-                && node.is_host()
-                && can_be_cosigned(&view.state)
-                && has_replicas(node.dir())
-                && node.phase(&view.state) == Phase::Running
-                && node.check_writable().is_ok()
-                && node.ledger.view()?.head == view.head
-            {
-                self.submitted_at = Some(view.head);
-                node.submit(&[Command::RecordState])?;
-            }
+        // A cluster node needs no server, so its own process does the work.
+        if self.node_started_at.is_none() && node.role() == Role::ClusterNode {
             return Ok(());
+        }
+        let Some(record) = self.record else {
+            if self.submitted_at == Some(view.head) || !can_be_cosigned(&view.state) {
+                return Ok(());
+            }
+            return match self.node_started_at {
+                Some(started_at) => self.record_in_cluster(node, &view, change.at >= started_at),
+                None => self.record_as_host(node, &view),
+            };
         };
         let stored = stamp(&CHECKPOINT.path(node.dir()));
         if stored != self.offered {
@@ -261,10 +245,55 @@ impl CheckpointKeeper {
         Ok(())
     }
 
+    fn record_as_host(&mut self, node: &Node, view: &LedgerView) -> Result<(), NodeError> {
+        // A host that has just started may have been restored, and must not write by itself.
+        if node.is_host()
+            && has_replicas(node.dir())
+            && node.phase(&view.state) == Phase::Running
+            && node.check_writable().is_ok()
+            && node.ledger.view()?.head == view.head
+        {
+            self.submitted_at = Some(view.head);
+            node.submit(&[Command::RecordState])?;
+        }
+        Ok(())
+    }
+
+    /// Every node asks, so that no single one has to be running. The cluster never records the state twice in a row.
+    fn record_in_cluster(
+        &mut self,
+        node: &Node,
+        view: &LedgerView,
+        is_new_change: bool,
+    ) -> Result<(), NodeError> {
+        let Some(status) = ClusterRole::of(node).cluster_status().transpose()? else {
+            return Ok(());
+        };
+        let nodes = status.nodes;
+        // The first state record ends the first protocol. An upgrade alone must not do that, or it couldn't be undone.
+        if !nodes.uses_role && !is_new_change {
+            self.submitted_at = Some(view.head);
+            return Ok(());
+        }
+        let can_decide = match nodes.uses_role {
+            true => nodes.count(&view.state).has_quorum(),
+            false => nodes.check_upgrade(&view.state).is_ok(),
+        };
+        // A node that is catching up may have yet to fetch the record. No quorum attests its head then.
+        let is_attested =
+            || known_checkpoint(node.dir()).is_some_and(|known| *known.head() == view.tree_head());
+        if can_decide && is_attested() && node.ledger.view()?.head == view.head {
+            node.submit(&[Command::RecordState])?;
+            self.submitted_at = Some(view.head);
+        }
+        Ok(())
+    }
+
     fn read_on(&mut self, node: &Node, view: &LedgerView) -> Result<(), NodeError> {
         let change = Change::last(&view.state);
         if change != self.change {
             *self = Self {
+                node_started_at: self.node_started_at,
                 change,
                 ..Self::default()
             };

@@ -4,7 +4,6 @@ use serde::Serialize;
 
 use super::trust::TrustView;
 use crate::error::CliError;
-use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::CliSession;
@@ -13,7 +12,7 @@ use althing::receipts::ReceiptFile;
 use althing::receipts::stop::{StopReceipt, VerifiedStop};
 use althing::replay::UncheckedSignatures;
 use althing::{Checkpoint, Seconds};
-use althing_hosting::internal::EnforcementPoints;
+use althing_hosting::internal::Receipts;
 use althing_views::text;
 
 const CAVEAT: &str = "This proves what the members signed, not that they told the truth.";
@@ -66,30 +65,15 @@ pub fn create(
     session: &CliSession,
 ) -> Result<ReceiptFile, CliError> {
     let (node, authorizer) = (session.confirming_node()?, session.authorizer()?);
-    let mut pending = authorizer.pending().into_iter();
-    if let Some(stop) = pending.find(|stop| stop.proposal.to_string().starts_with(named)) {
-        let message = format!("the stop {} is not recorded yet", stop.proposal.short());
-        return Err(
-            CliError::new(ExitReason::Refused, "receipt.pending-stop", message)
-                .hint("a receipt proves only what is in the ledger; `althing status` says what the stop waits for"),
-        );
-    }
-    let proposal = resolve::proposal(authorizer.state(), named)?.id;
-    if EnforcementPoints::of(node)
-        .stops_where(&authorizer, |id, _| id == proposal)
-        .is_empty()
-    {
-        let message = format!(
-            "{} is no freeze or revocation that has passed",
-            proposal.short()
-        );
-        return Err(
-            CliError::new(ExitReason::Refused, "receipt.no-stop", message)
-                .hint("`althing status` lists the recent stops with their ids"),
-        );
-    }
-    let confirmations = EnforcementPoints::of(node).confirmations_of(proposal, authorizer.state());
+    // The proposal of a pending stop may not be in the ledger yet.
+    let mut pending = authorizer.pending().into_iter().map(|stop| stop.proposal);
+    let proposal = match pending.find(|id| id.to_string().starts_with(named)) {
+        Some(id) => id,
+        None => resolve::proposal(authorizer.state(), named)?.id,
+    };
+    let stop = Receipts::of(node).await_stop(proposal)?;
     let checkpoint = checkpoint(super::ANY_AGE)?;
+    let confirmations = stop.await_confirmations()?;
     // The session has just checked every signature.
     let reader = session.reader()?;
     let receipt = StopReceipt::create(

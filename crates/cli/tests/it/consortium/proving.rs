@@ -4,9 +4,9 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::Year;
 use super::following::eventually;
 use super::stopping::found_four;
+use super::{Year, ran};
 
 const TOO_FEW: &str = "receipt.too-few-signatures";
 
@@ -106,4 +106,40 @@ fn a_receipt_is_made_through_a_replica_but_not_for_a_grant_with_a_pending_stop()
         refused.exits(3).json()["error"]["code"],
         "receipt.pending-stop"
     );
+}
+
+#[test]
+fn a_stop_receipt_waits_for_the_entry_and_for_a_member_that_is_still_stopping() {
+    let group = Year::begin(&["a", "b", "c", "d"]);
+    found_four(&group);
+    group.serve("c");
+    let home = &group.one("d").home;
+    // It outlives the request to stop until the receipt has its signatures.
+    let (started, released) = (home.join("started"), home.join("released"));
+    let line = format!(
+        "run urn:m:x --grace 600 -- sh -c 'trap : TERM; touch {}; until test -e {}; do sleep 0.1; done'",
+        started.display(),
+        released.display()
+    );
+    let mut model = group.command("d", &line).spawn().unwrap();
+    eventually(|| started.exists());
+
+    let proposed = group.json("a", "propose revoke-model urn:m:x --title Harm --approve");
+    let stop = proposed["proposal_id"].as_str().unwrap();
+    group.ok("b", &format!("vote {stop} approve"));
+    let create = format!("receipt create --stop {stop} --out proof.json");
+    let creating = group.command("b", &create).spawn().unwrap();
+    group.ok("c", &format!("vote {stop} approve"));
+    eventually(|| {
+        group
+            .ok("a", "log --json")
+            .stdout
+            .contains("state_recorded")
+    });
+    fs::write(released, "").unwrap();
+    model.wait().unwrap();
+
+    ran(&create, creating.wait_with_output().unwrap()).exits(0);
+    let shown = group.json("b", "receipt show proof.json");
+    assert_eq!(shown["complete"], true, "{shown}");
 }
