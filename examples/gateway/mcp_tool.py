@@ -14,7 +14,7 @@ from mcp.server import MCPServer
 from mcp.server.mcpserver.exceptions import ToolError
 
 ALTHING = os.environ.get("ALTHING_URL", "http://127.0.0.1:8460")
-# Over stdio a server has one client, and whoever starts it knows which. Over HTTP, take it from the client's token.
+# Over stdio a server has one client, which is known at start-up. Over HTTP, take it from the client's token.
 AGENT = "did:example:pharmacist"
 
 

@@ -1,4 +1,4 @@
-# A model that runs only while the group allows it. docs/kubernetes.md explains it, and creates the Secret.
+# A model that runs only while the group allows it. docs/guides/kubernetes.md explains it, and creates the Secret.
 # Replace the two images, the subject `triage` and the model's own command.
 apiVersion: apps/v1
 kind: Deployment

@@ -541,7 +541,7 @@ impl Authorizer {
         match self.local.role {
             Role::Replica => Fault::Unreachable.hint(),
             Role::Copy => {
-                "this is a copy that follows nobody; `althing join URL` keeps it up to date"
+                "this copy follows no host; `althing join URL` makes it a replica, which does"
             }
             Role::ClusterNode => {
                 "see which nodes are missing with `althing cluster status`, and compare their clocks"

@@ -124,7 +124,7 @@ impl<S: Storage> WriterThread<S> {
                 Err(_) => self.release(),
             }
         }
-        // Streams tell what others write, whoever's turn it is. Whoever asks is told what is wrong.
+        // Streams report other processes' entries even without the write lock. The next request reports any error.
         let _ = self.live.read_on();
     }
 

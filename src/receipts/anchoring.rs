@@ -43,14 +43,14 @@ impl Caveat {
             }
             Self::Superseded => {
                 "The members or their keys have changed since this receipt's date, and the newer group that you know \
-                 did not sign it. Whoever holds the earlier keys could have backdated it."
+                 did not sign it. Anyone who has the earlier keys could have backdated it."
             }
             Self::Ballots => {
                 "A change of members was accepted on its ballots. They prove that a majority signed approvals, not \
                  that the vote passed, and other changes may have been left out."
             }
             Self::LedgerIdOnly => {
-                "Whoever once held a majority of the keys could invent a history for someone who knows only the \
+                "Anyone who once held a majority of the keys could invent a history for someone who knows only the \
                  ledger id. A current member list rules that out."
             }
         }

@@ -116,7 +116,8 @@ impl PersonKey {
     }
 }
 
-/// The keys of persons. A writer opens them anew for each turn: between two, anybody may have been forgotten.
+/// The keys of persons. A writer reopens them each time it takes the write lock, because another process may have
+/// erased a person in between.
 pub(super) struct PersonKeys {
     path: PathBuf,
     file: File,

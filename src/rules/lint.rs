@@ -35,7 +35,7 @@ pub enum Remark {
         name: String,
     },
     /// One member can veto every grant, and its own removal.
-    #[error("{name} alone can block every grant and its own removal.")]
+    #[error("{name} alone can veto every grant and its own removal.")]
     Veto {
         /// The member.
         name: String,

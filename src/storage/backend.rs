@@ -204,8 +204,8 @@ pub(super) fn create_dirs<S: Storage>(storage: &S, path: &Path) -> io::Result<()
     }
     let parent = parent_of(path);
     if storage.exists(path)? {
-        // Whoever made it may have ended before the sync. A parent that can't be opened was not
-        // made here.
+        // The process that created it may have ended before the sync. A parent that can't be opened
+        // was not created by Althing.
         return match storage.sync_dir(parent) {
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
             synced => synced,

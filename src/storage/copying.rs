@@ -40,7 +40,7 @@ pub fn make_copy<S: Storage + Clone>(
     }
     let layout = Layout::new(&partial);
     write(storage, &layout, source, pieces).map_err(OpenError::io(&partial))?;
-    // Whoever opens it for writing seals what has to be sealed.
+    // Opening the copy for writing seals the segments that need it.
     let options = OpenOptions {
         wait: LockTimeout::No,
         ..OpenOptions::default()

@@ -432,8 +432,8 @@ impl<S: Storage> Walk<'_, S> {
         }
         let hash = match &self.position.known.hash {
             Some(hash) => digest(hash),
-            // A seal says nothing of what was read that the chain does not say, and what was taken
-            // for good is not read for its sake. That no batch is missing shows in the next segment.
+            // The chain already covers the bytes that were read, so the trusted prefix is not read
+            // just to check the seal. A missing batch would break the link to the next segment.
             None if !is_last => return Ok(diagnosis),
             None => digest(&hash_of(self.storage, &path, self.position.known.bytes)?),
         };

@@ -203,7 +203,7 @@ pub enum UpstreamError {
         seq: u64,
     },
     /// The copy can't be read or written.
-    #[error("the copy of {name}: {source}")]
+    #[error("the cache of {name}: {source}")]
     Copy {
         /// The upstream.
         name: String,

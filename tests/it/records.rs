@@ -276,7 +276,7 @@ fn a_person_is_found_however_the_log_was_saved() {
     assert_eq!(machine.column("person"), vec![expected; 6]);
 }
 
-/// Each byte of a record's data is dropped, doubled and replaced, and the line hashed anew.
+/// Each byte of a record's data is dropped, doubled and replaced, and the line hashed again.
 #[test]
 fn the_reader_of_records_takes_no_line_that_is_not_canonical() {
     let machine = Machine::new();

@@ -146,7 +146,7 @@ pub enum CliCommand {
     Withdraw(commands::withdraw::WithdrawArgs),
     /// Rotate your own key.
     RotateKey(commands::rotate_key::RotateKeyArgs),
-    /// Record statements that were signed elsewhere.
+    /// Add statements that were signed elsewhere to the ledger.
     Submit(commands::submit::SubmitArgs),
     /// List and show proposals.
     #[command(subcommand, after_long_help = help!("  althing proposal list --status open\n  althing proposal show 3f2a91c0"))]
@@ -163,9 +163,9 @@ pub enum CliCommand {
     Run(crate::enforcement::run::RunArgs),
     /// Check and record the tool calls to a stdio MCP server.
     Mcp(crate::enforcement::mcp::McpArgs),
-    /// Stop a model or agent for the whole group, even while the host is down.
+    /// Freeze or revoke a model or agent for the whole group, even while the host is down.
     Stop(commands::stop::StopArgs),
-    /// Stop a model or agent on this installation at once, without a vote.
+    /// Deny a model or agent on this installation at once, without a vote.
     Block(commands::operator::BlockArgs),
     /// Remove a block.
     Unblock(commands::operator::UnblockArgs),
@@ -184,7 +184,7 @@ pub enum CliCommand {
     /// Show the requirements for grants, and what they mean for the group.
     #[command(subcommand, after_long_help = help!("  althing policy show\n  althing policy lint policy.json"))]
     Policy(commands::policy::PolicyCommand),
-    /// Show and record evidence of equivocation.
+    /// Show and submit evidence of equivocation.
     #[command(subcommand, after_long_help = help!("  althing evidence list\n  althing evidence show clinic"))]
     Evidence(commands::evidence::EvidenceCommand),
     /// Read the history.

@@ -275,7 +275,7 @@ impl From<&AppendError> for CliError {
 fn hint_of(code: &str) -> Option<&'static str> {
     match code {
         "ledger.full" => Some(
-            "free some space and try again: nothing recorded is lost, reads still work, and the next write cleans up",
+            "free some space and try again: nothing that was stored is lost, reads still work, and the next write cleans up",
         ),
         "ledger.read-only" => Some("the disk is mounted read-only; read commands still work"),
         "ledger.permission" => {
@@ -286,7 +286,7 @@ fn hint_of(code: &str) -> Option<&'static str> {
              special files with regular copies",
         ),
         "ledger.durability-unknown" => Some(
-            "the disk failed: check its health, and use `althing log` to see what was recorded before you try again",
+            "the disk failed: check its health, and use `althing log` to see what was added before you try again",
         ),
         _ => None,
     }

@@ -189,7 +189,7 @@ impl CliSession {
         if !self.has_shown() {
             return Ok(());
         }
-        // Whoever can't read it can't say yes either, and whoever isn't asked has the same in the report.
+        // A failed write is harmless: a user who sees nothing won't confirm, and the report repeats the terms.
         let _ = write!(anstream::stderr(), "{shown}");
         self.agree(
             "Sign this?",

@@ -71,7 +71,7 @@ pub fn sha256(bytes: &[u8]) -> Digest {
     Digest::from_bytes(Sha256::digest(bytes).into())
 }
 
-/// Chains the lines anew, as a forger would: each with the hash of the one before, and its own.
+/// Rebuilds the hash chain, as a forger would: each with the hash of the one before, and its own.
 pub fn with_good_hashes(ledger: &[u8]) -> Vec<u8> {
     let mut chained = Vec::with_capacity(ledger.len());
     let mut previous = Digest::ZERO;

@@ -50,7 +50,7 @@ fn check(bytes: &[u8]) -> bool {
             };
             assert_eq!(diagnosis(kept, &start, None), clean);
             assert!(kept.is_empty() || kept.ends_with(b"\n"));
-            // Whoever knows of a line behind what is kept is not told that nothing is lost.
+            // A reader that has pinned a line after the kept ones must not be told that nothing is lost.
             let known = diagnosis(bytes, &start, Some(tip.head.seq + 1));
             assert!(matches!(known, SegmentDiagnosis::Refused(_)));
             assert_eq!(diagnosis(bytes, &start, Some(tip.head.seq)), found);

@@ -77,7 +77,7 @@ fn two_members_who_were_shown_two_histories_find_out() {
         };
         assert_eq!(found, expected, "{entries} entries, {minutes} minutes");
     }
-    // The rules take the proof, whoever hands it in.
+    // The rules accept the proof from any submitter.
     let proof = std::fs::read_to_string(place("mine").join("evidence.json")).unwrap();
     let proof: Command = serde_json::from_str(&proof).unwrap();
     let decided = althing::rules::decide(&view.state, &proof, view.state.now, &MlDsaVerifier);

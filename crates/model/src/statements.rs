@@ -151,7 +151,7 @@ impl Model {
             self.vote_of(ballots.first.content())?;
             require(ballots.first.content().cast_at <= at, "statement.future")?;
         } else if let Evidence::Heads(_) = found {
-            // Whoever else signs a head signs what the host shows it.
+            // Only the host can be blamed, because other members cosign whatever the host shows them.
             let wrote = |term| self.hosts.iter().find(|it| it.0 == term);
             let is_host = match found.place() {
                 EvidencePlace::Head { term } => wrote(term).is_some_and(|it| it.1 == member.node),

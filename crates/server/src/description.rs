@@ -330,7 +330,7 @@ impl Endpoint {
             "security": match self.scope {
                 None => json!([]),
                 Some(TokenScope::Sign) => json!([{"bearer": []}]),
-                // Whoever runs the service decides whether everybody may.
+                // The operator decides whether these routes need a token.
                 Some(_) => json!([{"bearer": []}, {}]),
             },
         });

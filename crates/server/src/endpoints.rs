@@ -163,7 +163,7 @@ fn history() -> Vec<Endpoint> {
             .takes("seq")
             .gives("", entry),
         get("followEntries", "/v1/events", events::follow, Read)
-            .says("Entries as they are recorded: server-sent events. Resume with the last id as `Last-Event-ID`")
+            .says("Entries as they are added: server-sent events. Resume with the last id as `Last-Event-ID`")
             .takes("after")
             .gives_text("text/event-stream"),
         get("listSegments", "/v1/segments", files::list, Read)

@@ -218,9 +218,8 @@ impl<'a> Handover<'a> {
         let round = self
             .current(content.round.take())?
             .filter(|round| round.change() == seen);
-        let mut round = round.ok_or_else(|| {
-            refuse("something was recorded since you opened this page: reload it")
-        })?;
+        let mut round = round
+            .ok_or_else(|| refuse("the ledger has grown since you opened this page: reload it"))?;
         let (message, key) = (
             round.election.statement.message(),
             state

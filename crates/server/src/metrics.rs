@@ -203,12 +203,12 @@ pub(crate) fn health(authorizer: &Authorizer, report: &althing_hosting::NodeRepo
     );
     out += &gauge(
         "outbox_statements",
-        "Signed statements that the host has not yet recorded.",
+        "Signed statements that are not in the ledger yet.",
         report.outbox.len(),
     );
     out += &gauge(
         "pending_stops",
-        "Freezes and revocations that deny here and are not recorded.",
+        "Freezes and revocations that deny here and are not in the ledger.",
         authorizer.pending().len(),
     );
     out += &gauge(

@@ -92,6 +92,12 @@ pub fn run(scenario: &Scenario, seed: u64) -> Result<Report, ScenarioError> {
 #[doc = include_str!("../../../docs/simulation.md")]
 pub struct SimulationGuide;
 
+/// Runs the examples of the guides for Rust developers as doctests.
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/guides/embed.md")]
+#[doc = include_str!("../../../docs/guides/state-machine.md")]
+pub struct RustGuides;
+
 /// Runs the examples on the front page of `althing` as doctests.
 #[cfg(doctest)]
 #[doc = include_str!("../../../src/tour.md")]

@@ -108,7 +108,7 @@ pub struct ReportRow {
 
 impl Report {
     pub(crate) fn new(scenario: &Scenario, seed: u64, mut world: World<'_>) -> Self {
-        // Who follows a two-faced host believes an honest member rather.
+        // If the host is two-faced, report an honest member's ledger instead of the host's.
         let reader = world.members.iter().position(Participant::is_honest);
         let reader = reader.filter(|_| !world.has_honest_host());
         let reader = reader.unwrap_or_else(|| world.reference());

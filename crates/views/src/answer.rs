@@ -110,10 +110,10 @@ const fn explain(denial: LocalDenial, reason: CheckReason) -> &'static str {
     match (denial, reason) {
         (LocalDenial::Blocked, _) => "an operator blocked it, or the agent that delegated to it",
         (LocalDenial::Pending, CheckReason::Frozen) => {
-            "enough members have signed a freeze, which is not recorded yet"
+            "enough members have signed a freeze, which is not in the ledger yet"
         }
         (LocalDenial::Pending, _) => {
-            "enough members have signed a revocation that ends its grant, which is not recorded yet"
+            "enough members have signed a revocation that ends its grant, which is not in the ledger yet"
         }
         (LocalDenial::Dropped, CheckReason::Frozen) => {
             "the group froze it, and a failover dropped that decision from the history"

@@ -92,7 +92,7 @@ impl JournalFile {
             return Ok(());
         }
         self.read_new_lines()?;
-        // Whoever wrote these lines may have died before they were durable.
+        // The process that wrote these lines may have died before they were durable.
         self.cut_off()
             .and_then(|()| self.file.sync_data())
             .map_err(|error| self.io_error(error))?;
@@ -234,8 +234,8 @@ pub(super) fn append_or_leave(mut file: &File, end: u64, line: &str) -> io::Resu
         .write_all(line.as_bytes())
         .and_then(|()| file.sync_data());
     if written.is_err() {
-        // Should this fail as well, whoever opens the journal next syncs the line or drops it. Either is
-        // safe, for the signature never left.
+        // If this fails too, the next process to open the journal syncs the line or drops it. Either is
+        // safe, because the signature was never released.
         let _ = file.set_len(end);
     }
     written

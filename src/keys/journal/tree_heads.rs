@@ -218,7 +218,7 @@ impl SigningJournal {
     }
 }
 
-/// Seconds after which the same tree is signed anew.
+/// Seconds after which the same tree is signed again.
 const FRESH: u64 = 60;
 
 fn host_scope(ledger: LedgerId) -> String {

@@ -3,7 +3,7 @@
 //! `tests/golden/histories/NAME/` is the directory of a ledger, really signed (ML-DSA-44), with `expected.json`: what the
 //! history shows, its head, its Merkle root, the hash of its state, and what became of everybody and everything.
 //!
-//! They are not made anew to make a test pass: a changed golden file is a change of format. They are append-only.
+//! They are not regenerated to make a test pass: a changed golden file is a change of format. They are append-only.
 //! This command writes the histories of new stories:
 //!
 //! ```text

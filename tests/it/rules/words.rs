@@ -292,7 +292,7 @@ fn a_group_hears_who_can_stop_it() {
     let final_key = |name: &str| {
         format!("If {name} loses its key, the others do not have enough votes to replace it.")
     };
-    let veto = |name: &str| format!("{name} alone can block every grant and its own removal.");
+    let veto = |name: &str| format!("{name} alone can veto every grant and its own removal.");
     let brake = |name: &str| format!("{name} alone can freeze everything for three days.");
     let indispensable = "Without member-0, who has 66.6 % of all votes, only freezes can pass. \
         If its key is lost, nobody can replace it.";
@@ -426,7 +426,7 @@ fn an_action_is_shown_with_what_it_means_for_the_group() {
             2,
             vec![
                 "If this passes: Without member-0, who has 75.0 % of all votes, only freezes can pass. If its key is lost, nobody can replace it.",
-                "If this passes: member-0 alone can block every grant and its own removal.",
+                "If this passes: member-0 alone can veto every grant and its own removal.",
                 "If this passes: member-0 alone can freeze everything for three days.",
             ],
         ),

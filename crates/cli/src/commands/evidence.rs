@@ -36,7 +36,7 @@ pub enum EvidenceCommand {
         "  althing evidence show clinic\n  althing evidence show clinic --out evidence.json"
     ))]
     Show(ShowEvidenceArgs),
-    /// Record a fork by the host, proven by two conflicting checkpoints.
+    /// Submit evidence of a fork by the host, proven by two conflicting checkpoints.
     #[command(after_long_help = help!(
         "  althing evidence checkpoints mine.txt theirs.txt
   althing evidence checkpoints mine.txt theirs.txt --other-ledger ./their-copy"
@@ -223,7 +223,7 @@ fn divergence(
         ledgers.push(LedgerFiles::of_dir(dir));
     }
     for ledger in &ledgers {
-        // Whoever gives the hashes: those that lead to the larger root are what is under it.
+        // Either ledger may supply the hashes, because they are verified against the larger root.
         let Ok(began) = root_at(ledger, smaller.size) else {
             continue;
         };

@@ -32,7 +32,7 @@ The old host's consent is not needed."
     #[command(after_long_help = help!(
         "  althing host confirm-time
 
-Any other member's login confirms it too. Until then the host records nothing."
+Any other member's login confirms it too. Until then the host adds no entries."
     ))]
     ConfirmTime,
     /// Resume hosting from this directory after a restore.

@@ -54,7 +54,7 @@ pub struct LogArgs {
     /// Newest first.
     #[arg(long)]
     reverse: bool,
-    /// Keep running and print new entries as they are recorded.
+    /// Keep running and print new entries as they are added.
     #[arg(long, conflicts_with_all = ["reverse", "limit"])]
     follow: bool,
 }

@@ -41,7 +41,7 @@ pub struct UnblockArgs {
     /// The model or agent.
     #[arg(required_unless_present = "dropped")]
     subject: Option<SubjectName>,
-    /// Dismiss a revocation or freeze that is not recorded. `althing status` lists them.
+    /// Dismiss a revocation or freeze that is not in the ledger. `althing status` lists them.
     #[arg(long, value_name = "PROPOSAL", conflicts_with = "subject")]
     dropped: Option<String>,
     /// The reason, for the records.

@@ -31,7 +31,7 @@ use althing_views::overview::StateView;
 pub struct ReplayArgs {
     #[command(flatten)]
     past: PastArgs,
-    /// Replay as if one entry, or everything that one member signed, had never been recorded.
+    /// Replay as if one entry, or everything that one member signed, had never entered the ledger.
     #[arg(long, value_name = "SEQ|MEMBER", conflicts_with_all = ["at", "as_known_at"])]
     without: Option<String>,
 }

@@ -31,7 +31,7 @@ pub struct SigningArgs {
     /// The name of your key. [default: the only one]
     #[arg(long = "as", value_name = "NAME")]
     signer: Option<String>,
-    /// Write the signed statement to a file instead of recording it; standard output for '-'.
+    /// Write the signed statement to a file instead of submitting it; standard output for '-'.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
@@ -84,7 +84,7 @@ impl CommandReport for StatementReport {
         } else {
             dim("already; nothing changed")
         };
-        lines.push(("recorded", recorded));
+        lines.push(("added", recorded));
         fields(&lines)
     }
 }
@@ -139,7 +139,7 @@ fn remark(command: &Command, view: &ProposalView) -> Option<String> {
 fn contradiction(state: &State, voter: althing::values::id::NodeId, entries: Vec<u64>) -> CliError {
     let name = state.members.name_of(voter);
     let message = format!(
-        "{name} signed another ballot with the same timestamp: both are recorded as evidence, and neither approves"
+        "{name} signed another ballot with the same timestamp: both are in the ledger as evidence, and neither approves"
     );
     CliError::new(ExitReason::Refused, "vote.contradiction", message)
         .hint("vote again: a later ballot counts; `althing evidence list` shows the equivocation")

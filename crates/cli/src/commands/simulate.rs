@@ -45,7 +45,7 @@ For consensus rounds, replace the last line with:
         "  althing simulate search group.toml --runs 100\n  althing simulate search --runs 10000\n  althing simulate search --mode cluster\n  althing simulate search --rules quorum > found.txt"
     ))]
     Search(SearchArgs),
-    /// Show how much weight can block or take over a group under different rules.
+    /// Show how much weight can lock up or take over a group under different rules.
     #[command(after_long_help = help!(
         "  althing simulate sweep\n  althing simulate sweep our-group.toml --svg rules.svg"
     ))]

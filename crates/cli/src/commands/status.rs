@@ -291,7 +291,7 @@ fn pending_text(node: &NodeReport) -> String {
     let evidence = node.kept_evidence.iter().map(|kept| {
         (
             "Kept:",
-            format!("{kept}. It is recorded as soon as the rules allow."),
+            format!("{kept}. It enters the ledger as soon as the rules allow."),
         )
     });
     let waiting = node.awaits_replicas.then(|| {

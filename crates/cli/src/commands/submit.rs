@@ -77,7 +77,7 @@ fn stopped_behind(mut failure: CliError, before: &[StatementReport]) -> CliError
     let count = before.len();
     if count > 0 {
         let before = plural(count, "statement");
-        let cause = format!("statement {}; {before} recorded before it", count + 1);
+        let cause = format!("statement {}; {before} added before it", count + 1);
         failure.causes.push(cause);
     }
     let before = serde_json::to_value(before).unwrap_or_default();

@@ -243,7 +243,7 @@ fn member_binding(
     let candidates = match &create.member {
         Some(name) => vec![resolve::member(&state, name)?],
         None => {
-            // Whoever manages tokens need not be able to read the keys.
+            // The user who manages tokens need not be able to read the keys.
             let keys = session.keys().list().unwrap_or_default();
             let members = keys
                 .iter()

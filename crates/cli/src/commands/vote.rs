@@ -93,7 +93,7 @@ pub fn run(
         };
         shown += &super::proposal::facts(&proposal.content.parameters);
         if proposal.status != ProposalStatus::Open {
-            shown += "! This is already decided, so your vote is recorded but has no effect. To undo it, propose the \
+            shown += "! This is already decided, so your vote is in the ledger but has no effect. To undo it, propose the \
              opposite.\n\n";
         }
         for objection in earlier_objections(state, &Names::of(state), proposal) {

@@ -16,7 +16,7 @@ use althing::storage::{EntryStore as _, FileStore, LedgerReader, OpenError, Open
 use althing_hosting::internal::SyncOptions;
 
 impl CliSession {
-    /// Holds what the ledger is a copy of to the copy, byte by byte, if it is one; its name.
+    /// If the ledger is in a database, compares it with the cache byte by byte, and returns the name of the database.
     pub fn compare_with_upstream(&self) -> Result<Option<String>, CliError> {
         let Some(upstream) = &self.upstream else {
             return Ok(None);
@@ -26,7 +26,7 @@ impl CliSession {
         Ok(Some(upstream.name()))
     }
 
-    /// Forgets what was seen of the ledger, after a change on purpose, and lets a copy be fetched anew.
+    /// Forgets the pinned head after a deliberate change, and sets a database's cache aside to be fetched again.
     pub fn forget_all(&self, output: &CliOutput) -> Result<(), CliError> {
         if let Some(upstream) = self.upstream.as_deref().filter(|_| !self.ledger.exists()) {
             // A database restored at a new URL shares its cache with the old one.
@@ -42,7 +42,7 @@ impl CliSession {
         if let Some(upstream) = self.upstream.as_deref().filter(|_| self.ledger.exists()) {
             let kept = upstream::local_data::discard_cache(upstream, &self.ledger)?;
             let kept = escaped(&kept.display().to_string());
-            output.note(&format!("the old copy is kept as {kept}"));
+            output.note(&format!("the old cache is kept as {kept}"));
         }
         Ok(())
     }

@@ -84,9 +84,9 @@ impl From<CopyError> for CliError {
                 "the local replica can still be read; if the host stays down, a member can start a failover with `althing host stand`",
             ),
             CopyError::Kept(cause) if cause.code().starts_with("cluster.") => Self::new(exit, code, text)
-                .hint("the node sends it by itself; `althing status` shows whether it is recorded"),
+                .hint("the node sends it by itself; `althing status` shows whether it is in the ledger"),
             CopyError::Kept(_) => {
-                Self::new(exit, code, text).hint("`althing status` resends it and shows whether it is recorded")
+                Self::new(exit, code, text).hint("`althing status` resends it and shows whether it is in the ledger")
             }
             _ => Self::new(exit, code, text),
         }

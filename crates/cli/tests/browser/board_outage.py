@@ -66,13 +66,13 @@ def stop_without_the_host(site):
     site.inspect(coast, "pending-stop")
     coast.set_input_files("#signing-key", key)
     sign(coast)
-    says(coast, "Stopped; not recorded yet.")
+    says(coast, "Stopped; not in the ledger yet.")
     site.inspect(coast, "stopped-unrecorded")
     wait_until(lambda: not answer("birch")["allowed"], "the first server denies too")
     coast.click("h4 a")
     birch.goto(urls["birch"])
     for page in coast, birch:
-        says(page, "Stopped; not recorded yet.", ".pending")
+        says(page, "Stopped; not in the ledger yet.", ".pending")
         check("Not frozen" not in page.inner_text("main"), "no page says the opposite")
     says(coast, "triage is denied here", "#answer")
 

@@ -236,7 +236,7 @@ def a_members_own_server_signs(ledger, browser):
 
 
 def signed_by_nobody(lines, seq):
-    """The history as somebody would write it who changes a vote, and computes every hash anew."""
+    """The history after a forger has changed a vote and recomputed every hash."""
     changed, previous = lines[: seq - 1], None
     for line in lines[seq - 1 :]:
         line = line[:-82].replace(b'"approve"', b'"abstain"', 1) if previous is None else re.sub(PREVIOUS, rb"\g<1>" + previous, line[:-82])

@@ -101,7 +101,7 @@ impl Place {
         let mut child = self.command(&line).stdin(Stdio::piped()).spawn().unwrap();
         let mut pipe = child.stdin.take().unwrap();
         let output = thread::scope(|scope| {
-            // Whoever stops reading early is no failure of the test.
+            // The program may stop reading early, which does not fail the test.
             scope.spawn(move || drop(pipe.write_all(input)));
             child.wait_with_output().unwrap()
         });

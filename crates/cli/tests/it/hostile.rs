@@ -168,7 +168,7 @@ fn g18_output_that_nobody_takes_changes_no_answer() {
             let told = ran(&command, output);
             assert!(told.exits(code).stderr.contains("[output.io]"));
         }
-        // Whoever stops reading has all that was wanted.
+        // A reader that closes the pipe has all the output that it wanted.
         let mut child = place.command(&command).spawn().unwrap();
         drop(child.stdout.take());
         let expected = if code == 1 { 0 } else { code };

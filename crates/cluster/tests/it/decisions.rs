@@ -13,7 +13,7 @@ use super::harness::{TestCluster, ledger_bytes};
 fn four_nodes_have_one_ledger() {
     let mut cluster = TestCluster::running(4);
     cluster.grant("one", &[1, 2, 3]);
-    // Whoever asks again is told that it is so, and nothing more is recorded.
+    // A repeated submission succeeds, and nothing more is recorded.
     let (command, proposal) = cluster.sign_proposal(2, actions::authorize("two"));
     let text = serde_json::to_string(&command).unwrap();
     let (exit, ordered) = cluster.run(&["submit", "node2", "-"], &text);

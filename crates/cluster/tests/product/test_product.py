@@ -58,7 +58,7 @@ class Product(GroupTest):
         wait_for("the lease", lambda: d.run("leases")["leases"])
         self.assertFalse(a.run("stop triage --reason Test", DENIED)["stopped"])
         wait_for("the stop", lambda: c.run("status")["votes"][1:])
-        self.assertEqual(c.run("stop triage --reason Test")["sentence"], "Stopped and recorded.")
+        self.assertEqual(c.run("stop triage --reason Test")["sentence"], "Stopped, and in the ledger.")
         self.assertEqual(model.wait(), DENIED)
         wait_for("confirmations", lambda: "stopped at 4 of 4" in a.attempt("status").stdout)
         for member in members:
@@ -95,7 +95,7 @@ class Product(GroupTest):
 
         a.run("stop triage --reason Test", DENIED)
         wait_for("the pending stop", lambda: b.run("status")["pending_stops"])
-        self.assertEqual(b.run("stop triage --reason Test")["sentence"], "Stopped; not recorded yet.")
+        self.assertEqual(b.run("stop triage --reason Test")["sentence"], "Stopped; not in the ledger yet.")
         for machine in a, b, fleet, auditor:
             machine.awaits("triage", DENIED)
 

@@ -155,7 +155,8 @@ impl Node {
                 view.state.members.name_of(accused)
             ),
             hint: Some(
-                "the evidence is recorded before any other statement tomorrow (UTC)".to_owned(),
+                "the evidence enters the ledger before any other statement tomorrow (UTC)"
+                    .to_owned(),
             ),
         })
         .into()

@@ -105,7 +105,7 @@ impl Node {
             None if stopped && authorizer.health().problem().is_some() => {
                 "Stopped as of this replica's last sync, so nothing was signed. Run this command again when it can sync.".to_owned()
             }
-            _ if stopped && left.is_empty() => "Stopped and recorded.".to_owned(),
+            _ if stopped && left.is_empty() => "Stopped, and in the ledger.".to_owned(),
             Some(least) if stopped || least.state == StopState::Collecting => least.to_string(),
             _ => "Not stopped: the vote has ended. Run this command again.".to_owned(),
         };

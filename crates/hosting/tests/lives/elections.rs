@@ -194,7 +194,7 @@ impl Life {
         writer.submit(&Command::RecordState, self.now).unwrap();
         let view = LedgerView::of(&writer);
         drop(writer);
-        // Whoever has signed for another host signs no head any more, and nobody can sync with it.
+        // A host that has signed for a successor signs no more heads, and nobody can sync with it.
         member.shown.extend(member.heads.present(&view, self.now));
     }
 
@@ -214,7 +214,7 @@ impl Life {
                 99
             }),
         };
-        // Whoever writes, or offers to, follows only a later host; and gives up at some time.
+        // A host or a candidate follows only the host of a later term, and eventually gives up.
         let member = &self.members[who];
         let is_standing = Candidacy::of(&member.dir).unwrap().is_some();
         let term = |head: &Checkpoint| head.head().origin.term;
@@ -225,7 +225,7 @@ impl Life {
         }
         let member = &mut self.members[who];
         let synced = member.copy.sync(&connection, self.now);
-        // Whoever has taken over a later host's history knows that it writes no more.
+        // A member that has replicated a later host's history knows that it is no longer the host.
         let term_here = view(&member.dir).state.term;
         if term_here > member.term {
             (member.term, member.is_host) = (term_here, false);

@@ -136,7 +136,7 @@ fn what_does_not_continue_the_head_is_refused() {
         );
     }
     assert_eq!(read(&mut client, "althing"), before);
-    // Whoever keeps to the rules goes on.
+    // A writer that follows the rules can still append.
     table(&cluster.url()).append(&next).unwrap();
     insert(&mut client, &[behind]).unwrap();
 }

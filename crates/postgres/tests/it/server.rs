@@ -130,7 +130,7 @@ impl PostgresCluster {
         (1..=standbys).for_each(|index| self.make_standby(index));
     }
 
-    /// A copy of the primary, made anew, that follows it.
+    /// Creates a new standby that follows the primary.
     fn make_standby(&self, index: usize) {
         let (data, port) = (self.data(index), self.ports[self.primary]);
         let arguments = format!(

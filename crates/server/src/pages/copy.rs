@@ -21,7 +21,7 @@ const PROVES: &str = "Every proposal and vote in it carries its member's own sig
     or changed one, and anyone can recount each decision. The checkpoint is the host's signed word that this was the \
     whole ledger at that time.";
 
-const DOES_NOT_PROVE: &str = "It does not prove that the host recorded every vote that it was sent, that it showed \
+const DOES_NOT_PROVE: &str = "It does not prove that the host added every vote that it was sent, that it showed \
     everyone the same history, or that a stopped system really stopped. Have each member check their own votes, and \
     keep every download: a later ledger must match each earlier checkpoint.";
 

@@ -67,7 +67,7 @@ fn support(
         div.card.slim.account data-fingerprint=[member.and_then(|(_, member)| member.voting_key()).map(althing::PublicKey::fingerprint)] {
             h3 { (parts::said(&candidate)) " wants to take over" }
             p role="status" { (round.weight(state)) " of the " (needed) " votes needed: " (parts::said(&names)) "." }
-            p.quiet { "Agree on a time to do this. If anything is recorded before enough have signed, everyone signs again." }
+            p.quiet { "Agree on a time to do this. If anything enters the ledger before enough have signed, everyone signs again." }
             @if let Some((node, member)) = member {
                 @let is_held = handover.key_of(node).is_some();
                 @if is_held || member.machine_key.is_none() {

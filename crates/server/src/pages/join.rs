@@ -74,7 +74,7 @@ pub(super) async fn page(
                 @if is_voter && !is_irreplaceable { (account::recovery(invitation.name.as_str(), key)) }
             }
         }
-        // Showing the fingerprint here would have the real invitee vouch for whoever came first.
+        // Showing the fingerprint here would have the real invitee vouch for the person who used the link first.
         Some(_) => html! {
             p.notice.open.slim { "This invitation has already been used. If that was you, log in. If not, tell the person who invited you." }
             (pages::login(None, &format!("/join/{secret}")))

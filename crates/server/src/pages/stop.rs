@@ -43,7 +43,7 @@ fn draft(state: &State, subject: &Subject) -> Result<ProposalDraft, HttpError> {
         .map_err(|error| bad("subject", error.problem))
 }
 
-/// "Stopped; not recorded yet", or who still has to approve, for a stop that the ledger does not fully show.
+/// "Stopped; not in the ledger yet", or who still has to approve, for a stop that the ledger does not fully show.
 pub(super) fn sentence(source: &PageSource<'_>, stop: &StopProgress) -> String {
     let mut stop = stop.clone();
     for (node, member) in source.state.members.iter() {
@@ -339,10 +339,12 @@ pub(super) async fn sign(
         Err(error) => Err(error),
     };
     match (path, blocked) {
-        (Err(error), Some(Ok(_))) => Err(error
-            .hint("it is blocked on this server, but your approval of the freeze is not recorded")),
-        (Ok(_), Some(Err(error))) => Err(error
-            .hint("your approval of the freeze is recorded, but it is not blocked on this server")),
+        (Err(error), Some(Ok(_))) => Err(error.hint(
+            "it is blocked on this server, but your approval of the freeze is not in the ledger",
+        )),
+        (Ok(_), Some(Err(error))) => Err(error.hint(
+            "your approval of the freeze is in the ledger, but it is not blocked on this server",
+        )),
         (path, _) => Ok(login::see(&path?)),
     }
 }

@@ -200,7 +200,7 @@ fn unchanged(state: &State, action: &Action, now: Timestamp) -> String {
     };
     match action {
         Action::EmergencyFreeze { .. } => {
-            "this vote freezes nothing. Rejections can't block a freeze that gets enough approvals."
+            "this vote freezes nothing. Rejections can't prevent a freeze that gets enough approvals."
                 .to_owned()
         }
         Action::LiftFreeze { target } => {

@@ -304,7 +304,7 @@ impl Report<'_> {
                 dt { "Root hash" } dd { (parts::hash(&view.merkle.root())) }
             }
             p {
-                "This report is a summary and is not signed. On any member's copy of the ledger, " code { "althing verify" }
+                "This report is a summary and is not signed. On any member's ledger, " code { "althing verify" }
                 " checks every signature and decision, and " code { "althing replay --at " (view.head.seq) } " must show this head. "
                 "On this installation, " code { "althing records verify" } " checks the records of use."
             }

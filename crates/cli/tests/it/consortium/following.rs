@@ -265,10 +265,7 @@ fn a_host_whose_key_was_rotated_elsewhere_warns_until_it_has_the_new_one() {
     let rotated = group.run("b", "rotate-key a2 --as a --keys ../laptop --json");
     let error = rotated.exits(1).json()["error"].clone();
     assert_eq!(error["code"], "host.unsigned");
-    assert!(
-        error.to_string().contains("recorded the statement"),
-        "{error}"
-    );
+    assert!(error.to_string().contains("added the statement"), "{error}");
     let health = || group.json("a", "status")["health"].clone();
     eventually(|| health()["state"] == "missing-key");
     assert_eq!(health()["ready"], true);

@@ -87,7 +87,7 @@ fn two_members_stop_a_process_at_a_third_while_the_host_is_killed_or_hung() {
         assert!(model.try_wait().unwrap().is_none());
         let second = group.ok("c", "stop urn:m:x --reason Confirmed");
         assert!(
-            second.stdout.contains("Stopped; not recorded yet"),
+            second.stdout.contains("Stopped; not in the ledger yet"),
             "{}",
             second.stdout
         );
@@ -225,7 +225,10 @@ fn a_revocation_is_joined_instead_of_proposed_twice() {
         group.run("b", revoke).exits(3);
     }
     group.ok("a", CHECK);
-    assert_eq!(group.json("c", revoke)["sentence"], "Stopped and recorded.");
+    assert_eq!(
+        group.json("c", revoke)["sentence"],
+        "Stopped, and in the ledger."
+    );
     assert_eq!(
         group.run("a", &format!("--json {CHECK}")).exits(3).json()["reason"],
         "revoked"

@@ -244,19 +244,24 @@ impl fmt::Display for StopProgress {
             return match (self.obstacle, self.denies_until) {
                 (Some(obstacle), Some(until)) => write!(
                     f,
-                    " This stop can't be recorded: {obstacle}. Unless members sign it again, the other grants allow again at {until}."
+                    " This stop can't enter the ledger: {obstacle}. Unless members sign it again, the other grants allow again at {until}."
                 ),
-                (Some(obstacle), None) => write!(f, " This stop can't be recorded: {obstacle}."),
+                (Some(obstacle), None) => {
+                    write!(f, " This stop can't enter the ledger: {obstacle}.")
+                }
                 (None, _) => Ok(()),
             };
         }
         match self.state {
-            StopState::Recorded => f.write_str("Stopped and recorded."),
-            StopState::Pending => f.write_str("Stopped; not recorded yet."),
+            StopState::Recorded => f.write_str("Stopped, and in the ledger."),
+            StopState::Pending => f.write_str("Stopped; not in the ledger yet."),
             StopState::Collecting => write!(f, "Not stopped yet: {}.", self.needed()),
             StopState::Unrecordable => {
                 let obstacle = self.obstacle.unwrap_or_default();
-                write!(f, "Stopped here, but it can't be recorded: {obstacle}. ")?;
+                write!(
+                    f,
+                    "Stopped here, but it can't enter the ledger: {obstacle}. "
+                )?;
                 if self.approvals_needed > 0 {
                     write!(f, "{}: they run `{command}`.", self.needed())?;
                 } else {

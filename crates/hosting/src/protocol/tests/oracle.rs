@@ -43,7 +43,7 @@ pub(super) struct Observation {
     pub(super) state: Arc<State>,
     /// The grants that pending stops deny.
     pub(super) denied: Vec<(GrantId, ProposalId)>,
-    /// The stops that it calls "stopped; not recorded yet".
+    /// The stops that it calls "stopped; not in the ledger yet".
     pub(super) pending: Vec<ProposalId>,
     /// The stops that it calls stopped, and asks new signatures for.
     pub(super) unrecordable: Vec<ProposalId>,
