@@ -171,9 +171,11 @@ impl Proposals {
 
     /// Those that were opened after `at`, newest first. That includes all that are dated after it.
     pub fn opened_after(&self, at: Timestamp) -> impl Iterator<Item = &ProposalState> {
+        // Pending stops are laid over a state for signing with their own dates, so open votes may be out of order.
         self.iter()
             .rev()
-            .take_while(move |vote| vote.opened_at > at)
+            .take_while(move |vote| vote.opened_at > at || vote.ended.is_none())
+            .filter(move |vote| vote.opened_at > at)
     }
 
     /// Those that have ended, with their ends, the last to end first.

@@ -2,8 +2,8 @@
 
 use std::cmp::Reverse;
 
+use super::judged::grants_since;
 use crate::protocol::statements::is_stop;
-use althing::authorization::overtakes;
 use althing::guards::is_leftover;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::state::ProposalState;
@@ -140,14 +140,8 @@ fn has_grant_since(revocation: &ProposalState, state: &State) -> bool {
         return false;
     }
     is_leftover(state, revocation)
-        || state
-            .proposals
-            .opened_after(revocation.created_at)
-            .any(|grant| {
-                grant.content.created_at > revocation.created_at
-                    && overtakes(&revocation.action, &grant.content.action)
-                    && state.grants.stands(grant.id)
-            })
+        || grants_since(&revocation.action, revocation.created_at, state)
+            .any(|grant| state.grants.stands(grant.id))
 }
 
 /// The open stops that `member` has not voted on, although it approved an identical one that was proposed within a day.
@@ -188,8 +182,6 @@ fn is_covered(vote: &ProposalState, member: NodeId, state: &State) -> bool {
         return false;
     };
     // The member has not agreed to revoke what was proposed after it signed.
-    let reaches_further = state.proposals.opened_after(latest.cast_at).any(|other| {
-        other.content.created_at > latest.cast_at && overtakes(action, &other.content.action)
-    });
+    let reaches_further = grants_since(action, latest.cast_at, state).next().is_some();
     latest.decision == Decision::Approve && !reaches_further
 }

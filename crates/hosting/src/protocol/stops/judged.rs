@@ -11,7 +11,7 @@ use althing::authorization::{PendingDenial, overtakes};
 use althing::guards::{Hazard, is_leftover};
 use althing::rules::state::ProposalState;
 use althing::rules::statements::id_of;
-use althing::{Command, Digest, Proposal, ProposalStatus, State, Timestamp};
+use althing::{Action, Command, Digest, Proposal, ProposalStatus, State, Timestamp};
 
 /// Why a stop is not sent to the host. No further ballot changes that.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -192,10 +192,17 @@ fn has_later_grant(revocation: &Proposal, decided_at: Timestamp, state: &State) 
     if revoked.is_none_or(|(_, terms)| terms.grant_id.is_some()) {
         return false;
     }
-    state.proposals.opened_after(decided_at).any(|grant| {
-        grant.content.created_at > decided_at
-            && overtakes(&revocation.action, &grant.content.action)
-            && state.grants.stands(grant.id)
+    grants_since(&revocation.action, decided_at, state).any(|grant| state.grants.stands(grant.id))
+}
+
+/// The votes on grants that were proposed after `at`, and that `revocation` would end.
+pub(super) fn grants_since<'a>(
+    revocation: &'a Action,
+    at: Timestamp,
+    state: &'a State,
+) -> impl Iterator<Item = &'a ProposalState> {
+    state.proposals.opened_after(at).filter(move |grant| {
+        grant.content.created_at > at && overtakes(revocation, &grant.content.action)
     })
 }
 
