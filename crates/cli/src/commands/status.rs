@@ -241,6 +241,9 @@ impl CommandReport for StatusReport {
             text += &format!("{} {kept}. It will be sent when {once}.\n\n", bold("Kept:"));
         }
         let is_calm = self.node.pending_stops.is_empty()
+            && self.node.dropped_statements.is_empty()
+            && self.missing.is_empty()
+            && self.health.warning().is_none()
             && !self
                 .confirmations
                 .iter()
