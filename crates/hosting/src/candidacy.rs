@@ -11,15 +11,17 @@ use crate::discarded::Discarded;
 use crate::error::CopyError;
 use crate::http::HttpHost;
 use crate::place;
+use crate::protocol::election::{add_signatures, is_won, next_term};
+use crate::protocol::facts::Facts;
 use crate::store::queue;
-use althing::keys::{JournalError, MlDsaVerifier};
+use althing::keys::JournalError;
 use althing::ledger::clock::system_time;
 use althing::ledger::proofs::{consistency, root_at};
 use althing::ledger::signing::{JournaledKey, SignError};
 use althing::ledger::{LedgerError, LedgerView};
+use althing::rules::Command;
 use althing::rules::statement::Statement;
 use althing::rules::statements::{Host, HostChange, HostElection};
-use althing::rules::{Command, decide};
 use althing::side_files::{CANDIDACY, ELECTION, SUCCESSION};
 use althing::storage::LedgerFiles;
 use althing::values::label::Label;
@@ -58,11 +60,9 @@ impl Candidacy {
     ) -> Result<HostElection, CopyError> {
         let (state, tree) = (&view.state, view.merkle.tree_root());
         let node = key.head_signer(state)?;
-        // Standing again moves on to the next term. Otherwise a split vote on an unchanged ledger would never end.
-        let last = Self::of(dir)
-            .ok()
-            .flatten()
-            .map_or(0, |own| own.statement.content().term);
+        // If the file is damaged, the journal still knows the terms that this key has signed for.
+        let own = Self::of(dir).ok().flatten();
+        let last = own.as_ref().map(|own| own.statement.content());
         let mut change = HostChange {
             host: Host {
                 node,
@@ -71,9 +71,9 @@ impl Candidacy {
             ledger: state.ledger,
             root: tree.root,
             size: tree.size,
-            term: state.term.max(last) + 1,
+            term: next_term(state, last),
         };
-        // Whoever has signed for another one stands for the next term.
+        // A member that has signed for another candidate in this term stands for the next term.
         let signature = loop {
             match sign(key, &change, dir, None) {
                 Err(CopyError::Sign(SignError::Journal(JournalError::Promised { term })))
@@ -112,17 +112,7 @@ impl Candidacy {
         let Some(mut election) = Self::of(dir)?.filter(|it| it.statement == given.statement) else {
             return Ok(None);
         };
-        let message = election.statement.message();
-        for member in state.head_signers() {
-            let signature = given.signatures.get(&member.node);
-            let is_good = |it: &&_| {
-                use althing::SignatureVerifier as _;
-                MlDsaVerifier.verify(&member.key, &message, it)
-            };
-            if let Some(signature) = signature.filter(is_good) {
-                election.signatures.insert(member.node, signature.clone());
-            }
-        }
+        add_signatures(&mut election, given, Facts::new(state, state.now));
         CANDIDACY.store(dir, &election)?;
         Ok(Some(election))
     }
@@ -151,8 +141,7 @@ impl Candidacy {
     /// Returns whether members with more than half of the weight have signed.
     #[must_use]
     pub fn is_won(election: &HostElection, state: &State, now: Timestamp) -> bool {
-        let command = Command::ChangeHost(Box::new(election.clone()));
-        decide(state, &command, now.max(state.now), &MlDsaVerifier).is_ok()
+        is_won(election, Facts::new(state, now))
     }
 
     /// Withdraws the candidacy, if there is one.

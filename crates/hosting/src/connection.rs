@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::confirmations::Holdings;
 use crate::history::RestoredEntries;
-use crate::leases::Lease;
 use crate::peers::{PeerRequest, StopFeed, SyncMessage};
 use crate::protocol::exchange::Summary;
+use crate::protocol::leases::Lease;
 use althing::receipts::confirmation::Confirmation;
 use althing::rules::statements::HostElection;
 use althing::values::merkle::ConsistencyProof;

@@ -83,7 +83,7 @@ pub mod internal {
     pub use crate::driver::worker::BackgroundWorker;
     pub use crate::installation::restored::{Restoration, discard_signed, mark_restored};
     pub use crate::installation::roster::ReplicaId;
-    pub use crate::leases::{Lease, Point, RENEWAL};
+    pub use crate::leases::RENEWAL;
     pub use crate::node::cosigning::CheckpointKeeper;
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{
@@ -94,6 +94,7 @@ pub mod internal {
     pub use crate::peers::{PeerRequest, StopFeed, SyncMessage};
     pub use crate::place::{check_room, is_node_running, link_node_keys};
     pub use crate::protocol::exchange::Summary;
+    pub use crate::protocol::leases::{Lease, Point};
     pub use crate::protocol::role::Reason;
     pub use crate::protocol::stops::open_stop;
 }

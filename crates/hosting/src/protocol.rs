@@ -10,9 +10,14 @@
 //! | [`stops`] | which freezes and revocations deny before they are recorded, and what ends that |
 //! | [`exchange`] | which statements go into a message of limited size |
 //! | [`links`], [`timers`] | when to talk to which peer |
+//! | [`election`] | who has won a failover, and what an installation does about it |
+//! | [`leases`], [`clocks`] | which running work a stop applies to, and how soon that work ended |
 
+pub(crate) mod clocks;
+pub(crate) mod election;
 pub(crate) mod exchange;
 pub(crate) mod facts;
+pub(crate) mod leases;
 pub(crate) mod links;
 pub(crate) mod queue;
 pub(crate) mod role;

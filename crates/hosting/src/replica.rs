@@ -216,6 +216,7 @@ impl Replica {
                 Fault::CannotStore,
                 Fault::IllegalEntry,
                 Fault::HostBehind,
+                Fault::Restored,
             ] {
                 local.clear(fault);
             }

@@ -4,10 +4,12 @@
 //! its choice. Each request carries a consistency proof up to that signature, so it can be verified on its own.
 
 use std::path::Path;
+use std::time::Duration;
 
 use crate::connection::HostConnection;
 use crate::error::CopyError;
 use crate::history::RestoredEntries;
+use crate::installation::restored::lost_end;
 use crate::place::known_checkpoint;
 use crate::protocol::role::BEHIND_HINT;
 use althing::ledger::LedgerView;
@@ -41,6 +43,36 @@ fn send_chunks(
         *has_grown = true;
     }
     Some(())
+}
+
+/// Keeps a restored replica from syncing with a server that lacks entries which the replica has seen.
+///
+/// A host takes every request for entries as a report of how many the replica has. So this has to be the first request.
+pub(crate) fn require_lost_entries(
+    host: &dyn HostConnection,
+    dir: &Path,
+    view: &LedgerView,
+) -> Result<(), CopyError> {
+    let Some((term, size)) = lost_end(dir, view) else {
+        return Ok(());
+    };
+    let has_enough = match host.entries(size, Duration::ZERO) {
+        Ok(_) => true,
+        Err(error) if error.code() == "entries.after" => false,
+        Err(error) => return Err(error.into()),
+    };
+    // A majority chose where a later term continues.
+    if has_enough || host.checkpoint()?.head().origin.term > term {
+        return Ok(());
+    }
+    // The host needs what this replica does have, even if that is not everything.
+    supply(host, dir, view);
+    let detail = format!(
+        "this replica had seen {size} entries before it was restored, and the server has fewer"
+    );
+    let hint = "wait for another replica to return them to the host; if nobody has them, run `althing join URL \
+                --discard-history` here, and repeat what the group decided after the backup";
+    Err(CopyError::coded("host.behind", detail, hint))
 }
 
 pub(crate) fn host_is_behind(at_host: u64, here: u64) -> CopyError {

@@ -213,10 +213,14 @@ fn note_restore(
         rollback = None;
     }
     let is_database = session.upstream().is_some();
+    let pinned = match session.memory().heads() {
+        Some(heads) => heads.of_ledger(view.state.ledger)?,
+        None => None,
+    };
     // The database has every entry, and is read before any answer or signature.
     let restoration = match is_database {
         true => Restoration::default(),
-        false => mark_restored(dir, view, keys)?,
+        false => mark_restored(dir, view, keys, pinned.as_ref())?,
     };
     let mut records = None;
     if args.file.is_some() || args.in_place {

@@ -172,6 +172,11 @@ impl LedgerCopy {
         host: &dyn HostConnection,
         now: Timestamp,
     ) -> Result<(LedgerView, Checkpoint), CopyError> {
+        if !self.discards_history
+            && let Ok(Some(view)) = self.existing()
+        {
+            restore::require_lost_entries(host, &self.dir, &view)?;
+        }
         let mut failure = CopyError::Unsigned;
         for _ in 0..TRIES {
             let mut fetched = self.fetch_or_diagnose(host)?;

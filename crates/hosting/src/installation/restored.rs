@@ -6,6 +6,9 @@
 //! | host | every replica that the backup knows has reported, and has returned the entries that the host lacks |
 //! | replica | it has verified a recent checkpoint of the host |
 //! | cluster node | it hears from a quorum, and has caught up |
+//!
+//! A replica's journal or pinned head may show that the ledger went further than the backup. The replica then reports
+//! that size instead of its own, so a host that was restored too keeps waiting for the missing entries.
 
 use std::path::Path;
 
@@ -14,9 +17,10 @@ use super::roster::Roster;
 use crate::error::CopyError;
 use crate::keyring;
 use crate::time::seconds;
-use althing::authorization::{Fault, Installation, Role};
+use althing::authorization::{Fault, Installation, PinnedHead, Role};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
+use althing::rules::tree_head::TreeHead;
 use althing::side_files::CONFIRMING_LOCK;
 use althing::storage::files;
 use althing::{KeyStore, Timestamp};
@@ -26,31 +30,48 @@ use althing::{KeyStore, Timestamp};
 pub struct Restoration {
     /// The names of those who have to report. A host without replicas has nobody.
     pub peers: Vec<String>,
-    /// What a host has signed after the backup, if its journal has survived.
+    /// What the member has signed after the backup, if its journal has survived.
     pub signed: Option<String>,
 }
 
-/// Tells the installation in `dir` that it was restored.
+/// Tells the installation in `dir` that it was restored. `pinned` is the last head that this machine saw.
 pub fn mark_restored(
     dir: &Path,
     view: &LedgerView,
     keys: &KeyStore,
+    pinned: Option<&PinnedHead>,
 ) -> Result<Restoration, CopyError> {
     // This makes it a new installation, which can't vouch for the leases that the backup lacks.
     CONFIRMING_LOCK.remove(dir)?;
     let local = Installation::at(dir);
     let peers = peers(dir, view);
-    if !peers.is_empty() {
-        await_peers(dir, view, &peers);
-    }
-    let mut signed = None;
-    if local.role() == Role::Host
-        && let Some((head, detail)) = guards::signed_beyond(keys, view)
+    let signed = match local.role() {
+        Role::Host | Role::Replica => guards::signed_beyond(keys, view),
+        _ => None,
+    };
+    let mut known = signed.as_ref().map_or(view.tree_head(), |(head, _)| *head);
+    if let Some(pinned) = pinned
+        && (pinned.term, pinned.seq) > (known.origin.term, known.tree.size)
     {
-        local.report(Fault::HostBehind, &head, &detail);
-        signed = Some(detail);
+        known.origin.term = pinned.term;
+        known.tree.size = pinned.seq;
     }
+    if !peers.is_empty() {
+        await_peers(dir, &known, &peers);
+    }
+    if local.role() == Role::Host
+        && let Some((head, detail)) = &signed
+    {
+        local.report(Fault::HostBehind, head, detail);
+    }
+    let signed = signed.map(|(_, detail)| detail);
     Ok(Restoration { peers, signed })
+}
+
+/// The term and size that a restored replica knows the ledger to have reached, while it has fewer entries.
+pub(crate) fn lost_end(dir: &Path, view: &LedgerView) -> Option<(u64, u64)> {
+    let known = Installation::at(dir).known_before_restore()?;
+    (known > (view.state.term, view.head.seq)).then_some(known)
 }
 
 /// Lets a host without replicas go on from `view`, although it has signed later entries. The journals that say so are
@@ -86,9 +107,9 @@ pub fn discard_signed(
     Ok(())
 }
 
-pub(crate) fn await_peers(dir: &Path, view: &LedgerView, peers: &[String]) {
+pub(crate) fn await_peers(dir: &Path, known: &TreeHead, peers: &[String]) {
     let detail = format!("waiting for {}", peers.join(", "));
-    Installation::at(dir).report(Fault::Restored, &view.tree_head(), &detail);
+    Installation::at(dir).report(Fault::Restored, known, &detail);
 }
 
 fn peers(dir: &Path, view: &LedgerView) -> Vec<String> {

@@ -338,7 +338,10 @@ impl NodeBuilder {
         };
         let synced = replica.join(url, join.token, join.discards_history, now)?;
         let has_switched = std::mem::take(&mut replica.copy.has_switched);
-        if let Some(heads) = self.pinned_heads.as_ref().filter(|_| has_switched) {
+        // A restored replica's pinned head may be ahead of a history that it shares with the host.
+        if let Some(heads) = &self.pinned_heads
+            && (has_switched || join.discards_history)
+        {
             heads.forget(&self.settings.dir, Some(synced.status.view.state.ledger))?;
         }
         let node = self.open_from(replica)?;

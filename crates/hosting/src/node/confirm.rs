@@ -15,8 +15,9 @@ use super::parts::EnforcementPoints;
 use super::{Node, NodeError};
 use crate::confirmations::{ConfirmationStore, ENROLMENTS, is_valid};
 use crate::error::CopyError;
-use crate::leases::{self, MAX_LEASES, Start, Stop, Stored};
+use crate::leases::{self, MAX_LEASES};
 use crate::place::Lock;
+use crate::protocol::leases::{LeaseEnd, Start, Stop, Stored};
 use crate::threads;
 use althing::authorization::{Authorizer, Fault, Role};
 use althing::receipts::confirmation::{Confirmation, PointCount};
@@ -502,7 +503,7 @@ impl Node {
     ) -> io::Result<()> {
         let lag = authorizer.health().host_age().map_or(0, Seconds::get);
         let retention = Seconds::new(lag.saturating_add(RETENTION)).unwrap_or(Seconds::DAY);
-        let is_old = |end: &leases::LeaseEnd| end.at.saturating_add(retention) < authorizer.now();
+        let is_old = |end: &LeaseEnd| end.at.saturating_add(retention) < authorizer.now();
         leases
             .iter()
             .map(|stored| &stored.lease)

@@ -9,6 +9,8 @@ use crate::connection::HostError;
 use crate::error::CopyError;
 use crate::machine_key::MachineKey;
 use crate::place::change_role;
+use crate::protocol::election::{Response, respond};
+use crate::protocol::facts::Facts;
 use crate::protocol::queue::Queue;
 use crate::protocol::role::Reason;
 use crate::{lock, transport};
@@ -16,7 +18,7 @@ use althing::authorization::Role;
 use althing::ledger::signing::JournaledKey;
 use althing::rules::statements::HostElection;
 use althing::values::label::Label;
-use althing::{Command, MlDsaVerifier, SignatureVerifier as _, State};
+use althing::{Command, State};
 
 /// An election as far as it has come.
 #[derive(Debug)]
@@ -159,17 +161,14 @@ impl Elections<'_> {
             Reason::OtherCandidacy
                 .because("these signatures are for no open candidacy of this member")
         };
-        if given.statement.content().term <= current.state.term {
-            return Err(other());
-        }
-        if Candidacy::of(self.node.dir())?.is_none_or(|own| own.statement != given.statement) {
-            let url = given.statement.content().host.url.as_ref();
-            self.node.follow_winner(
-                url.filter(|_| self.node.is_won(given, &current.state))
-                    .ok_or_else(other)?
-                    .as_str(),
-            )?;
-            return Ok(given.clone());
+        let own = Candidacy::of(self.node.dir())?;
+        match respond(given, own.as_ref(), Facts::new(&current.state, now)) {
+            Response::Refuse => return Err(other()),
+            Response::Follow(url) => {
+                self.node.follow_winner(url)?;
+                return Ok(given.clone());
+            }
+            Response::Collect => {}
         }
         let mut replica = self.node.replica();
         let state = self
@@ -195,20 +194,6 @@ impl Elections<'_> {
 }
 
 impl Node {
-    /// Judges by the current members: keys that were a majority long ago must not depose a host.
-    pub(super) fn is_won(&self, given: &HostElection, state: &State) -> bool {
-        let (mut valid, message, signers) = (
-            given.clone(),
-            given.statement.message(),
-            state.head_signers(),
-        );
-        valid.signatures.retain(|node, signature| {
-            let signer = signers.iter().find(|signer| signer.node == *node);
-            signer.is_some_and(|signer| MlDsaVerifier.verify(&signer.key, &message, signature))
-        });
-        Candidacy::is_won(&valid, state, self.now())
-    }
-
     pub(super) fn follow_winner(&self, url: &str) -> Result<(), NodeError> {
         change_role(self.dir(), Some(url))?;
         self.stop_hosting();

@@ -7,11 +7,14 @@ use super::requests::no_member;
 use super::{Node, NodeError};
 use crate::copy::check_not_future;
 use crate::history::{RestoredEntries, contains, has_entry, recorded_statements};
+use crate::installation::restored;
 use crate::installation::roster::ReplicaId;
 use crate::lock;
 use crate::peers::{AddressBook, Announcement, PeerRequest, StopFeed, SyncMessage};
 use crate::place::{self, followed_host, is_same_url};
+use crate::protocol::election::newest_won;
 use crate::protocol::exchange::{Budget, SharedStops, Summary, id_of, tag_of};
+use crate::protocol::facts::Facts;
 use crate::protocol::role::Reason;
 use crate::store::statements::sent;
 use crate::time::seconds;
@@ -41,8 +44,9 @@ impl Replication<'_> {
         lock(&self.node.peers.terms).insert(header.from, message.summary.term);
         let view = self.node.ledger.view()?;
         if !self.node.speaks_for(header.from, &view.state) {
-            let theirs = message.summary;
-            let entries = (theirs.term <= view.state.term).then_some(theirs.entries);
+            let stored = (message.summary.term, message.summary.entries);
+            let (term, entries) = message.lost_end.unwrap_or(stored);
+            let entries = (term <= view.state.term).then_some(entries);
             self.node.note_replica(
                 &ReplicaId::Member(header.from),
                 Some(header.version.as_str()),
@@ -164,6 +168,7 @@ impl Node {
         let mut message = SyncMessage {
             summary: summary(view, &pooled, &book, confirmations),
             is_urgent,
+            lost_end: restored::lost_end(self.dir(), view),
             has: BTreeSet::new(),
             is_diverged: false,
             elections: Vec::new(),
@@ -329,15 +334,8 @@ impl Node {
         }
         let (_changing, view) = (lock(&self.changing), self.ledger.view()?);
         let known = self.book(&view).elections.keys().next_back().copied();
-        let term_of = |election: &&HostElection| election.statement.content().term;
-        let later = elections
-            .iter()
-            .take(8)
-            .filter(|election| Some(term_of(election)) >= known);
-        let Some(election) = later
-            .filter(|election| self.is_won(election, &view.state))
-            .max_by_key(term_of)
-        else {
+        let facts = Facts::new(&view.state, self.now());
+        let Some(election) = newest_won(elections, known, facts) else {
             return Ok(());
         };
         let change = election.statement.content();

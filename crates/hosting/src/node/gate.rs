@@ -1,6 +1,6 @@
 //! Gathering the facts that decide whether this installation may write. [`admit`] decides.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::SeqCst;
 
 use super::parts::Replication;
@@ -27,8 +27,9 @@ pub(super) struct Gate {
     is_hosting: bool,
     /// A server's wait for its replicas, while it lasts.
     start: Option<Start>,
-    /// The known replicas that have not reported since the start. Only a restored host waits for them without a limit.
-    awaited: BTreeSet<String>,
+    /// The known replicas that may be ahead, each with the number of entries that it has reported since the start. Only
+    /// a restored host waits for them without a limit.
+    awaited: BTreeMap<String, Option<u64>>,
     /// Tells commands in other processes that the kept ballots are in. It is marked while replicas may be ahead.
     serving: Option<Lock>,
     /// `None` for a host whose clock no replica has confirmed.
@@ -237,9 +238,15 @@ impl Node {
         }
         let mut gate = lock(&self.gate);
         if !gate.awaited.is_empty() {
-            let name = |key: &String| gate.roster.name_of(key, &view.state);
-            let names: Vec<_> = gate.awaited.iter().map(name).collect();
-            restored::await_peers(self.dir(), view, &names);
+            let mut names = Vec::new();
+            for (key, entries) in &gate.awaited {
+                let name = gate.roster.name_of(key, &view.state);
+                names.push(match entries {
+                    Some(entries) => format!("{name}, which has seen {entries} entries"),
+                    None => name,
+                });
+            }
+            restored::await_peers(self.dir(), &view.tree_head(), &names);
             return;
         }
         // The replicas could not deliver their kept ballots meanwhile, so the usual start begins only now.
@@ -320,7 +327,8 @@ impl Node {
         let has_replicas = guards::has_replicas(self.dir());
         let start = gate.new_start(&view.state, self.now());
         if waits {
-            gate.awaited.clone_from(&start.unreported);
+            let unreported = start.unreported.iter();
+            gate.awaited = unreported.map(|key| (key.clone(), None)).collect();
         }
         gate.start = (waits && has_replicas && self.server.is_some()).then_some(start);
         drop(gate);
@@ -389,7 +397,13 @@ impl Node {
         let (mut gate, now) = (lock(&self.gate), self.now());
         gate.roster.note(self.dir(), replica, version, now);
         let here = self.ledger.last_view().map(|view| view.head.seq);
-        if entries.is_none() || entries > here {
+        if entries.is_none() {
+            return;
+        }
+        if entries > here {
+            if let Some(reported) = gate.awaited.get_mut(&replica.key()) {
+                *reported = entries;
+            }
             return;
         }
         gate.awaited.remove(&replica.key());

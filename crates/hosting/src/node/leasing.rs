@@ -9,7 +9,8 @@ use serde::Serialize;
 use super::NodeError;
 use super::parts::EnforcementPoints;
 use crate::changes::Changes;
-use crate::leases::{self, Lease, MAX_LEASES, Point, Stop, Stored};
+use crate::leases::{self, MAX_LEASES};
+use crate::protocol::leases::{Lease, Point, Stop, Stored};
 use crate::time::{difference, shifted};
 use althing::{GrantId, Subject, Timestamp};
 

@@ -7,9 +7,9 @@ use super::parts::{EnforcementPoints, Replication};
 use super::report::remaining_grants;
 use super::{Node, NodeError};
 use crate::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid};
-use crate::leases::Stop;
 use crate::lock;
 use crate::protocol::exchange::Budget;
+use crate::protocol::leases::Stop;
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::{
     Confirmation, Confirmer, DecidedStop, GroupOutcome, Outcome,

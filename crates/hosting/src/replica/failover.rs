@@ -13,6 +13,7 @@ use crate::error::CopyError;
 use crate::history::{REPLY_BYTES, contains, read_batches};
 use crate::installation::guards;
 use crate::place::{self, change_role, followed_host};
+use crate::protocol::election::{Standing, standing};
 use crate::protocol::role::BEHIND_HINT;
 use althing::authorization::Fault;
 use althing::ledger::LedgerView;
@@ -63,7 +64,7 @@ impl Replica {
         now: Timestamp,
     ) -> Result<Option<Result<Synced, CopyError>>, CopyError> {
         let (term, dir) = (self.copy.current()?.state.term, self.settings.dir.clone());
-        // Whoever has cosigned a longer history signs for no shorter one.
+        // Members that have cosigned a longer history will not elect a candidate with a shorter history.
         let is_outgrown = |size| {
             place::checkpoint(&dir, SETTLED).is_some_and(|settled| settled.head().tree.size > size)
         };
@@ -158,12 +159,13 @@ impl Replica {
         let Some(election) = Candidacy::of(&self.settings.dir)? else {
             return Ok(());
         };
-        let (change, state) = (election.statement.content(), self.copy.current()?.state);
-        if (state.term, &state.host) == (change.term, &change.host) {
-            let old = self.electorate(&election)?;
-            self.become_host(&election, &old, now)?;
-        } else if state.term >= change.term {
-            Candidacy::withdraw(&self.settings.dir)?;
+        match standing(election.statement.content(), &self.copy.current()?.state) {
+            Standing::Won => {
+                let old = self.electorate(&election)?;
+                self.become_host(&election, &old, now)?;
+            }
+            Standing::Beaten => Candidacy::withdraw(&self.settings.dir)?,
+            Standing::Open => {}
         }
         Ok(())
     }

@@ -198,6 +198,59 @@ fn a_restored_replica_allows_and_signs_nothing_until_it_has_heard_from_the_host(
     assert_records_go_on(&restored, "bea", kept, anchored);
 }
 
+/// Backs a host and its replica up, revokes the model, and loses the host and the replica's `lost` directories. Then
+/// checks that the host stays unavailable, because the replica can tell that entries are missing, until those are given
+/// up.
+fn restore_everyone(lost: &[&str]) {
+    let (host, restored, address) = (recent_group(), Place::empty(), lasting_address());
+    decide(&host, &format!("authorize-model {TRIAGE}"));
+    let server = Server::start_at(&host, &address, "");
+    let replica = replica_of(&host, &server);
+    await_check(&replica, "", 0);
+    let archive = restored.path("backup.tar.gz");
+    json(&host, &format!("backup {} --with-keys", archive.display()));
+    json(&replica, "backup backup.tar.gz --with-keys");
+    decide(&host, &format!("revoke-model {TRIAGE}"));
+    await_check(&replica, "", 3);
+    json(&replica, "status");
+    drop((server, host));
+    for directory in lost {
+        fs::remove_dir_all(replica.path(directory)).unwrap();
+    }
+
+    json(&restored, "restore backup.tar.gz");
+    let report = json(&replica, "restore backup.tar.gz");
+    assert!(report["missing"].is_string(), "{report}");
+    let _server = Server::start_at(&restored, &address, "");
+    let check = format!("check {TRIAGE}");
+    wait_until("the host names the missing entries", || {
+        run_now(&replica, "status");
+        for place in [&replica, &restored] {
+            assert_ne!(run_now(place, &check).code, 0, "the revocation is undone");
+        }
+        let warning = json(&restored, "status")["health"]["warning"].to_string();
+        warning.contains("waiting for bea, which has seen")
+    });
+    assert_eq!(error_code(&restored, &check), "restore.waiting");
+
+    let give_up = format!("join http://{address} --discard-history");
+    run_now(&replica, &give_up).exits(0);
+    await_check(&restored, "", 0);
+    await_check(&replica, "", 0);
+    decide(&restored, &format!("revoke-model {TRIAGE}"));
+    await_check(&replica, "", 3);
+}
+
+#[test]
+fn a_restored_host_waits_for_entries_that_a_restored_replica_has_cosigned() {
+    restore_everyone(&[LEDGER, ".local/state/althing"]);
+}
+
+#[test]
+fn a_restored_host_waits_for_entries_that_a_restored_replica_has_pinned() {
+    restore_everyone(&[LEDGER, KEYS]);
+}
+
 #[test]
 fn the_operator_ends_the_wait_for_a_replica_that_is_gone() {
     let (host, restored) = (recent_group(), Place::empty());

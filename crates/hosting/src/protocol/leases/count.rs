@@ -1,12 +1,12 @@
-//! Which leases a stop applies to, and what became of them. This is pure.
+//! Which leases a stop applies to, and what became of them.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Lease, Stored};
-use crate::time::{TOLERANCE, difference, shifted};
+use super::lease::{Lease, Stored};
+use crate::protocol::clocks::{TOLERANCE, difference, shifted};
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::PointCount;
 use althing::rules::action::FreezeTarget;

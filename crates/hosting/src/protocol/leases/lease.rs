@@ -1,0 +1,147 @@
+//! What an enforcement point tells its installation about its work.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use althing::authorization::{Authorizer, Question};
+use althing::records::{EventKind, RecordEvent};
+use althing::{Context, GrantId, GrantKind, ProposalId, Subject, Timestamp};
+
+/// What enforces the group's decisions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Point {
+    /// `althing run`.
+    Run,
+    /// `althing mcp`.
+    Mcp,
+    /// The LiteLLM callback.
+    Litellm,
+    /// A stream under the Python package.
+    Python,
+    /// A proxy that asks `/v1/gate`.
+    Gate,
+}
+
+/// An enforcement point's word that it is working under a grant.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lease {
+    /// Random, and known in full only to the point and its installation.
+    pub id: Uuid,
+    /// What holds it.
+    pub point: Point,
+    /// The kind of grant that the point asks for.
+    pub kind: GrantKind,
+    /// The model or agent.
+    pub subject: Subject,
+    /// The context of its checks.
+    pub context: BTreeMap<String, String>,
+    /// The grant that allowed it last.
+    pub grant: Option<GrantId>,
+    /// The last entry behind the answer that let it start.
+    pub entry: u64,
+    /// The machine's name. It is never shown to other members.
+    pub machine: String,
+    /// When it started.
+    pub started_at: Timestamp,
+    /// True if its start and stop go into the records. A server sets this from the client's scopes.
+    #[serde(default)]
+    pub is_recorded: bool,
+    /// How it ended.
+    #[serde(default)]
+    pub end: Option<LeaseEnd>,
+}
+
+/// The end of a point's work.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeaseEnd {
+    /// When nothing was running any more; by default, when the installation hears of it.
+    #[serde(default = "unknown")]
+    pub at: Timestamp,
+    /// Why, such as `revoked` or `exit code 0`.
+    pub cause: String,
+    /// True if a denial ended it.
+    pub denied: bool,
+    /// The freeze or revocation behind that denial. The installation fills this in.
+    #[serde(default)]
+    pub decision: Option<ProposalId>,
+}
+
+const fn unknown() -> Timestamp {
+    Timestamp::MAX
+}
+
+impl Lease {
+    /// The context as a lease holds it.
+    #[must_use]
+    pub fn pairs(context: &Context) -> BTreeMap<String, String> {
+        let pair = |key| Some((format!("{key}"), context.get(key)?.to_owned()));
+        context.keys().filter_map(pair).collect()
+    }
+
+    /// Calls `ask` with the point's question.
+    pub fn ask<T>(&self, ask: impl FnOnce(Question<'_>) -> T) -> T {
+        let mut context = Context::default();
+        for (key, value) in &self.context {
+            // The point's own check has refused any pair that is invalid.
+            let _ = context.set(&key.to_ascii_lowercase(), value);
+        }
+        ask(Question::new(self.kind, &self.subject, &context).with_delegations())
+    }
+
+    /// Returns whether the grant that it names is the one that allows it.
+    #[must_use]
+    pub fn is_unchanged(&self, authorizer: &Authorizer) -> bool {
+        let answer = self.ask(|question| authorizer.authorize(question));
+        answer.is_ok_and(|answer| answer.is_allowed() && answer.verdict().grant == self.grant)
+    }
+
+    /// Ends it at `at`.
+    #[must_use]
+    pub fn ended(mut self, at: Timestamp, cause: &str, denied: bool) -> Self {
+        self.end = Some(LeaseEnd {
+            at,
+            cause: cause.to_owned(),
+            denied,
+            decision: None,
+        });
+        self
+    }
+
+    /// The record of its start. Only processes get one, because calls and streams are recorded as uses.
+    #[must_use]
+    pub fn start_event(&self) -> Option<RecordEvent> {
+        (self.point == Point::Run).then(|| self.event(EventKind::Started, self.started_at, "run"))
+    }
+
+    /// The record of its end, if it is a process or was denied.
+    #[must_use]
+    pub fn stop_event(&self) -> Option<RecordEvent> {
+        let is_notable = |end: &&LeaseEnd| end.denied || self.point == Point::Run;
+        let end = self.end.as_ref().filter(is_notable)?;
+        let event = self.event(EventKind::Stopped, end.at, &end.cause);
+        Some(
+            end.decision
+                .into_iter()
+                .fold(event, RecordEvent::with_decision),
+        )
+    }
+
+    fn event(&self, kind: EventKind, at: Timestamp, detail: &str) -> RecordEvent {
+        let event = RecordEvent::new(kind, at)
+            .with_run(self.id)
+            .with_subject(self.subject.clone())
+            .with_detail(detail);
+        self.grant.into_iter().fold(event, RecordEvent::with_grant)
+    }
+}
+
+/// A lease as the installation has it.
+#[derive(Debug, Clone)]
+pub(crate) struct Stored {
+    pub(crate) lease: Lease,
+    /// It has not ended, and is no longer renewed.
+    pub(crate) is_lost: bool,
+}
