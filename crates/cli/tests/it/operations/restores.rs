@@ -219,6 +219,10 @@ fn restore_everyone(lost: &[&str]) {
     }
 
     json(&restored, "restore backup.tar.gz");
+    // With bea's machine key, the host would take her replica's messages for its own.
+    for file in ["machines/bea.pem", "machines/bea.pub.json"] {
+        fs::remove_file(restored.path(KEYS).join(file)).unwrap();
+    }
     let report = json(&replica, "restore backup.tar.gz");
     assert!(report["missing"].is_string(), "{report}");
     let _server = Server::start_at(&restored, &address, "");
