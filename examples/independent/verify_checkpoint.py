@@ -44,7 +44,7 @@ TYPES = {"ML-DSA-44": b"\x06", "ML-DSA-65": b"\xffalthing/ml-dsa-65/subtree/v1",
          "ML-DSA-87": b"\xffalthing/ml-dsa-87/subtree/v1"}
 CAVEATS = {
     "minority": "The signers have no majority in the receipt's own group.",
-    "ballots": "A change of members rests on ballots, which prove that approvals were signed, not that the vote passed.",
+    "ballots": "A change of members rests on ballots, which prove that approving votes were signed, not that the vote passed.",
     "ledger-id-only": "A former majority could invent a history for someone who knows only the ledger id.",
 }
 CONFIRMATION = {"at": is_time, "installation": UUID, "ledger": HASH, "member": NODE, "since?": number(0), "stop?": {
@@ -297,7 +297,7 @@ def check_stop(receipt, entries, ledger, founding, changes):
             if subject in ("*", terms["subject"]) and grant in effect.data.get("grant_ids", [grant]):
                 for digest in terms.get("scope", {}).get("artifact", []):
                     if not digest.startswith("layout:"):
-                        print(f"  weights of {terms['subject']}: {digest}")
+                        print(f"  model files of {terms['subject']}: {digest}")
     statements = [signed["statement"] for signed in receipt["confirmations"]]
     voting_keys = [keys["voting_key"] for keys in [*founding["founders"], *map(registered_keys, changes)] if keys]
     for entry in changes:

@@ -36,7 +36,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} signed statements on {{ $labels.instance }} have not been recorded."
+          summary: "{{ $value }} signed statements on {{ $labels.instance }} have not entered the ledger."
       - alert: AlthingDecisionDropped
         expr: althing_dropped_decisions > 0
         for: 5m
@@ -88,7 +88,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} hears from no quorum, so nothing is recorded. See `althing cluster status`."
+          summary: "{{ $labels.instance }} hears from no quorum, so nothing enters the ledger. See `althing cluster status`."
       - alert: AlthingClusterNodeMissing
         expr: althing_cluster_missing_validators > 0
         for: 5m

@@ -97,7 +97,7 @@ impl Fault {
             ),
             Self::Omitted => (
                 "host.omitted",
-                "the host answers, but does not record a valid statement",
+                "the host answers, but does not add a valid statement to the ledger",
             ),
             Self::Restored => (
                 "restore.waiting",
@@ -133,7 +133,7 @@ impl Fault {
                 "ask the host's operator to check `althing status` there; if it goes on, start a failover with `althing host stand`"
             }
             Self::Restored => {
-                "keep `althing serve` running; on a host, `althing host resume` stops waiting for a replica that is gone, and `althing override` keeps existing grants usable meanwhile"
+                "keep `althing serve` running; if the entries that it waits for are lost, `althing restore --discard-history` gives up the decisions that came after the backup"
             }
             Self::LoginRefused => "check this replica's machine key or read token",
             Self::ClockSkew => "synchronize the clocks of the host and its replicas",

@@ -86,7 +86,7 @@ pub enum Objection {
         expected: (u64, Head),
         found: (u64, Head),
     },
-    #[error("command {0}: it is recorded already")]
+    #[error("command {0}: it is in the ledger already")]
     NothingNew(usize),
     #[error("command {0}: {1}")]
     Command(usize, Refusal),

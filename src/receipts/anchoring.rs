@@ -46,7 +46,7 @@ impl Caveat {
                  did not sign it. Anyone who has the earlier keys could have backdated it."
             }
             Self::Ballots => {
-                "A change of members was accepted on its ballots. They prove that a majority signed approvals, not \
+                "A change of members was accepted on its ballots. They prove that a majority voted to approve, not \
                  that the vote passed, and other changes may have been left out."
             }
             Self::LedgerIdOnly => {

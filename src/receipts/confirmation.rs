@@ -376,7 +376,7 @@ impl fmt::Display for GroupOutcome {
         } else {
             write!(f, "stopped at {} of {all} {members}", stopped + idle)?;
             match self.within_ms() {
-                Some(0) => f.write_str(" before the decision was recorded")?,
+                Some(0) => f.write_str(" before the decision entered the ledger")?,
                 Some(millis) => write!(f, " within {}", duration(millis))?,
                 None => {}
             }

@@ -103,7 +103,7 @@ impl History {
             let group = earlier.prove(&entries, last)?;
             if groups.insert(group.entry, group).is_some() {
                 return Err(ReceiptFileError::History(
-                    "a state record has two checkpoints",
+                    "a state entry has two checkpoints",
                 ));
             }
         }
@@ -203,7 +203,7 @@ impl EarlierCheckpoint {
         let is_recorded = matches!(event, Some(Event::StateRecorded(record)) if record.group == self.group.hash());
         if !is_recorded || self.entry > older.tree.size {
             return Err(ReceiptFileError::History(
-                "an earlier checkpoint does not cover a state record of its members",
+                "an earlier checkpoint does not cover a state entry of its members",
             ));
         }
         Ok(RecordedGroup {

@@ -222,7 +222,7 @@ pub enum ReceiptError {
     #[error("expected state_recorded as the checkpoint's last entry")]
     NoRecord,
     /// The members, freezes or grants are not those that the ledger recorded.
-    #[error("the {part} differ from what the ledger recorded")]
+    #[error("the {part} differ from those in the ledger")]
     OtherState {
         /// The part.
         part: &'static str,

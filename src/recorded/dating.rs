@@ -68,7 +68,7 @@ impl ClockError {
     pub fn hint(&self) -> String {
         match self {
             Self::HeadInFuture { head, .. } => format!(
-                "correct this machine's clock. If it is right, that entry was recorded with a wrong clock, and \
+                "correct this machine's clock. If it is right, that entry was written with a wrong clock, and \
                  nothing can be dated before it: continue with --now {head}, or from a backup taken before that entry"
             ),
             Self::Jumped { .. } => {

@@ -46,7 +46,7 @@ pub enum LedgerError {
     #[error("the ledger is closed")]
     Closed,
     /// The writer ended in a panic: what became of the submission is unknown.
-    #[error("the writer panicked; check whether the submission was recorded")]
+    #[error("the writer panicked; check whether the submission is in the ledger")]
     Abandoned,
     /// An entry that was seen before is not in the ledger.
     #[error("the ledger does not contain the pinned entry {0}")]

@@ -603,7 +603,7 @@ impl TestGroup {
             }
         }
         let rest = writer.submit_each(&[], WriteTime::At(self.now));
-        rest.expect("what is due can be recorded");
+        rest.expect("what is due can enter the ledger");
         assert_eq!(
             writer.state(),
             &self.state,

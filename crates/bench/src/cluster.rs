@@ -77,7 +77,7 @@ fn stop_latency(fault: &str, signal: Option<&str>) -> Outcome {
     }
     for (what, mut seconds) in [
         ("reaches `run` as SIGTERM", stopped),
-        ("is recorded", recorded),
+        ("is in the ledger", recorded),
     ] {
         seconds.sort_by(f64::total_cmp);
         let (count, p99) = (seconds.len(), seconds[seconds.len() * 99 / 100]);

@@ -58,7 +58,7 @@ pub struct GlobalArgs {
     /// A persistent directory for the signing journals, if the keys are read-only. [default: the key directory]
     #[arg(long, global = true, env = "ALTHING_JOURNAL", value_name = "DIR")]
     pub journal: Option<PathBuf>,
-    /// The directory for pinned heads and other state kept between runs.
+    /// The state directory, for pinned heads and other files kept between runs.
     /// [default: althing in the user's state directory]
     #[arg(long, global = true, env = "ALTHING_STATE", value_name = "DIR")]
     pub state: Option<PathBuf>,

@@ -28,7 +28,7 @@ pub fn write(path: &Path, command: &Command, output: &CliOutput) -> Result<(), C
     })?;
     write_text(path, &(line + "\n"), output)?;
     if path != Path::new("-") {
-        output.note("record it with `althing submit FILE` on a machine that has the ledger");
+        output.note("add it with `althing submit FILE` on a machine that has the ledger");
     }
     Ok(())
 }

@@ -52,7 +52,7 @@ impl MeshLink {
         let resend = move || {
             while let Some(node) = sender.upgrade() {
                 if let Err(error) = ClusterRole::of(&node).resend_to_cluster() {
-                    debug!("kept statements were not recorded: {error}");
+                    debug!("kept statements did not enter the ledger: {error}");
                 }
                 thread::sleep(RESEND);
             }

@@ -64,6 +64,6 @@ fn follows(state: &State, command: &Command, at: Timestamp) -> bool {
     after.apply(at, &event);
     let after = after.settled(at);
     let twice = decide(&after, command, at, &UncheckedSignatures);
-    assert!(!matches!(twice, Ok(Some(_))), "it is recorded twice");
+    assert!(!matches!(twice, Ok(Some(_))), "it is in the ledger twice");
     true
 }

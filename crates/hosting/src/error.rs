@@ -92,7 +92,7 @@ pub enum CopyError {
     #[error(transparent)]
     Key(#[from] KeyStoreError),
     /// The host accepted a statement, but did not record it.
-    #[error("the host accepted the statement twice but did not record it")]
+    #[error("the host accepted the statement twice but did not add it to the ledger")]
     Dropped,
     /// The statement is stored, and will be sent when the host answers.
     #[error(

@@ -316,7 +316,7 @@ impl Endpoint {
     fn describe(&self, generator: &mut SchemaGenerator) -> Value {
         let scope = self
             .scope
-            .map(|scope| format!(" Requires the scope `{scope}`."));
+            .map(|scope| format!(" Requires the token scope `{scope}`."));
         let parameters = self.parameters.iter().filter_map(|it| self.parameter(it));
         let mut operation = json!({
             "operationId": self.name,

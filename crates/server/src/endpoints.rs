@@ -110,7 +110,7 @@ fn group() -> Vec<Endpoint> {
 fn proposals() -> Vec<Endpoint> {
     let changes = [
         post("submitStatements", "/v1/statements", submit::submit, Submit)
-            .says("Records a signed statement, such as `{\"vote\": {…}}`, or a list of them")
+            .says("Adds to the ledger a signed statement, such as `{\"vote\": {…}}`, or a list of them")
             .accepts(one_or_list::<Command>),
         post("openProposal", "/v1/proposals", submit::propose, Sign)
             .says("Signs a proposal for the service's member, and opens it")
@@ -241,10 +241,10 @@ fn proofs() -> Vec<Endpoint> {
             proofs::record_state,
             Submit,
         )
-        .says("A checkpoint that ends in a state record, for members to sign for receipts")
+        .says("A checkpoint that ends in a state entry, for members to sign for receipts")
         .gives_text("text/plain; charset=utf-8"),
         post("makeReceipt", "/v1/receipts", proofs::receipt, Read)
-            .says("A receipt for a grant, based on a signed checkpoint that ends in a state record")
+            .says("A receipt for a grant, based on a signed checkpoint that ends in a state entry")
             .reads("grant:string checkpoint:string history:boolean?")
             .gives("", "format:string"),
         get(

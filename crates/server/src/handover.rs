@@ -160,7 +160,7 @@ impl<'a> Handover<'a> {
         match (member == state.host.node, is_in_question) {
             (true, _) => Err(refuse("you are the host already")),
             (_, true) => Err(refuse(
-                "a vote on your membership or your key has enough approvals to pass, so you can't take over hosting",
+                "a vote on your membership or your key has enough approving votes to pass, so you can't take over hosting",
             )),
             _ => Ok(()),
         }

@@ -210,7 +210,7 @@ fn line(files: &LedgerFiles, seq: u64) -> Result<Vec<u8>, HttpError> {
     let (_, raw) = files.find(seq)?.ok_or_else(unknown)?;
     let line = Line::decode(&raw).map_err(|error| damaged(seq, &error.to_string()))?;
     if !line.hash_matches() {
-        return Err(damaged(seq, "it is not what was recorded"));
+        return Err(damaged(seq, "it is not what was written"));
     }
     Ok(raw)
 }

@@ -188,7 +188,7 @@ pub(crate) fn health(authorizer: &Authorizer, report: &althing_hosting::NodeRepo
     let mut out = header(
         "althing_replica_state",
         "gauge",
-        "1 for this installation's current state, otherwise 0.",
+        "1 for this installation's current health state, otherwise 0.",
     );
     for state in Health::states().chain(["unreadable"]) {
         out += &format!(

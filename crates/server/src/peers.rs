@@ -34,7 +34,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .takes("member! ticket! seen wait")
             .gives("", "term:integer entries:integer head:string stops:string addresses:string"),
         get("listPendingStops", "/v1/stops", stops, Read)
-            .says("The signed statements of the stops that have enough approvals and are not in the ledger")
+            .says("The signed statements of the stops that have enough approving votes and are not in the ledger")
             .takes("version clock seen wait")
             .gives("", "tag:string statements:array"),
     ]

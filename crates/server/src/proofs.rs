@@ -131,7 +131,7 @@ async fn record_since(asker: &Asker, first: u64) -> Result<u64, HttpError> {
                 return Ok(seq);
             }
         }
-        let message = "the host's state record has not arrived here; try again";
+        let message = "the host's state entry has not arrived here; try again";
         Err(HttpError::busy(LedgerError::Behind.code(), message))
     };
     asker.read(search).await

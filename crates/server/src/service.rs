@@ -224,7 +224,10 @@ impl Service {
         let health = self.authorizer().await?.health();
         if let Some(problem) = health.problem().filter(|_| !health.is_ready()) {
             // Anyone may ask, so the details stay on the routes that take a token.
-            let message = format!("this server is not ready: its state is {}", health.state());
+            let message = format!(
+                "this server is not ready: its health state is {}",
+                health.state()
+            );
             return Err(HttpError::busy(problem.code(), message).hint(problem.hint()));
         }
         // A writer that is long at something else is as well as it last was.

@@ -315,7 +315,8 @@ impl World<'_> {
             });
         if let Some((member, height, _)) = unnoticed.filter(|_| !is_lossy) {
             let name = &self.members[*member].name;
-            let found = format!("{name} equivocated at height {height}, and nothing is recorded");
+            let found =
+                format!("{name} equivocated at height {height}, and the ledger has no evidence");
             self.checker.fail(Promise::Evidence, found);
         }
         self.check_stored(self.reference());

@@ -45,7 +45,7 @@ pub enum Promise {
     #[error("No honest member is accused, and evidence changes no seat or weight.")]
     Innocence,
     /// Equivocation is detected.
-    #[error("Equivocation seen by honest members is recorded as evidence.")]
+    #[error("Equivocation seen by honest members enters the ledger as evidence.")]
     Evidence,
     /// Everything that is due is recorded, and reaches every member.
     #[error("Every vote ends in time, and every honest member learns the result.")]
@@ -207,7 +207,7 @@ impl<'f> Checker<'f> {
             );
             self.require(!is_missing, Promise::Evidence, || {
                 format!(
-                    "nothing is recorded against {}",
+                    "the ledger has no evidence against {}",
                     state.members.name_of(found.node())
                 )
             });

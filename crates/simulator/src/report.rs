@@ -240,9 +240,9 @@ impl VoteReport {
             (Some(vote), _) => reason(vote),
             (None, Some((code, _))) => (*code).to_owned(),
             _ if earlier.any(|(_, state)| planned.vote(state).is_some()) => {
-                "it was recorded, but is missing from the final ledger".to_owned()
+                "a host added it, but it is missing from the final ledger".to_owned()
             }
-            _ => "it was never recorded".to_owned(),
+            _ => "it never entered the ledger".to_owned(),
         };
         Self {
             title,
@@ -345,7 +345,7 @@ impl Report {
             .iter()
             .map(|stop| format!("\"{}\" {}", self.votes[stop.vote].title, stop.summary()));
         let caveat = (self.mode == Mode::Cluster && !self.stops.is_empty()).then(|| {
-            "Only recorded stops count here. A real cluster also denies pending ones, without a quorum".to_owned()
+            "Only stops in the ledger count here. A real cluster also denies pending ones, without a quorum".to_owned()
         });
         (self.warning.iter().cloned())
             .chain(stops)

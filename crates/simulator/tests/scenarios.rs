@@ -381,5 +381,5 @@ fn a_host_that_a_restore_has_halted_is_replaced_or_reported() {
     let few = with_others(2);
     let found = &few.breach.as_ref().unwrap().found;
     assert!(found.ends_with("no other member could take over"), "{few}");
-    assert!(few.votes[0].reason.starts_with("it was recorded"), "{few}");
+    assert!(few.votes[0].reason.starts_with("a host added it"), "{few}");
 }

@@ -258,7 +258,7 @@ fn changed_later(elector: &Elector) -> bool {
 
 const CONTRADICTED: &str = "signed two different ballots with the same timestamp";
 const VOID: &str = "counts as a rejection until it votes again: it signed two different ballots with the same timestamp";
-const LATE: &str = "came after the decision, for the record";
+const LATE: &str = "came after the decision, and had no effect";
 const CHANGED: &str = "changed their vote after the decision";
 const LEFT: &str = "does not count: the member has left";
 const OTHER_KEYS: &str =

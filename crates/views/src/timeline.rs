@@ -77,7 +77,7 @@ impl TimelineReader<'_> {
         };
         if !line.hash_matches() {
             let hashes = (line.entry_hash, line.computed_hash());
-            return damaged("the line is not what was recorded".to_owned(), Some(hashes));
+            return damaged("the line is not what was written".to_owned(), Some(hashes));
         }
         let entry = match Entry::read(&line) {
             Ok(entry) => entry,

@@ -243,7 +243,7 @@ impl Player {
             }
             Step::RecordState => {
                 self.submit(&Command::RecordState)?;
-                "the host records the state".to_owned()
+                "the host adds a state entry".to_owned()
             }
         })
     }

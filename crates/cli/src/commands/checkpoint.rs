@@ -25,10 +25,10 @@ use althing::rules::{Command, State};
 use althing_views::View;
 use althing_views::checkpoint::CheckpointView;
 
-/// Sign how far the ledger has grown, and hold it to that.
+/// Create, sign and verify checkpoints.
 #[derive(Debug, Subcommand)]
 pub enum CheckpointCommand {
-    /// Record the state for receipts, and write a checkpoint over the whole ledger.
+    /// Add a state entry for receipts, and write a checkpoint over the whole ledger.
     #[command(after_long_help = help!("  althing checkpoint create --as clinic --out checkpoint.txt"))]
     Create(CreateCheckpointArgs),
     /// Add your signature to a checkpoint that matches this ledger.

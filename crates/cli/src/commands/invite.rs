@@ -99,7 +99,7 @@ pub fn run(
     let path = invitations.invite(&person, invite.replace_key, expires_at)?;
     if let Some(vote) = earlier {
         session.warn(&format!(
-            "vote {} on the earlier key is still open, but this server no longer accepts approvals of it: \
+            "vote {} on the earlier key is still open, but this server no longer accepts votes to approve it: \
              have it rejected or withdrawn",
             vote.short()
         ));

@@ -100,7 +100,7 @@ impl LintReport {
             }));
         }
         remarks.push(
-            "There is no ledger here, so weights and roles were not checked. `althing init --policy FILE` checks them before you sign."
+            "There is no ledger here, so voting weights and roles were not checked. `althing init --policy FILE` checks them before you sign."
                 .to_owned(),
         );
         Self {

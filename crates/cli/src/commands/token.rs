@@ -39,7 +39,7 @@ pub enum TokenCommand {
 pub struct CreateTokenArgs {
     /// Who the token is for. The name appears in the server's log.
     name: Label,
-    /// Grant this scope: check, read, submit, record or sign. Repeatable.
+    /// Give the token this scope: check, read, submit, record or sign. Repeatable.
     #[arg(
         long = "scope",
         value_name = "SCOPE",
@@ -49,7 +49,7 @@ pub struct CreateTokenArgs {
     /// The member that a `sign` token signs for. [default: the member whose key you hold]
     #[arg(long, value_name = "MEMBER")]
     member: Option<String>,
-    /// Allow blocking and unblocking subjects on this installation. Includes the `check` scope.
+    /// Allow blocking and unblocking subjects on this installation. Includes the token scope `check`.
     #[arg(long)]
     operator: bool,
     /// When the token expires. [default: never]

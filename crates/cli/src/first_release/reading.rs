@@ -120,7 +120,7 @@ impl ReadArgs {
             }
         }
         output.note(
-            "this is a first-release ledger, shown as recorded; `althing migrate` upgrades it",
+            "this is a first-release ledger, shown as it was written; `althing migrate` upgrades it",
         );
         Ok(ExitReason::Ok)
     }

@@ -66,7 +66,7 @@ const RETIRED: &[(&str, &str, &str)] = &[
     (
         "evidence checkpoints",
         "--node --out",
-        "record it, then use `althing evidence show --out FILE`",
+        "add it to the ledger, then use `althing evidence show --out FILE`",
     ),
     (
         "log",

@@ -152,7 +152,7 @@ def members_vote_in_their_browsers(server, ledger):
         check("no current member" in page.inner_text("#signing-result"), "a key of nobody's")
         signs(page, keys / f"{voter}.pem", "Shift+Tab")
         page.wait_for_selector(f"td:has-text('{voter} has doubts.')")
-        check("Recorded: your vote" in page.inner_text(".notice.good"), "it says that the vote was recorded")
+        check("In the ledger: your vote" in page.inner_text(".notice.good"), "it says so")
         decides(page, 2, "Let the others decide.\nI \"know\" too little: ä 東")
         signs(page, keys / f"{voter}.pem")
         page.wait_for_selector(f"tr:has-text('{voter}'):has-text('Let the others decide.')")

@@ -163,7 +163,7 @@ impl Node {
     pub(super) fn declined(&self, reason: Reason, state: &State) -> NodeError {
         let host = state.members.name_of(state.host.node);
         reason.because(match reason {
-            Reason::Offline => "nothing is recorded offline".to_owned(),
+            Reason::Offline => "nothing enters the ledger offline".to_owned(),
             Reason::ClusterNode => "this is a cluster node's ledger, and it has no host".to_owned(),
             Reason::Behind => "the host lacks entries that it signed earlier".to_owned(),
             Reason::Restored => "this installation was restored from a backup, and signs nothing until its peers have reported".to_owned(),
@@ -171,7 +171,7 @@ impl Node {
                 let last = lock(&self.gate).trusted_at.map_or(state.now, |at| at.max(state.now));
                 format!("the host's clock has advanced by more than a day since {last}, and no replica has confirmed it")
             }
-            Reason::Standing => "the host is standing for re-election and records nothing until that is decided".to_owned(),
+            Reason::Standing => "the host is standing for re-election and adds no entries until that is decided".to_owned(),
             Reason::Starting if is_overdue(state, self.now()) => {
                 "a vote ended while the host's server was down, and replicas may hold ballots for it".to_owned()
             }

@@ -315,7 +315,7 @@ impl Queue {
         let stop = judged.iter().find(|stop| stop.hash == hash)?;
         (stop.obstacle == Some(Obstacle::LaterGrant)).then(|| Objection {
             code: "grant.contested",
-            message: "this revocation had enough approvals before the group approved its subject again".to_owned(),
+            message: "this revocation had enough approving votes before the group approved its subject again".to_owned(),
             hint: "to revoke the new approval, run `althing stop SUBJECT --revoke`, which starts a new vote",
         })
     }

@@ -179,7 +179,7 @@ pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
             @if let Some(vote) = earlier {
                 p.notice.open {
                     a href=(LinkStyle::Paths.proposal(vote)) { "The vote on their earlier key" }
-                    " is still open, but this server no longer accepts approvals of it. Ask the members to reject it."
+                    " is still open, but this server no longer accepts votes to approve it. Ask the members to reject it."
                 }
             }
             p { "When they have accepted, check their fingerprint under " a href="/nodes" { "Members" } "." }

@@ -184,7 +184,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let fields = html! {
         div data-stop=(subject) data-ballot=[open.map(|open| ballot::data(&ProposalView::of(state, open)))] {
             input type="hidden" name=(if open.is_some() { "decision" } else { "approve" }) value="approve";
-            label.field { "What happened? (optional, stays on the record)" textarea name="rationale" rows="2" maxlength="4000" {} }
+            label.field { "What happened? (optional, stays in the ledger)" textarea name="rationale" rows="2" maxlength="4000" {} }
         }
     };
     let body = html! {
@@ -340,10 +340,10 @@ pub(super) async fn sign(
     };
     match (path, blocked) {
         (Err(error), Some(Ok(_))) => Err(error.hint(
-            "it is blocked on this server, but your approval of the freeze is not in the ledger",
+            "it is blocked on this server, but your vote for the freeze is not in the ledger",
         )),
         (Ok(_), Some(Err(error))) => Err(error.hint(
-            "your approval of the freeze is in the ledger, but it is not blocked on this server",
+            "your vote for the freeze is in the ledger, but it is not blocked on this server",
         )),
         (path, _) => Ok(login::see(&path?)),
     }

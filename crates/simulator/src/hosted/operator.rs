@@ -152,7 +152,7 @@ impl World<'_> {
         let day = restores.rfind(|restore| restore.member == *name)?.day;
         let health = self.node(host)?.authorizer().ok()?.health();
         (!health.is_ready()).then(|| {
-            format!("{name} recorded nothing after its restore on day {day}, because it lacked entries that it had signed")
+            format!("{name} added no entries after its restore on day {day}, because it lacked entries that it had signed")
         })
     }
 

@@ -167,7 +167,7 @@ impl Card {
             && self.decisive.is_some()
             && approving >= self.decisive
         {
-            self.status = Some("your approval can decide it".to_owned());
+            self.status = Some("your approving vote can decide it".to_owned());
         }
         self
     }

@@ -59,8 +59,7 @@ fn stopped_by_replacement(old: &Grant, new: &GrantTerms, now: Timestamp) -> Opti
     let dropped = Vec::from_iter(words::weights(&old.terms.scope).difference(&kept).copied());
     if !dropped.is_empty() {
         return Some(format!(
-            "The running version of {subject} stops at the deciding vote, because its weights {} are no longer \
-             approved. To overlap the two versions, propose the new weights without replacing the old approval \
+            "The running version of {subject} stops at the deciding vote, because its model files {} are no longer approved. To overlap the two versions, propose the new files without replacing the old approval \
              (no --replaces), and revoke only the old one once the new version runs.",
             words::short_digests(dropped)
         ));
@@ -123,8 +122,7 @@ fn revoked_weights(state: &State, terms: &GrantTerms) -> Vec<String> {
         };
         if proposed.is_empty() && *subject == terms.subject && told.insert(subject) {
             found.push(format!(
-                "The group revoked weights of {subject} on {}, in decision {}. This proposal names no weights, \
-                 so it does not keep those from running again.",
+                "The group revoked model files of {subject} on {}, in decision {}. This proposal names no model files, so it does not keep those from running again.",
                 words::day(at),
                 by.short()
             ));
@@ -135,7 +133,7 @@ fn revoked_weights(state: &State, terms: &GrantTerms) -> Vec<String> {
                 "another name"
             };
             found.push(format!(
-                "The group revoked these same weights on {} under {name}: {subject}. That was decision {}.",
+                "The group revoked these same model files on {} under {name}: {subject}. That was decision {}.",
                 words::day(at),
                 by.short()
             ));
@@ -200,7 +198,7 @@ fn unchanged(state: &State, action: &Action, now: Timestamp) -> String {
     };
     match action {
         Action::EmergencyFreeze { .. } => {
-            "this vote freezes nothing. Rejections can't prevent a freeze that gets enough approvals."
+            "this vote freezes nothing. Rejections can't prevent a freeze that gets enough approving votes."
                 .to_owned()
         }
         Action::LiftFreeze { target } => {

@@ -111,7 +111,7 @@ pub fn outlook(state: &State, proposal: &ProposalState) -> String {
             None => "the policy requires the full voting period",
         };
         return format!(
-            "It has enough approvals and passes at the deadline. It stays open because {why}."
+            "It has enough approving votes and passes at the deadline. It stays open because {why}."
         );
     }
     if tally.approve >= needed {
@@ -120,7 +120,7 @@ pub fn outlook(state: &State, proposal: &ProposalState) -> String {
     }
     match Outcome::counted(ProposalStatus::Rejected, tally.approve, tally.reject) {
         Outcome::Rejected => "As it stands, it is rejected at the deadline.".to_owned(),
-        _ => "Without more approvals, it lapses at the deadline.".to_owned(),
+        _ => "Without more approving votes, it lapses at the deadline.".to_owned(),
     }
 }
 
@@ -261,7 +261,7 @@ fn approvals_needed(
     };
     Some(format!(
         "Not frozen yet: {} needed, from {from}.",
-        plural(count, "more approval")
+        plural(count, "more approving vote")
     ))
 }
 
@@ -347,7 +347,7 @@ pub fn offered_key(action: &Action) -> Option<&PublicKey> {
 /// Why approvals of an open vote are refused, if they are.
 pub fn refusal(state: &State, proposal: &ProposalState) -> Option<String> {
     let hazard = Hazard::check_approval(state, proposal).err()?;
-    Some(format!("Further approvals are refused: {hazard}."))
+    Some(format!("Further approving votes are refused: {hazard}."))
 }
 
 /// Why an open vote would not do what its terms suggest.

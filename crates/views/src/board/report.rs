@@ -140,7 +140,7 @@ impl Report<'_> {
                 }
                 h3 { "Revocations and freezes" }
                 (listed("Revocations and freezes", &["System", "Proposed", "Decided", "Time to decide", "Time to stop", "Calls denied"], &self.stops(&decided)))
-                p.quiet { "Time to stop runs from the recorded decision until the last enforcement point had ended. It comes from the members' signed confirmations, whose signatures were verified for this report. They show what each member signed, not that it is true." }
+                p.quiet { "Time to stop runs from the decision's entry in the ledger until the last enforcement point had ended. It comes from the members' signed confirmations, whose signatures were verified for this report. They show what each member signed, not that it is true." }
                 h3 { "Use" }
                 @match self.uses {
                     Some(uses) => (usage(uses, self.names, self.period)),

@@ -136,7 +136,7 @@ fn described(
             text += &format!(" It acts for {}.", holder(*parent).unwrap_or_default());
         }
         if keeps_terms {
-            return format!("Only the recorded facts change. As before: {text}");
+            return format!("Only the facts change. As before: {text}");
         }
         for replaced in terms.replaces.iter().filter_map(|id| holder(*id)) {
             text += &format!(" This replaces an earlier approval of {replaced}.");
@@ -259,7 +259,7 @@ pub fn limits(scope: &Scope) -> String {
     let limits = scope.dimensions().map(|(key, dimension)| match dimension {
         ScopeDimension::Limit(limit) => format!("{key} is {limit}"),
         ScopeDimension::Values(_) if key.as_str() == ARTIFACT => {
-            format!("the weights are {}", short_digests(weights(scope)))
+            format!("the model files are {}", short_digests(weights(scope)))
         }
         ScopeDimension::Values(values) => {
             format!(

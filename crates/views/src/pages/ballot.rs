@@ -111,7 +111,7 @@ pub fn choice(proposal: &ProposalView, if_rejected: &str, is_one_of_several: boo
             }
             p.soft.if-rejected { (crate::text::escaped(if_rejected)) }
             label.field {
-                "Reason (optional, stays on the record)"
+                "Reason (optional, stays in the ledger)"
                 textarea name={ "rationale" (id) } rows=(if is_one_of_several { 1 } else { 3 }) maxlength="4000" {}
                 small { (crate::board::card::NOT_ENFORCED) }
             }

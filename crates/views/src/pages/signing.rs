@@ -115,7 +115,7 @@ impl Signing {
                     form method="post" action=(path.split('#').next().unwrap_or(path)) {
                         (fields)
                         p { button type="submit" { "Sign and " (verb) } }
-                        p { small { "This server signs for " (parts::said(name)) ", and records that you asked it to." } }
+                        p { small { "This server signs for " (parts::said(name)) ", and notes that you asked it to." } }
                     }
                     div role="alert" {}
                 } @else {

@@ -54,7 +54,7 @@ pub fn page(verify: &VerifyPage<'_>, links: LinkStyle) -> Markup {
     let is_served = verify.lines == LineSource::Server;
     html! {
         p { "Your browser computes every hash, every link and the root hash of this ledger itself, and checks the "
-            "signatures of all members, from the lines as they were recorded" @if is_served { ", which it fetches from this server" } ". " }
+            "signatures of all members, from the lines as they were written" @if is_served { ", which it fetches from this server" } ". " }
         p.notice { "This shows that the history is consistent, but a rewritten history can be consistent too. Add a checkpoint "
             "from a member or from your last audit to prove that nothing it covers was changed or removed." }
         div #verifier data-entries=(verify.entries) data-head=(verify.head) data-root=(verify.root)

@@ -27,7 +27,7 @@ fn a_freeze_names_only_those_whose_approval_would_decide_it() {
     approve(&mut group, &[2], freeze);
     assert_eq!(
         status(&group).unwrap(),
-        "Not frozen yet: 1 more approval needed, from member-3 or member-4."
+        "Not frozen yet: 1 more approving vote needed, from member-3 or member-4."
     );
     // With one more, member-1 would complete a majority.
     approve(&mut group, &[0], freeze);

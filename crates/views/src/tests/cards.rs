@@ -250,7 +250,7 @@ fn a_review_comes_due_and_changes_facts_without_extending_the_grant() {
     approve(&mut group, &[0, 1], second);
     let text = card(&group, second).text();
     assert!(
-        text.contains("Only the recorded facts change.")
+        text.contains("Only the facts change.")
             && text.contains("Review date: 2026-03-01 → 2027-03-01"),
         "{text}"
     );

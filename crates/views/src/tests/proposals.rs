@@ -131,7 +131,7 @@ fn a_vote_that_does_not_count_as_given_says_why() {
             Some("a rejection until it votes again"),
             true,
         ),
-        ("approves after the decision", Some("for the record"), false),
+        ("approves after the decision", Some("had no effect"), false),
         (
             "approves a second freeze",
             Some("another minority freeze"),

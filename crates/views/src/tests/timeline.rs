@@ -497,7 +497,7 @@ fn voters_hear_of_weights_that_stop_or_were_revoked() {
     let any_weights =
         consequences::of_passing(&group.state, &actions::authorize("unsafe"), group.now);
     assert!(
-        any_weights[0].contains("names no weights"),
+        any_weights[0].contains("names no model files"),
         "{any_weights:?}"
     );
 }

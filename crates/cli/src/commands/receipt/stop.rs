@@ -44,7 +44,7 @@ impl CommandReport for ShownStop<'_> {
         let mut lines = vec![("decision", decision)];
         for (subject, digests) in &self.stop.artifacts {
             let weights = digests.iter().map(|digest| format!("{digest} ({subject})"));
-            lines.extend(weights.map(|line| ("weights", line)));
+            lines.extend(weights.map(|line| ("model files", line)));
         }
         lines.extend([
             ("confirmations", self.sentence.clone()),

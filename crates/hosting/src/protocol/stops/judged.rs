@@ -31,8 +31,8 @@ impl Obstacle {
             Self::Orphaned => "its proposer has left or changed keys",
             Self::Renewed => "a renewal replaced that grant first",
             Self::LaterGrant => "it would end a grant that was proposed later",
-            Self::Lapsed => "its voting day ended before the host could record it",
-            Self::RanOut => "the freeze ended before the host could record it",
+            Self::Lapsed => "its voting day ended before the host could add it to the ledger",
+            Self::RanOut => "the freeze ended before the host could add it to the ledger",
         }
     }
 }

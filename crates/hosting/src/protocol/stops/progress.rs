@@ -224,9 +224,9 @@ impl StopProgress {
     fn needed(&self) -> String {
         let from = self.awaited.join(", ");
         match self.approvals_needed {
-            0 => format!("approvals needed, from {from}"),
-            1 => format!("1 more approval needed, from {from}"),
-            count => format!("{count} more approvals needed, from {from}"),
+            0 => format!("approving votes needed, from {from}"),
+            1 => format!("1 more approving vote needed, from {from}"),
+            count => format!("{count} more approving votes needed, from {from}"),
         }
     }
 }

@@ -159,7 +159,7 @@ const home = document.currentScript.src.split("/assets/")[0];
       fail("line.utf8", "The line is not text.", "UTF-8", "other bytes");
     }
     const stated = /,"entry_hash":"([0-9a-f]{64})"\}$/.exec(text);
-    if (stated && stated[1] !== line.hash) fail("chain.hash", "The line is not what was recorded.", stated[1], line.hash);
+    if (stated && stated[1] !== line.hash) fail("chain.hash", "The line is not what was written.", stated[1], line.hash);
     const version = /^\{"v":([0-9]+),/.exec(text);
     if (version && version[1] !== "1") fail("line.version", "The line has another version.", "1", version[1]);
     const parts = FORM.exec(text);

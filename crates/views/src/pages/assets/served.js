@@ -8,7 +8,7 @@
     time.textContent = zone.format(new Date(time.dateTime));
   }
 
-  for (const [item, tone, start] of [["recorded", "good", "Recorded: "], ["kept", "plain", "Not recorded yet. "], ["failed", "bad", ""]]) {
+  for (const [item, tone, start] of [["recorded", "good", "In the ledger: "], ["kept", "plain", "Not in the ledger yet. "], ["failed", "bad", ""]]) {
     const text = sessionStorage.getItem(item);
     sessionStorage.removeItem(item);
     if (text) document.querySelector("main section > .title").after(Object.assign(notice(tone, start + text), { role: "status" }));

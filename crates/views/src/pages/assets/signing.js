@@ -102,14 +102,14 @@
   /** @param {Awaited<ReturnType<typeof submit>>} answers */
   function showResult(answers) {
     if (answers.includes(undefined)) {
-      sessionStorage.setItem("kept", "The host can't record it now, so this server keeps what you signed and sends it on.");
+      sessionStorage.setItem("kept", "The host can't add it now, so this server keeps what you signed and sends it on.");
       // The Stop page and Today say how far a stop has come.
       return location.pathname.endsWith("/stop") ? location.reload() : location.assign(`${home}/`);
     }
     const ids = [...new Set(answers.flatMap((answer) => answer.proposals).map((proposal) => proposal.proposal_id))];
     const operation = answers[0].recorded[0]?.operation;
     const what = { vote_cast: "your vote.", proposal_created: "your proposal." }[String(operation)] ?? "what you signed.";
-    const text = operation ? what : "it was already in the ledger.";
+    const text = operation ? what : "what you signed was there already.";
     sessionStorage.setItem("recorded", ids.length > 1 ? `your signature on ${ids.length} proposals.` : text);
     location.assign(home + (ids.length === 1 ? `/proposals/${ids[0]}` : "/proposals"));
   }
