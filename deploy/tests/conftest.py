@@ -5,7 +5,8 @@ import socket
 import control_plane
 import pytest
 from containers import Image
-from support import background, released, wait_until
+from node import Node
+from support import DEBIAN_ROOT, Certificate, background, released, run, wait_until
 
 
 def pytest_configure():
@@ -23,7 +24,8 @@ def program(image):
     return image.root / "usr/bin/althing"
 
 
-@pytest.fixture(scope="session")
+# One for each file, because the chart's tests and the guide use the same namespaces.
+@pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     with control_plane.start(tmp_path_factory.mktemp("cluster")) as started:
         yield started
@@ -41,3 +43,20 @@ def dns():
     with background("dnsmasq", *alone, "--host-record=althing.althing.svc.cluster.local,127.0.0.1"):
         wait_until(is_listening)
         yield
+
+
+@pytest.fixture
+def node(cluster, image, dns, tmp_path):
+    root = tmp_path / "model"
+    (root / "www").mkdir(parents=True)
+    (root / "www/health").touch()
+    run("tar", "-xf", DEBIAN_ROOT, "-C", root, "--wildcards", "--transform=s|.*/||", "*bin/busybox")
+    (root / "model-server").write_text('#!/busybox sh\nexec /busybox httpd -f -h /www -p "$2"\n')
+    (root / "model-server").chmod(0o755)
+    images = {"registry.example/althing": image, "registry.example/triage": Image(root, {"Env": ["PATH=/"]})}
+    return Node(tmp_path, cluster, images)
+
+
+@pytest.fixture
+def tls(tmp_path):
+    return Certificate(tmp_path, "althing.althing.svc", "althing.host.svc")

@@ -8,7 +8,7 @@ from http.client import HTTPConnection, HTTPSConnection
 from subprocess import DEVNULL
 
 from containers import Container, bind
-from support import output
+from support import output, wait_until
 
 
 def apply_fs_group(volume, group, is_read_only):
@@ -44,6 +44,16 @@ def passes(container, probe):
             return connection.getresponse().status == 200
     except OSError:
         return False
+
+
+def is_ready(pod):
+    return passes(pod["spec"]["containers"][0], "readinessProbe")
+
+
+def wait_for_server(pod, container):
+    wait_until(lambda: is_ready(pod) or not container.is_running())
+    for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
+        assert passes(pod["spec"]["containers"][0], probe)
 
 
 class Node:

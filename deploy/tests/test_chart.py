@@ -7,31 +7,13 @@ import urllib.request
 
 import pytest
 import yaml
-from containers import Image
-from node import Node, passes
-from support import DEBIAN_ROOT, ROOT, Certificate, Member, attempt, output, released, run, wait_until
+from node import is_ready, wait_for_server
+from support import ROOT, Member, attempt, output, released, wait_until
 
 RESTRICTED = "pod-security.kubernetes.io/enforce=restricted"
 SERVER = "app.kubernetes.io/name=althing"
 VALUES = {"image": {"repository": "registry.example/althing"}, "machineKeySecret": "machine-key", "tlsSecret": "tls"}
 JOIN = {"join": {"url": "https://host.example", "group": "0" * 64}}
-
-
-@pytest.fixture
-def node(cluster, image, dns, tmp_path):
-    root = tmp_path / "model"
-    (root / "www").mkdir(parents=True)
-    (root / "www/health").touch()
-    run("tar", "-xf", DEBIAN_ROOT, "-C", root, "--wildcards", "--transform=s|.*/||", "*bin/busybox")
-    (root / "model-server").write_text('#!/busybox sh\nexec /busybox httpd -f -h /www -p "$2"\n')
-    (root / "model-server").chmod(0o755)
-    images = {"registry.example/althing": image, "registry.example/triage": Image(root, {"Env": ["PATH=/"]})}
-    return Node(tmp_path, cluster, images)
-
-
-@pytest.fixture
-def tls(tmp_path):
-    return Certificate(tmp_path, "althing.althing.svc", "althing.host.svc")
 
 
 def prepare(cluster, namespace, member, tls):
@@ -50,16 +32,6 @@ def found(*members, url):
     for member in members[1:]:
         member.run("founding", "sign", file)
     return file
-
-
-def is_ready(pod):
-    return passes(pod["spec"]["containers"][0], "readinessProbe")
-
-
-def wait_for_server(pod, container):
-    wait_until(lambda: is_ready(pod) or not container.is_running())
-    for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
-        assert passes(pod["spec"]["containers"][0], probe)
 
 
 def inside(container, *arguments):

@@ -2,7 +2,8 @@
 
     ALTHING=target/debug/althing python3 tests/manual/examples.py [--update] [PAGE...]
 
-Without pages it runs all but the tutorial, which downloads a model. `--update` rewrites output that no longer matches.
+Without pages it runs all but those marked `<!-- run by SUITE -->`, which need more than the program. `--update`
+rewrites output that no longer matches.
 
 Each page gets one shell in an empty directory, with its own home directory and free ports.
 
@@ -25,7 +26,6 @@ import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-TUTORIAL = ROOT / "docs/tutorial.md"
 TIMEOUT_SECONDS = 30
 
 BLOCK = re.compile(r"^```(?P<info>[^\n]*)\n(?P<body>.*?)^```$", re.M | re.S)
@@ -41,7 +41,7 @@ VARYING = [
 ]
 
 # These only look at what a background process does, so they are repeated until it has done it.
-OBSERVES = re.compile(r"(on \S+ )?(althing (status|leases$|cluster status)|cat |tail )")
+OBSERVES = re.compile(r"(on \S+ |kubectl .* -- )?((althing|at \d) (status|leases$|cluster status)|cat |tail )")
 
 # Job control gives each background job a process group, as in a terminal, so that all of it can be stopped.
 SHELL_SETUP = """set -m -o pipefail
@@ -122,6 +122,8 @@ class Reader:
         self.output = directory / "output"
         self.ids = {}
         self.ports = {}
+        # What stands in for the machines that a page names. Output gets the page's names back.
+        self.stand_ins = {}
         for name in "bin", "home", "work":
             (directory / name).mkdir()
         (directory / "bin/althing").symlink_to(program)
@@ -141,12 +143,18 @@ class Reader:
         )
         self.shell.stdin.write(SHELL_SETUP)
 
-    def close(self):
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
         self.shell.communicate(timeout=TIMEOUT_SECONDS)
 
     def localized(self, text):
-        """The text with the ids and ports of this run."""
-        return PORT.sub(lambda port: self.ports.setdefault(port[0], free_port()), translate_ids(text, self.ids))
+        """The text with the ids, ports and machines of this run."""
+        text = PORT.sub(lambda port: self.ports.setdefault(port[0], free_port()), translate_ids(text, self.ids))
+        for shown, actual in self.stand_ins.items():
+            text = text.replace(shown, actual)
+        return text
 
     def execute(self, command):
         # A background job keeps writing to the file that it started with.
@@ -159,9 +167,18 @@ class Reader:
         printed = JOB_NOTICE.sub("", self.output.read_text())
         for shown, actual in self.ports.items():
             printed = printed.replace(f":{actual}", f":{shown}")
+        for shown, actual in self.stand_ins.items():
+            printed = printed.replace(actual, shown)
         if printed and not printed.endswith("\n"):
             printed += "\n"
         return int(status), printed
+
+    def run(self, command):
+        """Runs a command that is not on the page, and must succeed."""
+        status, printed = self.execute(command)
+        if status != 0:
+            raise Mismatch(f"$ {command}\nexited with {status}:\n{printed}")
+        return printed
 
     def step(self, command, shown, update, previous_status):
         """Runs one command. Returns its exit status, and the output that the page should show."""
@@ -223,12 +240,12 @@ def main():
     parser.add_argument("--update", action="store_true")
     parser.add_argument("pages", nargs="*", type=Path)
     arguments = parser.parse_args()
-    guides = [page for page in ROOT.glob("docs/**/*.md") if "```console\n" in page.read_text() and page != TUTORIAL]
+    texts = {page: page.read_text() for page in ROOT.glob("docs/**/*.md")}
+    guides = [page for page, text in texts.items() if "```console\n" in text and "<!-- run by " not in text]
 
     failures = 0
     for page in arguments.pages or sorted(guides):
-        with tempfile.TemporaryDirectory() as directory:
-            reader = Reader(Path(directory), program())
+        with tempfile.TemporaryDirectory() as directory, Reader(Path(directory), program()) as reader:
             try:
                 text = reader.follow(page, arguments.update)
                 if arguments.update:
@@ -238,8 +255,6 @@ def main():
                 failures += 1
                 print(f"FAILED  {os.path.relpath(page)}\n{mismatch}", flush=True)
                 print(reader.execute("tail -v -n 5 *.log 2>/dev/null")[1])
-            finally:
-                reader.close()
     sys.exit(1 if failures else 0)
 
 
