@@ -10,7 +10,7 @@ use super::mapping::rules::CallRule;
 use super::mapping::values::List;
 use super::obstacles::{Text, is_blocked, is_damaged, is_serialized};
 use super::paths::{children, first, list_of, select, split};
-use super::presets::{CALL, DISTINCT};
+use super::presets::{CALL, DISTINCT, REPEAT};
 use super::report::Problem;
 use super::row::{Doubt, Row};
 use super::{LogMember, LogOptions, LogReport, Preset, RecordKind};
@@ -88,9 +88,19 @@ impl<'a> CallReader<'a> {
         let parsed = fields_of(line);
         let fields = parsed.as_deref().unwrap_or_default();
         let row_type = self.type_of(fields);
+        if row_type.is_span && fields.get(1).is_some_and(|field| field.name == REPEAT) {
+            report.skipped += 1;
+            report.note(Problem::RepeatedSpan, "", || {
+                "the log lists this span more than once; each such span counts once".to_owned()
+            });
+            return Ok(());
+        }
         let rules = &row_type.layout.rules;
         // The fields that a filter asks for may have been cut off.
-        let is_cut_off = parsed.is_none() && self.options.mapping.is_some() && is_damaged(line);
+        let is_cut_off = parsed.is_none()
+            && self.options.mapping.is_some()
+            && !rules.selects_text()
+            && is_damaged(line);
         let found = match row_type.kind {
             _ if is_cut_off => Ok(None),
             RecordKind::Action => self.tool_calls(line, fields, &row_type),
@@ -102,16 +112,16 @@ impl<'a> CallReader<'a> {
         let mut show = |call: &Call| {
             let copy = call.copy.as_deref().and_then(fields_of);
             let fields = copy.as_deref().unwrap_or(fields);
+            let text = call.copy.as_deref().unwrap_or(line);
             let is_unreadable = |path: &str| {
                 self.options.mapping.is_some()
                     && is_blocked(fields, path, &|found| is_serialized(found.text))
             };
-            let is_wanted =
-                rules.filter.may_all_hold(fields, is_unreadable) && !rules.skip.any_holds(fields);
+            let is_wanted = rules.filter.may_all_hold(text, fields, is_unreadable)
+                && !rules.skip.any_holds(text, fields);
             if !is_wanted && !is_cut_off {
                 return Ok(());
             }
-            let text = call.copy.as_deref().unwrap_or(line);
             let mut row = Row::new(self.options, &row_type, call, text, fields, self.now);
             row.read(parsed.is_some(), report);
             if let Some(path) = &call.hidden_at {
@@ -121,7 +131,7 @@ impl<'a> CallReader<'a> {
             // If a condition can't be read, the row may be no use at all.
             let mut paths = rules.filter.0.keys().chain(rules.denied.0.keys());
             if let Some(path) = paths.find(|path| is_unreadable(path))
-                && !rules.denied.any_holds(fields)
+                && !rules.denied.any_holds(text, fields)
             {
                 row.doubt_shape(Doubt::Subject, path, report);
             }
@@ -357,7 +367,7 @@ fn listed_calls(
 
 /// Reads a row or an item as a call, unless the rule's conditions exclude it.
 fn read_call(rule: &CallRule, json: &str, fields: &[LoggedMember<'_>]) -> Option<Call> {
-    if !rule.filter.all_hold(fields) {
+    if !rule.filter.all_hold(json, fields) {
         return None;
     }
     let values = |paths: &List| -> Vec<String> {
@@ -371,7 +381,7 @@ fn read_call(rule: &CallRule, json: &str, fields: &[LoggedMember<'_>]) -> Option
             .collect()
     };
     let tool = values(&rule.name).into_iter().next();
-    if tool.is_none() && rule.skip.any_holds(fields) {
+    if tool.is_none() && rule.skip.any_holds(json, fields) {
         return None;
     }
     Some(Call {

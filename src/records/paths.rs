@@ -292,16 +292,15 @@ pub(super) fn write_object<'a>(
 }
 
 /// Returns the path of a field that passes a test, at most `depth` levels down. Of an array,
-/// only the first `breadth` elements are searched.
+/// only the first element is searched.
 pub(super) fn search(
     json: &str,
     depth: usize,
-    breadth: usize,
     test: &dyn Fn(&str, &str) -> bool,
 ) -> Option<String> {
     let mut fields = children(json)?;
     if json.starts_with('[') {
-        fields.truncate(breadth);
+        fields.truncate(1);
     }
     let found = fields.iter().find(|field| {
         let name: String = field
@@ -314,12 +313,7 @@ pub(super) fn search(
     });
     found.map(|field| field.name.to_string()).or_else(|| {
         fields.iter().find_map(|field| {
-            let rest = search(
-                unquoted(field.value).trim(),
-                depth.checked_sub(1)?,
-                breadth,
-                test,
-            )?;
+            let rest = search(unquoted(field.value).trim(), depth.checked_sub(1)?, test)?;
             Some(format!("{}.{rest}", field.name))
         })
     })

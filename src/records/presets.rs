@@ -51,6 +51,8 @@ pub(super) const DISTINCT: [Preset; 7] = [
 pub(super) const CALL: &str = "althing.call";
 /// Present if a tool call has no agent and one of its ancestors is not in the log.
 pub(super) const ORPHAN: &str = "althing.orphan";
+/// The second field of a span for which another copy counts.
+pub(super) const REPEAT: &str = "althing.repeat";
 pub(super) const SPAN_FIELDS: [&str; 10] = [
     CALL,
     ORPHAN,

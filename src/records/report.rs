@@ -37,6 +37,8 @@ pub(super) enum Problem {
     OtherSubject,
     /// Calls were skipped that another command would record.
     OtherKind,
+    /// A copy of a span was skipped.
+    RepeatedSpan,
     /// A row without any known field. It matters only among rows that have times.
     Stray,
     NoPerson,
@@ -60,6 +62,7 @@ impl Problem {
             Self::NoSubject => "record.subject",
             Self::OtherSubject => "record.other-subject",
             Self::OtherKind => "record.other-kind",
+            Self::RepeatedSpan => "record.repeated-span",
             Self::Orphan => "record.missing-parent",
             Self::NoPerson => "record.not-erasable",
             Self::Readable => "record.readable",
@@ -251,6 +254,7 @@ impl LogReport {
             | Problem::Name
             | Problem::Forgotten
             | Problem::OtherSubject
+            | Problem::RepeatedSpan
             | Problem::OtherKind => false,
         });
         found.map(|(_, warning)| warning)

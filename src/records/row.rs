@@ -219,12 +219,14 @@ impl<'a> Row<'a> {
     }
 
     fn check_syntax(&mut self, is_object: bool, report: &mut LogReport) {
+        let rules = self.rules();
         if !is_object
             && self.options.mapping.is_some()
-            && (is_damaged(self.text) || !self.rules().names_of(self.kind).is_empty())
+            && (is_damaged(self.text) && !rules.selects_text()
+                || !rules.names_of(self.kind).is_empty())
         {
             let why = "this is not a JSON object, so the mapping's paths can't be read";
-            let advice = "it may be cut off, have a prefix, or be a comment";
+            let advice = r#"it may be cut off, have a prefix, or be a comment; in a log of plain text, select the calls with where = { "." = "*TEXT*" }"#;
             self.doubt(Doubt::Subject, Problem::Malformed, why, advice, report);
         } else if !is_object && self.text.starts_with('{') {
             let why = "this is not valid JSON";

@@ -203,7 +203,7 @@ impl<'a> ContextReader<'a> {
             return None;
         }
         let default = Rc::clone(&self.known(row).default);
-        let is_denied = row.kind.is_judged() && row.rules().denied.any_holds(row.fields);
+        let is_denied = row.kind.is_judged() && row.rules().denied.any_holds(row.text, row.fields);
         if is_denied || !row.kind.is_judged() {
             let is_own = |name: &Rc<Name>| {
                 is_denied && name.keys.subject.is_some() || default.subject.is_none()

@@ -93,7 +93,7 @@ impl Output<'_> {
             if is_export(row.as_bytes()) && serde_json::from_str::<IgnoredAny>(row).is_ok() {
                 return Export::default().finish(row.as_bytes(), self);
             }
-            if let Some(spans) = spans_of(row, self.options.has_preset()) {
+            if let Some(spans) = spans_of(row, self.options) {
                 return spans.into_iter().try_for_each(|span| self.add(span));
             }
         }

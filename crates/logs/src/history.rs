@@ -77,7 +77,7 @@ impl Import {
 pub(crate) struct History {
     /// The imports that are not retracted.
     imports: Vec<Import>,
-    /// Rows before the position that have to be recorded anew.
+    /// Rows before the position that have to be recorded again.
     pub(crate) reopened: RowSet,
     /// An import with `--again` has not finished.
     pub(crate) is_repeating: bool,

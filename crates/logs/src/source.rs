@@ -208,7 +208,7 @@ pub(crate) struct Sources<'a> {
     importer: &'a Importer,
     positions: &'a Positions,
     path: String,
-    /// A follower keeps its mapping, so it must not record rows anew that are retracted while it runs.
+    /// A follower keeps its mapping, so it must not reopen rows that are retracted while it runs.
     retractions: Vec<Retraction>,
     /// Positions that other files of the same rotation set have matched.
     pub(crate) claimed: Vec<String>,
@@ -344,7 +344,7 @@ impl<'a> Sources<'a> {
             let (first, last) = records.into_inner();
             let message = format!(
                 "an import of this file wrote the records {first}-{last}, and only some of them are retracted; \
-                 to record any of its rows anew, first run `althing records retract {first}-{last}`"
+                 to record any of its rows again, first run `althing records retract {first}-{last}`"
             );
             if self.is_repeated(role) {
                 return Err(LogError::new("record.retracted", message));
@@ -360,7 +360,7 @@ impl<'a> Sources<'a> {
         let reopened = start.history.reopened.count();
         if reopened > 0 && !start.history.is_repeating {
             warn(&format!(
-                "rows that are read anew, because their import was retracted: {reopened}"
+                "rows that are read again, because their import was retracted: {reopened}"
             ));
         }
         Ok(())

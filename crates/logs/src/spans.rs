@@ -4,8 +4,10 @@ pub(crate) mod export;
 pub(crate) mod traces;
 mod values;
 
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::LazyLock;
 
+use althing::records::LogOptions;
 use memchr::memmem::Finder;
 use serde_json::{Value, json};
 
@@ -17,6 +19,7 @@ const PARENTS: &[&str] = &[
     "parentSpanId",
     "parent_span_id",
     "parent_id",
+    "parent.span_id",
     "parentId",
     "parentObservationId",
     "parent_observation_id",
@@ -26,6 +29,12 @@ const STARTS: &[&str] = &[
     "start_time_unix_nano",
     "start_time",
     "startTime",
+];
+const ENDS: [&str; 4] = [
+    "endTimeUnixNano",
+    "end_time_unix_nano",
+    "end_time",
+    "endTime",
 ];
 const OPERATIONS: &[&str] = &[
     "attributes.openinference.span.kind",
@@ -104,6 +113,7 @@ const INPUTS: &[&str] = &[
     "attributes.mlflow.spanInputs",
     "attributes.ai.toolCall.args",
     "attributes.tool_arguments",
+    "attributes.gen_ai.tool.args",
     "attributes.gcp.vertex.agent.tool_call_args",
     "attributes.traceloop.entity.input",
     "attributes.langfuse.observation.input",
@@ -119,6 +129,28 @@ pub(crate) enum Operation {
     Other,
 }
 
+/// Tells the copies of one span apart. Some programs log a span at its start and again at its end.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Snapshot {
+    hash: u64,
+    is_running: bool,
+}
+
+impl Snapshot {
+    fn of(span: &Value) -> Self {
+        Self {
+            hash: BuildHasherDefault::<DefaultHasher>::default().hash_one(span),
+            is_running: ENDS.iter().any(|name| span.get(name) == Some(&Value::Null)),
+        }
+    }
+
+    /// Returns whether this copy adds nothing to an earlier one. Two that have ended and differ both count,
+    /// because either may name a model or an amount that the other lacks.
+    fn repeats(self, earlier: Self) -> bool {
+        self == earlier || self.is_running && !earlier.is_running
+    }
+}
+
 /// A span, with what a record needs of it.
 #[derive(Clone)]
 pub(crate) struct Span {
@@ -130,6 +162,10 @@ pub(crate) struct Span {
     /// Ids include that of the trace.
     pub(crate) id: Option<String>,
     pub(crate) parent: Option<String>,
+    /// `None` without the id of a trace, outside which that of a span is not unique.
+    pub(crate) snapshot: Option<Snapshot>,
+    /// An earlier copy of the span counts in place of this one.
+    pub(crate) is_repeat: bool,
     pub(crate) model: Option<String>,
     pub(crate) agent: Option<String>,
     pub(crate) aliases: Vec<String>,
@@ -174,6 +210,8 @@ impl Span {
             error: error_of(&row),
             id: text(&row, IDS).map(|id| format!("{trace} {id}")),
             parent: parent.map(|id| format!("{trace} {id}")),
+            snapshot: (!trace.is_empty()).then(|| Snapshot::of(&row)),
+            is_repeat: false,
             model: text(&row, MODELS),
             agent: named(AGENTS, Operation::Agent).or_else(|| chain.clone().filter(is_agent)),
             aliases: aliases_of(&row).into_iter().chain(chain).collect(),
@@ -339,23 +377,32 @@ pub(crate) fn may_hold_spans(row: &str) -> bool {
 }
 
 /// Returns the spans of a row that is one span or one trace; `None` for any other row.
-pub(crate) fn spans_of(row: &str, has_preset: bool) -> Option<Vec<Span>> {
+pub(crate) fn spans_of(row: &str, options: &LogOptions) -> Option<Vec<Span>> {
     let mut row: Value = serde_json::from_str(row).ok().filter(Value::is_object)?;
     let has = |name: &str| row.get(name).is_some();
     // The console exporter of the Python SDK.
     if has("parent_id") && row["context"]["span_id"].is_string() {
         return Some(vec![Span::read(row)]);
     }
-    if !has_preset {
+    if !options.has_preset() {
         return None;
     }
     if has("info") && row["data"]["spans"].is_array() {
         return mlflow_spans(&row);
     }
-    let has_attributes = (row.as_object()?.keys()).any(|name| name.starts_with("attributes"));
-    let is_span =
-        has_attributes && first(&row, &IDS[..4]).is_some() && STARTS.iter().any(|name| has(name));
-    if is_span || is_observation(&row) || has("localEndpoint") && has("traceId") {
+    // A row with a subject of its own is a call that only carries its spans along.
+    let is_call = ["model", "agent", "tool"].into_iter().any(has);
+    if list(&row["spans"]).iter().any(is_span) && !is_call && !options.recognizes("spans") {
+        let spans = list(&row["spans"]).iter().filter(|span| span.is_object());
+        let spans: Vec<_> = spans.cloned().map(Span::read).collect();
+        if spans
+            .iter()
+            .any(|span| span.is_call() || span.is_remote_agent)
+        {
+            return Some(spans);
+        }
+    }
+    if is_span(&row) || is_observation(&row) || has("localEndpoint") && has("traceId") {
         return Some(vec![Span::read(row)]);
     }
     let person = first(&row, PERSONS);
@@ -374,6 +421,15 @@ pub(crate) fn spans_of(row: &str, has_preset: bool) -> Option<Vec<Span>> {
             })
             .collect()
     })
+}
+
+fn is_span(row: &Value) -> bool {
+    let Some(fields) = row.as_object() else {
+        return false;
+    };
+    fields.keys().any(|name| name.starts_with("attributes"))
+        && first(row, &IDS[..4]).is_some()
+        && STARTS.iter().any(|name| fields.contains_key(*name))
 }
 
 /// Returns whether a value is a Langfuse observation.

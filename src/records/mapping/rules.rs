@@ -115,6 +115,11 @@ impl Rules {
         name.as_ref().map(|name| subject_of(name, kind))
     }
 
+    /// Returns whether rows are selected by their whole text, so that they need not be JSON.
+    pub fn selects_text(&self) -> bool {
+        self.filter.0.contains_key(".") || self.skip.0.contains_key(".")
+    }
+
     /// Returns every entry that is a list of paths, with its key.
     pub fn lists(&self) -> [(&'static str, &List); 13] {
         [

@@ -132,27 +132,27 @@ impl Conditions {
         Self(BTreeMap::from([(path.to_owned(), values)]))
     }
 
-    pub fn all_hold(&self, fields: &[LoggedMember<'_>]) -> bool {
-        self.0
-            .iter()
-            .all(|(path, wanted)| holds(fields, path, wanted))
+    /// Takes the text of a row or a call, and its fields.
+    pub fn all_hold(&self, text: &str, fields: &[LoggedMember<'_>]) -> bool {
+        self.may_all_hold(text, fields, |_| false)
     }
 
     /// As [`all_hold`](Self::all_hold), but a path that can't be read may have any value.
     pub fn may_all_hold(
         &self,
+        text: &str,
         fields: &[LoggedMember<'_>],
         is_unreadable: impl Fn(&str) -> bool,
     ) -> bool {
         self.0
             .iter()
-            .all(|(path, wanted)| holds(fields, path, wanted) || is_unreadable(path))
+            .all(|(path, wanted)| holds(text, fields, path, wanted) || is_unreadable(path))
     }
 
-    pub fn any_holds(&self, fields: &[LoggedMember<'_>]) -> bool {
+    pub fn any_holds(&self, text: &str, fields: &[LoggedMember<'_>]) -> bool {
         self.0
             .iter()
-            .any(|(path, wanted)| holds(fields, path, wanted))
+            .any(|(path, wanted)| holds(text, fields, path, wanted))
     }
 }
 
@@ -165,17 +165,37 @@ pub(in crate::records) fn whole_number(text: &str) -> Option<&str> {
     digits.parse::<i64>().is_ok().then_some(digits)
 }
 
-fn holds(fields: &[LoggedMember<'_>], path: &str, wanted: &List) -> bool {
+fn holds(text: &str, fields: &[LoggedMember<'_>], path: &str, wanted: &List) -> bool {
     let is_wanted = |json: &str| wanted.iter().any(|pattern| matches(pattern, json));
+    if path == "." {
+        return is_wanted(text);
+    }
     select(fields, path).iter().any(|json| is_wanted(json))
 }
 
 fn matches(pattern: &str, json: &str) -> bool {
     let text = unquoted(json);
-    match pattern.strip_prefix('*') {
-        Some(ending) => json != "null" && !text.is_empty() && text.ends_with(ending),
-        None => text == pattern || whole_number(&text) == Some(pattern),
+    let Some((start, others)) = pattern.split_once('*') else {
+        return text == pattern || whole_number(&text) == Some(pattern);
+    };
+    if json == "null" || text.is_empty() {
+        return false;
     }
+    let (middle, end) = others.rsplit_once('*').unwrap_or(("", others));
+    let between = text
+        .strip_prefix(start)
+        .and_then(|rest| rest.strip_suffix(end));
+    let Some(mut rest) = between else {
+        return false;
+    };
+    // The first occurrence of each part leaves the most room for the others, so no backtracking is needed.
+    for part in middle.split('*') {
+        match rest.split_once(part) {
+            Some((_, after)) => rest = after,
+            None => return false,
+        }
+    }
+    true
 }
 
 /// What a name in the log stands for: a subject, or `None` for one that was never approved.

@@ -147,6 +147,18 @@ fn is_named_like(field: &Field, words: &[&str]) -> bool {
     ends_with_any(stem, words) && !stem.ends_with("useragent")
 }
 
+/// Returns the path of a list whose items have an id and attributes, like spans.
+pub(super) fn spans(survey: &Survey) -> Option<&str> {
+    let items = survey
+        .fields
+        .values()
+        .filter(|field| field.key.ends_with('*'));
+    items.map(|field| field.path.as_str()).find(|at| {
+        let has = |name: &str| survey.has(&joined(at, name));
+        has("attributes") && (has("span_id") || has("context.span_id"))
+    })
+}
+
 /// Returns a rule for each unmapped object that has the shape of a tool call: a name beside arguments.
 pub(super) fn calls(survey: &Survey, rules: &Rules) -> Vec<CallRule> {
     let names_of = |rule: &CallRule| -> Vec<String> {

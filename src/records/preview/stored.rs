@@ -41,7 +41,7 @@ impl RecordSurvey {
                 self.repeats += u64::from(!is_new);
             }
             let is_encrypted = options.is_erasable() && row.get(Person).is_some();
-            if !is_encrypted && !row.rules().denied.any_holds(row.fields) {
+            if !is_encrypted && !row.rules().denied.any_holds(row.text, row.fields) {
                 match children(output) {
                     Some(fields) => self.readable.add_fields("", &fields, 0),
                     None => self.has_bare_text |= super::is_text(output),

@@ -29,6 +29,11 @@ impl Survey {
             let hint = "a span's standard attributes also count, through the paths that start with `althing.`";
             hints.push(hint.to_owned());
         } else {
+            if let Some(path) = guesses::spans(self) {
+                hints.push(format!(
+                    "{path} may hold spans, which are not read as a trace; to judge their model calls and tool calls, give each span its own row"
+                ));
+            }
             for path in guesses::names(self, &rules, state, kind) {
                 hints.push(format!(
                     "{path} may name a model or agent, and is not judged"

@@ -52,7 +52,7 @@ impl Row<'_> {
             _ if !self.filter.keep.is_empty() => None,
             Some(index) => Some(self.fields[index].name.clone()),
             None if report.counts.recorded <= SEARCHED_ROWS => {
-                paths::search(self.output(&mut String::new()), 3, 1, &is_input).map(Cow::Owned)
+                paths::search(self.output(&mut String::new()), 3, &is_input).map(Cow::Owned)
             }
             None => None,
         };

@@ -123,6 +123,6 @@ impl Row<'_> {
     fn overlooked_time(&self) -> Option<String> {
         let is_time =
             |name: &str, value: &str| self.options.times.may_be_time(name, value, self.now);
-        paths::search(self.text, 6, 1, &is_time)
+        paths::search(self.text, 6, &is_time)
     }
 }

@@ -86,7 +86,7 @@ pub struct RecordedLogArgs {
     /// Record doubtful rows with marks, and calls that can't be judged as unjudged, instead of refusing the log.
     #[arg(long)]
     lenient: bool,
-    /// Record all rows, even those that were imported before. Rows of a retracted import are recorded anew without this.
+    /// Record all rows, even those that were imported before. Rows of a retracted import are recorded again even without this.
     #[arg(long)]
     again: bool,
     /// Preview: show how the first five calls are read, total the verdicts and list the unmapped paths, without recording anything.

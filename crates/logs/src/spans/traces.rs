@@ -2,13 +2,14 @@
 //!
 //! A span is exported when it ends, so its ancestors usually come after it. Calls wait for them
 //! in one queue, which keeps the order of the rows independent of how long they wait.
+//! For the same reason a second copy of a span keeps its row, and is only marked: a saved position counts rows.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::spans::{Operation, Span};
+use crate::spans::{Operation, Snapshot, Span};
 
 /// A call goes on without its ancestors after this time in a live log, or once this much is waiting.
 pub(crate) const MAX_WAIT: Duration = Duration::from_secs(120);
@@ -33,6 +34,7 @@ pub(crate) fn own_part(row: &[u8]) -> &[u8] {
 #[derive(Clone)]
 struct Lineage {
     is_model_call: bool,
+    snapshot: Option<Snapshot>,
     parent: Option<String>,
     agent: Option<String>,
     aliases: Vec<String>,
@@ -42,6 +44,9 @@ struct Lineage {
 
 struct Call {
     operation: Operation,
+    /// The id of a span that has not ended, for which a later copy may arrive.
+    running: Option<String>,
+    is_repeat: bool,
     model: Option<String>,
     error: Option<String>,
     lineage: Lineage,
@@ -64,7 +69,7 @@ pub(crate) struct Traces {
     /// Rows, each either complete or the own fields of a call.
     waiting: VecDeque<(String, Option<Call>)>,
     waiting_bytes: usize,
-    /// The calls whose span has the id of an earlier one, or is nested with that of another model call.
+    /// The calls whose span has the id of a different one, or is nested with that of another model call.
     pub(crate) doubled: u64,
     /// No call waits, because only its own fields are needed.
     pub(crate) is_hurried: bool,
@@ -100,7 +105,7 @@ impl Traces {
 
     /// Returns the span itself, or the calls that a remote agent's span stands for: an action of
     /// the agent and a call of its model, each unless the trace has shown such calls below it.
-    pub(crate) fn calls_in(&mut self, span: Span) -> Vec<Span> {
+    pub(crate) fn calls_in(&mut self, mut span: Span) -> Vec<Span> {
         let mut below = span
             .id
             .as_ref()
@@ -108,10 +113,14 @@ impl Traces {
             .unwrap_or_default();
         let parent = span.parent.as_deref().and_then(|id| self.lineage(id));
         let is_nested = below.model || parent.is_some_and(|parent| parent.is_model_call);
-        let is_repeated = span.id.as_deref().and_then(|id| self.lineage(id)).is_some();
-        if span.operation == Operation::Model && is_nested || span.is_call() && is_repeated {
-            self.doubled += 1;
+        let earlier = span.id.as_deref().and_then(|id| self.lineage(id));
+        let mut is_doubled =
+            span.operation == Operation::Model && is_nested || span.is_call() && earlier.is_some();
+        if let (Some(own), Some(earlier)) = (span.snapshot, earlier.and_then(|it| it.snapshot)) {
+            span.is_repeat = own.repeats(earlier);
+            is_doubled &= !span.is_repeat && !earlier.is_running;
         }
+        self.doubled += u64::from(is_doubled);
         let mut calls = Vec::new();
         if span.is_remote_agent && !below.model && span.model.is_some() {
             calls.push(Span {
@@ -147,13 +156,22 @@ impl Traces {
         let lineage = Lineage {
             is_model_call: span.operation == Operation::Model
                 || span.is_remote_agent && span.model.is_some(),
+            snapshot: span.snapshot,
             parent: span.parent,
             agent: span.agent,
             aliases: span.aliases,
             within: span.within,
             person: span.person,
         };
-        self.remember(span.id.map(|id| (id, lineage.clone())));
+        let mut running = None;
+        if let Some(id) = span.id
+            && !span.is_repeat
+        {
+            if span.snapshot.is_some_and(|snapshot| snapshot.is_running) {
+                running = Some(id.clone());
+            }
+            self.remember([(id, lineage.clone())]);
+        }
         if !is_recorded {
             return;
         }
@@ -171,6 +189,8 @@ impl Traces {
         }
         let call = Call {
             operation: span.operation,
+            running,
+            is_repeat: span.is_repeat,
             model: span.model,
             error: span.error,
             lineage,
@@ -189,8 +209,13 @@ impl Traces {
                 || self.is_hurried
                 || self.waiting_bytes > MAX_WAITING_BYTES
                 || is_live && waiting.since.elapsed() > MAX_WAIT;
+            // Only the last copy has the model that answered, or the refusal.
+            if let Some(latest) = waiting.running.as_deref().and_then(|id| self.lineage(id)) {
+                waiting.is_repeat = latest.snapshot != waiting.lineage.snapshot;
+            }
             is_orphan = !self.inherit(waiting);
-            if is_orphan && !is_due {
+            let is_incomplete = is_orphan || waiting.running.is_some();
+            if is_incomplete && !waiting.is_repeat && !is_due {
                 self.waiting.push_front((row, call));
                 return None;
             }
@@ -198,6 +223,7 @@ impl Traces {
         self.waiting_bytes -= row.len();
         if let Some(Call {
             operation,
+            is_repeat,
             model,
             error,
             lineage,
@@ -215,6 +241,11 @@ impl Traces {
             } else {
                 ""
             };
+            let repeat = if is_repeat {
+                "\"althing.repeat\":true,"
+            } else {
+                ""
+            };
             let aliases = if operation == Operation::Tool && !lineage.aliases.is_empty() {
                 format!("\"althing.aliases\":{},", json!(lineage.aliases))
             } else {
@@ -225,7 +256,7 @@ impl Traces {
                 .unwrap_or_default();
             let [kind, actor, person] = [json!(kind), json!(actor), json!(lineage.person)];
             row = format!(
-                "{{\"althing.call\":{kind},\"althing.actor\":{actor},\"althing.person\":{person},{orphan}{aliases}{error}{row}"
+                "{{\"althing.call\":{kind},{repeat}\"althing.actor\":{actor},\"althing.person\":{person},{orphan}{aliases}{error}{row}"
             );
         }
         Some(row)

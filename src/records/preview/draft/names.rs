@@ -72,13 +72,17 @@ impl MappingDraft<'_> {
             "default_{key} = \"{NAME}\"  # decide: the {key} of the calls without a name; calls: {count}"
         )];
         let mut paths = self.rules.names_of(kind).iter();
-        if self.rules.filter.0.is_empty()
-            && let Some(path) = paths.find(|path| self.survey.has(path))
-        {
+        if !self.rules.filter.0.is_empty() {
+            return choices;
+        }
+        if let Some(path) = paths.find(|path| self.survey.has(path)) {
             let path = quoted(path);
             choices.push(format!(
                 "# where = {{ {path} = \"*\" }}  # decide: use this line instead if those rows are not calls"
             ));
+        } else if self.survey.fields.is_empty() {
+            let line = r#"# where = { "." = "*TEXT*" }  # decide: also use this line if only some lines of the text are calls"#;
+            choices.push(line.to_owned());
         }
         choices
     }

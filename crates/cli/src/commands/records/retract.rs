@@ -54,7 +54,7 @@ impl CommandReport for RetractReport {
             text +=
                 &format!("spared: {others} of another mapping or program, or retracted before\n");
         }
-        text + "The next import of the log records these rows anew, so correct its mapping first.\n"
+        text + "The next import of the log records these rows again, so correct its mapping first.\n"
     }
 }
 

@@ -135,6 +135,7 @@ fn a_preview_says_what_would_be_counted_twice_left_out_or_stored_readable() {
     let wrapped = "wrap another one: 1";
     let tools = "tool_calls.*.function may hold tool calls, which are not judged";
     let tool_spans = "spans of tool calls are skipped";
+    let spans = "run.* may hold spans";
     let readable = "readable permanently at turn.said.*";
     let talk = with(with(call("a"), "turn", question), "user", "Anna".into());
     let url = with(call("a"), "turn", json!({"said": ["/ask?q=my+rash"]}));
@@ -156,6 +157,8 @@ fn a_preview_says_what_would_be_counted_twice_left_out_or_stored_readable() {
             vec![chat("1", "0"), span("1", "0", ended)],
             Some(wrapped),
         ),
+        ("", vec![chat("1", "0"), chat("1", "0")], None),
+        ("", vec![with(call("a"), "run", json!([tool]))], Some(spans)),
         ("", vec![url], Some(readable)),
         ("", vec![with(call("a"), "tool_calls", asked)], Some(tools)),
         ("", vec![chat("1", "0"), tool], Some(tool_spans)),
@@ -172,7 +175,7 @@ fn a_preview_says_what_would_be_counted_twice_left_out_or_stored_readable() {
             "record prediction log --mapping m.toml --dry-run {options}"
         ));
         let text = told.stdout + &told.stderr;
-        for note in [twice, wrapped, tools, tool_spans, readable] {
+        for note in [twice, wrapped, tools, tool_spans, spans, readable] {
             assert_eq!(
                 text.contains(note),
                 expected == Some(note),
@@ -180,6 +183,72 @@ fn a_preview_says_what_would_be_counted_twice_left_out_or_stored_readable() {
             );
         }
     }
+}
+
+#[test]
+fn a_star_in_a_condition_stands_for_any_text() {
+    let place = place();
+    let urls = [
+        "/v1/chat",
+        "/v1/chat?q=é",
+        "/v2/chat",
+        "/chat/v1",
+        "aba",
+        "abba",
+        "",
+    ];
+    let mut rows = urls.map(|url| json!({"url": url})).to_vec();
+    rows.push(json!({"url": null}));
+    place.file("log", lines(&rows));
+    for (pattern, expected) in [
+        ("/v1/chat", &urls[..1]),
+        ("/v1/chat*", &urls[..2]),
+        ("*/v1", &urls[3..4]),
+        ("/v*/chat*", &urls[..3]),
+        ("*chat*v*", &urls[3..4]),
+        ("*=é**", &urls[1..2]),
+        ("ab*ba", &urls[5..6]),
+        ("a*b*b*a", &urls[5..6]),
+        ("*", &urls[..6]),
+    ] {
+        place.file(
+            "m.toml",
+            format!("version = 1\ndefault_model = 'small'\nwhere = {{ url = '{pattern}' }}"),
+        );
+        place.ok("record prediction log --mapping m.toml");
+        let records = json!(found(&place, "")).to_string().replace('\\', "");
+        let is_recorded = |url: &&str| records.contains(&format!(r#""url":"{url}""#));
+        let recorded: Vec<_> = urls.into_iter().filter(is_recorded).collect();
+        assert_eq!(recorded, expected, "{pattern}");
+        assert_eq!(take_verdicts(&place).len(), expected.len(), "{pattern}");
+    }
+}
+
+#[test]
+fn a_mapping_selects_lines_of_plain_text() {
+    let place = place();
+    let log = [
+        r#"INFO started with {"port": 8000}"#,
+        "INFO Route: /v1/chat, Methods: POST",
+        r#"INFO "POST /v1/chat HTTP/1.1" 200 OK"#,
+        r#"INFO "POST /v1/chat HTTP/1.1" 200 OK {"tokens": 3}"#,
+        r#"INFO "POST /v1/chat HTTP/1.1" 403 Forbidden"#,
+    ];
+    place.file("log", log.join("\n"));
+    let record = "record prediction log --mapping m.toml";
+    place.run(&format!("{record} --dry-run")).exits(2);
+    let draft = read(&place, "m.toml").replace("NAME", "small");
+    place.file("m.toml", &draft);
+    let refused = place.run(record).exits(1);
+    assert!(refused.stderr.contains(r#"where = { "." ="#), "{refused:?}");
+
+    let draft = draft
+        .replace("# where", "where")
+        .replace("TEXT", "POST /v1/");
+    place.file("m.toml", draft + r#"denied = { "." = '*" 403 *' }"#);
+    let report = place.json(record);
+    assert_eq!([&report["ignored"], &report["denied_attempts"]], [2, 1]);
+    assert_eq!(take_verdicts(&place)[..2], [RUN[0], RUN[0]]);
 }
 
 #[test]

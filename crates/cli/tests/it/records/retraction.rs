@@ -94,7 +94,7 @@ fn numbered(rows: std::ops::Range<u32>) -> String {
 }
 
 #[test]
-fn only_the_retracted_part_of_a_growing_log_is_recorded_anew() {
+fn only_the_retracted_part_of_a_growing_log_is_recorded_again() {
     for again in ["", "--again"] {
         let place = place();
         let import = |rows, options: &str| {

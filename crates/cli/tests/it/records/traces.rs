@@ -505,3 +505,73 @@ fn the_span_of_a_remote_agent_is_a_call_unless_its_own_calls_are_traced() {
     ];
     assert_judged(&place, "prediction", &cases);
 }
+
+#[test]
+fn a_span_that_is_listed_twice_counts_once_and_as_it_ended() {
+    let (place, model) = (place(), "gen_ai.request.model");
+    let time = place.now();
+    let span = |trace: &str, end: Value, attributes: Value| {
+        json!({"context": {"trace_id": trace, "span_id": "1"}, "parent_id": null, "start_time": time, "end_time": end, "attributes": attributes}).to_string() + "\n"
+    };
+    let running = &span("t", Value::Null, json!({model: "small"}))[..];
+    let ended = &span("t", json!(time), json!({model: "small"}))[..];
+    let other_trace = &span("u", json!(time), json!({model: "small"}))[..];
+    let answered = json!({model: "small", "gen_ai.response.model": "large"});
+    let fallback = &span("t", json!(time), answered)[..];
+    let (granted, revoked) = (RUN[0], RUN[2]);
+    for (spans, expected) in [
+        (vec![ended, ended, ended], vec![granted]),
+        (vec![running], vec![granted]),
+        (vec![running, running], vec![granted]),
+        (vec![running, fallback], vec![revoked]),
+        (vec![fallback, running, fallback], vec![revoked]),
+        (vec![running, other_trace, fallback], vec![granted, revoked]),
+        (vec![ended, other_trace], vec![granted, granted]),
+        (vec![ended, fallback], vec![granted, revoked]),
+    ] {
+        let log = spans.concat();
+        let skipped = spans.len() - expected.len();
+        place.file("log", &log);
+        let told = place.ok("record prediction log");
+        assert_eq!(told.stderr.contains("counts once"), skipped > 0, "{log}");
+        let again = place.json("record prediction log");
+        assert_eq!(
+            [&again["recorded"], &again["ignored"]],
+            [0, skipped],
+            "{log}"
+        );
+        assert_eq!(take_verdicts(&place), expected, "{log}");
+    }
+
+    for (log, recorded) in [(vec![ended], 1), (vec![ended, ended], 0)] {
+        place.file("log", log.concat());
+        assert_eq!(place.json("record prediction log")["recorded"], recorded);
+    }
+    take_verdicts(&place);
+    // If an import has recorded the start of a span, its end must still be judged.
+    for log in [vec![running], vec![running, fallback]] {
+        place.file("log", log.concat());
+        place.ok("record prediction log");
+    }
+    assert_eq!(take_verdicts(&place), [granted, revoked]);
+}
+
+#[test]
+fn a_list_of_spans_is_a_trace_unless_its_row_is_a_call() {
+    let place = place();
+    let span = |id: u64, parent: Option<u64>, attributes: Value| json!({"context": {"trace_id": 7, "span_id": id}, "parent": {"span_id": parent}, "start_time": place.now(), "attributes": attributes});
+    let refund = json!({"gen_ai.tool.name": "refund", "gen_ai.tool.args": r#"{"amount": 9000}"#});
+    let agent = json!({"gen_ai.operation.name": "invoke_agent", "gen_ai.agent.name": "booker", "gen_ai.request.model": "small"});
+    let spans = [
+        span(1, Some(u64::MAX), json!({"gen_ai.request.model": "small"})),
+        span(2, Some(u64::MAX), refund),
+        span(u64::MAX, None, agent),
+    ];
+    let trace = json!({"spans": spans, "final_output": "done"});
+    for text in [trace.to_string(), format!("{trace:#}")] {
+        place.ok(&format!("record prediction {}", place.file("log", text)));
+        assert_eq!(take_verdicts(&place), [RUN[0], RUN[3]]);
+    }
+    let call = json!({"time": place.now(), "model": "large", "spans": spans});
+    assert_eq!(judge(&place, "prediction", &call), RUN[2]);
+}
