@@ -48,6 +48,8 @@ pub const ELECTION: SideFile = SideFile::versioned("election.json");
 pub const SUCCESSION: SideFile = SideFile::bare("succession.json");
 /// A cosigned history that the operator gave up.
 pub const DISCARDED: SideFile = SideFile::versioned("discarded.json");
+/// What a restored installation waits for.
+pub const RESTORED: SideFile = SideFile::versioned("restored.json");
 /// The last entry that the current history shares with the one that it replaced.
 pub const LAST_SHARED: SideFile = SideFile::versioned("last-shared.json");
 /// Proof that the host signed two histories.

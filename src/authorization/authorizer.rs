@@ -486,6 +486,11 @@ impl Authorizer {
         let Some((error, head)) = &self.local.rollback else {
             return Ok(());
         };
+        // A restore explains the rollback, and has its own way out.
+        let mut faults = self.local.faults.iter();
+        if let Some(restored) = faults.find(|reported| reported.fault == Fault::Restored) {
+            return Err(restored.to_error());
+        }
         let hint = "fetch the missing entries from another member; after a deliberate rollback, run `althing verify --forget`";
         let mut unavailable = Unavailable::new(error.code(), error.to_string(), hint);
         unavailable.cause = head.map(|head| LedgerError::OtherHistory(head).into());

@@ -131,7 +131,11 @@ impl Authorizer {
             return Some(("unreadable", Unavailable::clone(cause)));
         }
         if let Err(problem) = self.check_rollback() {
-            return Some(("rolled-back", problem));
+            let state = match self.local.has(Fault::Restored) {
+                true => Fault::Restored.name(),
+                false => "rolled-back",
+            };
+            return Some((state, problem));
         }
         let worst = self.local.faults.first();
         if worst.is_none_or(|reported| !reported.fault.makes_unavailable())

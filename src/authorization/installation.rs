@@ -169,8 +169,7 @@ impl Installation {
     /// concern one. If the directory is read-only, the fault still counts in this process.
     pub fn report(&self, fault: Fault, head: &TreeHead, detail: &str) {
         let term = head.origin.term;
-        let has_size = fault.is_lag() || fault == Fault::Restored;
-        let size = if has_size { head.tree.size } else { 0 };
+        let size = if fault.is_lag() { head.tree.size } else { 0 };
         // Replaying an older signed head must not shorten what is known to be missing.
         let known = self.markers().unwrap_or_default();
         let known = known
@@ -183,16 +182,6 @@ impl Installation {
             marker.set_in_memory(&self.dir, Some(note));
         }
         self.discard(|other| position(other, fault).is_some_and(|older| older < (term, size)));
-    }
-
-    /// The term and the number of entries that a restored installation knows the ledger to have reached.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn known_before_restore(&self) -> Option<(u64, u64)> {
-        let markers = self.markers().unwrap_or_default().into_iter();
-        markers
-            .filter_map(|marker| position(marker, Fault::Restored))
-            .max()
     }
 
     /// Clears a fault whose cause is gone.

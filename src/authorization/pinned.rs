@@ -168,6 +168,24 @@ impl PinnedHeads {
             .try_for_each(|pinned| pinned.verify(found, files))
     }
 
+    /// As [`verify`](Self::verify), but a rollback is no error: this returns the furthest head that the ledger lacks.
+    #[doc(hidden)]
+    pub fn missing_from<S: Storage>(
+        &self,
+        path: &Path,
+        found: &PinnedHead,
+        files: &LedgerFiles<S>,
+    ) -> Result<Option<PinnedHead>, HeadError> {
+        let mut missing = Vec::new();
+        for pinned in self.applicable(path, found.ledger)? {
+            match pinned.verify(found, files) {
+                Err(error) if error.is_rollback() => missing.push(pinned),
+                verified => verified?,
+            }
+        }
+        Ok(missing.into_iter().max_by_key(|head| (head.term, head.seq)))
+    }
+
     pub(crate) fn applicable(
         &self,
         path: &Path,

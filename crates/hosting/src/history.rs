@@ -1,6 +1,7 @@
 //! Reading, comparing and proving parts of a history.
 
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -80,6 +81,36 @@ impl RestoredEntries {
         let (origin, state) = (checkpoint.head().origin, replayed.state);
         (is_covered && (origin.ledger, origin.term) == (state.ledger, state.term))
             .then_some((lines, state))
+    }
+}
+
+/// A point that the ledger is known to have reached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Seen {
+    pub(crate) term: u64,
+    pub(crate) entries: u64,
+    pub(crate) hash: SeenHash,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum SeenHash {
+    LastEntry(Digest),
+    /// A signing journal knows only this.
+    MerkleRoot(Digest),
+}
+
+impl Seen {
+    /// A size would not do: after a failover or a fork, a ledger can grow past it with other entries.
+    pub(crate) fn is_in(self, view: &LedgerView, dir: &Path) -> bool {
+        let files = LedgerFiles::of_dir(dir);
+        let size = self.entries;
+        match self.hash {
+            SeenHash::LastEntry(hash) => has_entry(view, &files, Head { seq: size, hash }),
+            SeenHash::MerkleRoot(root) => {
+                contains(view, &files, TreeRoot { size, root }).unwrap_or(false)
+            }
+        }
     }
 }
 

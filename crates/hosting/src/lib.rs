@@ -81,7 +81,7 @@ pub mod internal {
     pub use crate::confirmations::Holdings;
     pub use crate::connection::{ClusterStart, Connection, Connector};
     pub use crate::driver::worker::BackgroundWorker;
-    pub use crate::installation::restored::{Restoration, discard_signed, mark_restored};
+    pub use crate::installation::restored::{Restoration, discard_history, mark_restored};
     pub use crate::installation::roster::ReplicaId;
     pub use crate::leases::RENEWAL;
     pub use crate::node::cosigning::CheckpointKeeper;

@@ -21,6 +21,7 @@ mod receipts;
 mod record;
 mod report;
 mod requests;
+mod restoring;
 mod signing;
 mod snapshot;
 mod stop;
@@ -35,6 +36,7 @@ use std::sync::{Arc, Mutex, OnceLock, Weak};
 use crate::error::CopyError;
 use crate::heads::SignedHeads;
 use crate::installation::pins::Pins;
+use crate::installation::restored;
 use crate::lock;
 use crate::place::followed_host;
 use crate::replica::{Replica, Settings};
@@ -184,14 +186,19 @@ impl Node {
     /// # Errors
     /// After a [rollback](HeadError::is_rollback), grants are unavailable until the ledger has caught up.
     pub fn pin(&self) -> Result<(), HeadError> {
-        match &self.pins {
-            Some(pins) if self.options.is_offline => lock(pins).verify(&self.ledger, self.dir()),
-            Some(pins) => {
-                lock(pins).advance(&self.ledger, self.dir())?;
-                self.update_snapshot_if_due();
-                Ok(())
-            }
-            None => Ok(()),
+        let Some(pins) = &self.pins else {
+            return Ok(());
+        };
+        let pinned = if self.options.is_offline {
+            lock(pins).verify(&self.ledger, self.dir())
+        } else {
+            let advanced = lock(pins).advance(&self.ledger, self.dir());
+            advanced.inspect(|()| self.update_snapshot_if_due())
+        };
+        match pinned {
+            // A restored installation knows that it lacks entries. It allows nothing, but must be able to stop things.
+            Err(error) if error.is_rollback() && restored::is_waiting(self.dir()) => Ok(()),
+            pinned => pinned,
         }
     }
 

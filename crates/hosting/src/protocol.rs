@@ -11,6 +11,7 @@
 //! | [`exchange`] | which statements go into a message of limited size |
 //! | [`links`], [`timers`] | when to talk to which peer |
 //! | [`election`] | who has won a failover, and what an installation does about it |
+//! | [`restore`] | when the wait after a restore ends |
 //! | [`leases`], [`clocks`] | which running work a stop applies to, and how soon that work ended |
 
 pub(crate) mod clocks;
@@ -20,6 +21,7 @@ pub(crate) mod facts;
 pub(crate) mod leases;
 pub(crate) mod links;
 pub(crate) mod queue;
+pub(crate) mod restore;
 pub(crate) mod role;
 pub(crate) mod start;
 pub(crate) mod statements;

@@ -15,6 +15,7 @@ use crate::copy::{LedgerCopy, Synced};
 use crate::discarded::Discarded;
 use crate::error::CopyError;
 use crate::http::HttpHost;
+use crate::installation::restored;
 use crate::machine_key::MachineKey;
 use crate::peers::AddressBook;
 use crate::place::{change_role, followed_host, is_same_url};
@@ -198,25 +199,32 @@ impl Replica {
             }
             change_role(&dir, Some(url))?;
         }
+        restored::forget_signature(&dir)?;
         self.copy.discards_history = discard_history;
         let synced = self.copy.exchange(host.as_ref(), now);
         self.copy.discards_history = false;
         // A wrong address says nothing about the server that this replica still follows.
         let synced = synced?;
         AddressBook::forget_upstream(&dir, url)?;
-        let synced = self.copy.report_health(Ok(synced), host.clock_offset())?;
+        let mut synced = self.copy.report_health(Ok(synced), host.clock_offset())?;
         self.settings.store_token(url, token)?;
         change_role(&dir, Some(url))?;
         Candidacy::withdraw(&dir)?;
         ELECTION.remove(&dir)?;
         local.clear(Fault::Removed);
         if discard_history {
+            if restored::is_waiting(&dir) {
+                let keys = self.settings.keys.as_ref();
+                restored::discard_history(&dir, &synced.status.view, keys, None, now)?;
+                synced
+                    .warning
+                    .take_if(|warning| warning.code() == Reason::Restored.code());
+            }
             for fault in [
                 Fault::Fork,
                 Fault::CannotStore,
                 Fault::IllegalEntry,
                 Fault::HostBehind,
-                Fault::Restored,
             ] {
                 local.clear(fault);
             }

@@ -4,12 +4,11 @@
 //! its choice. Each request carries a consistency proof up to that signature, so it can be verified on its own.
 
 use std::path::Path;
-use std::time::Duration;
 
 use crate::connection::HostConnection;
 use crate::error::CopyError;
 use crate::history::RestoredEntries;
-use crate::installation::restored::lost_end;
+use crate::installation::restored;
 use crate::place::known_checkpoint;
 use crate::protocol::role::BEHIND_HINT;
 use althing::ledger::LedgerView;
@@ -45,34 +44,30 @@ fn send_chunks(
     Some(())
 }
 
-/// Keeps a restored replica from syncing with a server that lacks entries which the replica has seen.
-///
-/// A host takes every request for entries as a report of how many the replica has. So this has to be the first request.
-pub(crate) fn require_lost_entries(
+/// Keeps a restored replica from asking a waiting host for entries while that host lacks some that the replica has seen.
+/// The host would take the request for a report that nothing is missing.
+pub(crate) fn check_may_report(
     host: &dyn HostConnection,
     dir: &Path,
     view: &LedgerView,
 ) -> Result<(), CopyError> {
-    let Some((term, size)) = lost_end(dir, view) else {
+    let missing = restored::missing(dir, view)?;
+    let Some(seen) = missing.filter(|seen| seen.entries > view.head.seq) else {
         return Ok(());
     };
-    let has_enough = match host.entries(size, Duration::ZERO) {
-        Ok(_) => true,
-        Err(error) if error.code() == "entries.after" => false,
+    // A server refuses a proof that goes beyond its last entry.
+    match host.consistency(view.head.seq, seen.entries) {
+        Ok(_) => return Ok(()),
+        Err(error) if error.is_refusal() => {}
         Err(error) => return Err(error.into()),
-    };
-    // A majority chose where a later term continues.
-    if has_enough || host.checkpoint()?.head().origin.term > term {
-        return Ok(());
     }
+    // A host that shows a checkpoint is not waiting, and its entries may be revocations.
+    let Err(error) = host.checkpoint() else {
+        return Ok(());
+    };
     // The host needs what this replica does have, even if that is not everything.
     supply(host, dir, view);
-    let detail = format!(
-        "this replica had seen {size} entries before it was restored, and the server has fewer"
-    );
-    let hint = "wait for another replica to return them to the host; if nobody has them, run `althing join URL \
-                --discard-history` here, and repeat what the group decided after the backup";
-    Err(CopyError::coded("host.behind", detail, hint))
+    Err(error.into())
 }
 
 pub(crate) fn host_is_behind(at_host: u64, here: u64) -> CopyError {

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::FileExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -159,6 +159,32 @@ impl JournalFile {
             .range(start.to_owned()..)
             .map(|(scope, _)| scope.as_str());
         scopes.take_while(move |scope| scope.starts_with(start))
+    }
+
+    /// Copies the file to `aside`, and replaces it with the last line of each scope that does not begin with `start`.
+    /// Earlier lines are never consulted.
+    pub(super) fn replace_without(&self, start: &str, aside: &Path) -> Result<(), JournalError> {
+        let replace = || {
+            let mut file = &self.file;
+            file.rewind()?;
+            files::remove_if_there(aside)?;
+            let mut copy = files::create_new(aside, private_files::FILE_MODE)?;
+            io::copy(&mut file, &mut copy)?;
+            copy.sync_all()?;
+
+            let others = self.index.last.iter();
+            let others = others.filter(|(scope, _)| !scope.starts_with(start));
+            let mut places: Vec<_> = others.map(|(_, place)| place).collect();
+            places.sort_by_key(|place| place.offset);
+            let mut kept = Vec::new();
+            for place in places {
+                let mut line = vec![0; place.length];
+                file.read_exact_at(&mut line, place.offset)?;
+                kept.append(&mut line);
+            }
+            files::replace(&self.path, private_files::FILE_MODE, &kept)
+        };
+        replace().map_err(|error| self.io_error(error))
     }
 
     /// Writes down what was signed.

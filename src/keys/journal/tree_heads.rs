@@ -1,6 +1,8 @@
 //! Checkpoints and elections in a journal. A key signs only one history of a ledger, and only for the latest host that
 //! it voted for.
 
+use std::path::Path;
+
 use serde::{Deserialize, Serialize};
 
 use crate::keys::{MlDsaVerifier, SigningKey};
@@ -157,6 +159,19 @@ impl SigningJournal {
         self.exclusively(|journal| journal.newest_tree(ledger))
     }
 
+    /// Forgets the checkpoints that the key has signed of a ledger, because the operator has given that history up.
+    /// Ballots and elections are remembered, and the whole journal is copied to `aside`. Whoever has it open gets
+    /// `journal.replaced`.
+    #[doc(hidden)]
+    pub fn discard_tree_heads(
+        mut self,
+        ledger: LedgerId,
+        aside: &Path,
+    ) -> Result<(), JournalError> {
+        let start = checkpoint_scopes(ledger);
+        self.exclusively(|journal| journal.file.replace_without(&start, aside))
+    }
+
     /// The last host that the key has signed for.
     fn last_host_change(
         &self,
@@ -172,10 +187,9 @@ impl SigningJournal {
 
     /// The last tree that the key has signed of the latest host, with its term.
     fn newest_tree(&self, ledger: LedgerId) -> Result<Option<(u64, TreeRoot)>, JournalError> {
-        let start = format!("checkpoint/{}", LedgerOrigin { ledger, term: 0 });
-        let start = start.trim_end_matches('0');
+        let start = &checkpoint_scopes(ledger);
         let scopes = self.file.scopes(start).filter_map(|scope| {
-            let term = scope.strip_prefix(start)?.split('/').next()?;
+            let term = scope.strip_prefix(start.as_str())?.split('/').next()?;
             Some((term.parse::<u64>().ok()?, scope))
         });
         let Some((term, scope)) = scopes.max() else {
@@ -220,6 +234,12 @@ impl SigningJournal {
 
 /// Seconds after which the same tree is signed again.
 const FRESH: u64 = 60;
+
+/// What the scopes of a ledger's checkpoints begin with. The term follows.
+fn checkpoint_scopes(ledger: LedgerId) -> String {
+    let first = format!("checkpoint/{}", LedgerOrigin { ledger, term: 0 });
+    first.trim_end_matches('0').to_owned()
+}
 
 fn host_scope(ledger: LedgerId) -> String {
     format!("host/{ledger}")

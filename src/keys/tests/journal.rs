@@ -395,6 +395,26 @@ fn a_key_signs_one_history_of_a_tree() {
 }
 
 #[test]
+fn discarding_a_history_forgets_only_its_checkpoints() {
+    let dir = TempDir::new().unwrap();
+    let mut running = open(&dir).unwrap();
+    assert_eq!(number(&mut running, "p"), Ok(1));
+    sign_head(&mut running, 7, false, 10).unwrap();
+    let before = fs::read(journal_path(&dir)).unwrap();
+
+    let aside = dir.path().join("aside.jsonl");
+    let ledger = Trees::head(7, false).origin.ledger;
+    let journal = open(&dir).unwrap();
+    journal.discard_tree_heads(ledger, &aside).unwrap();
+    assert_eq!(fs::read(aside).unwrap(), before);
+    let stale = sign_head(&mut running, 9, false, 20);
+    assert_eq!(stale.unwrap_err().code(), "journal.replaced");
+    let mut journal = open(&dir).unwrap();
+    sign_head(&mut journal, 5, true, 20).unwrap();
+    assert_eq!(number(&mut journal, "p"), Ok(2));
+}
+
+#[test]
 fn a_damaged_record_of_a_tree_signs_nothing() {
     let dir = TempDir::new().unwrap();
     sign_head(&mut open(&dir).unwrap(), 3, false, 10).unwrap();

@@ -22,6 +22,7 @@ use althing::ledger::past::HistoryPoint;
 use althing::ledger::signing::JournaledKey;
 use althing::rules::tree_head::TreeHead;
 use althing::rules::{Command, State};
+use althing_hosting::internal::Replication;
 use althing_views::View;
 use althing_views::checkpoint::CheckpointView;
 
@@ -126,6 +127,7 @@ pub fn run(
         CheckpointCommand::Sign(options) => {
             let mut checkpoint = read(&options.file)?;
             let view = session.view()?;
+            Replication::of(session.node()?).check_not_restored()?;
             let mut signer = session.head_key(&options.signer, &view.state)?;
             check_head(checkpoint.head(), &view, session)?;
             add_signature(&mut checkpoint, &mut signer, &view.state, session)?;
@@ -146,7 +148,7 @@ pub fn run(
 
 /// Records the state, and signs a checkpoint that ends with it.
 fn record_and_sign(names: &[String], session: &CliSession) -> Result<Checkpoint, CliError> {
-    session.writable_node()?;
+    Replication::of(session.writable_node()?).check_not_restored()?;
     let state = session.view()?.state;
     // Keys come first: a passphrase that is not there must not leave an entry behind.
     let signers = names.iter().map(|name| session.head_key(name, &state));

@@ -10,7 +10,7 @@ use crate::session::CliSession;
 use crate::style::{bold, escaped, fields, plural};
 use althing::authorization::Role;
 use althing::values::label::Label;
-use althing_hosting::internal::{Election, Elections};
+use althing_hosting::internal::{Election, Elections, Replication};
 use althing_hosting::{CopyError, NodeError};
 
 /// Let another member write the ledger.
@@ -196,6 +196,11 @@ fn offer(stand: &StandArgs, session: &CliSession) -> Result<HostReport, CliError
     let mut key = session.head_key(&session.key_name(stand.signer.as_deref())?, state)?;
     let url = stand.url.clone();
     let count = view.head.seq;
+    warn_if_restored(
+        session,
+        "if elected, it goes on waiting until every other member has reported, or until you run `althing restore \
+         --discard-history`; a member that was not restored should stand instead",
+    )?;
     session.confirm(&format!(
         "You stand for host at {}, after entry {count}.\n\n",
         escaped(url.as_str())
@@ -203,6 +208,16 @@ fn offer(stand: &StandArgs, session: &CliSession) -> Result<HostReport, CliError
     Ok(HostReport::of(
         &Elections::of(session.node()?).stand(url, &mut key)?,
     ))
+}
+
+fn warn_if_restored(session: &CliSession, advice: &str) -> Result<(), CliError> {
+    let restored = Replication::of(session.unsynced_node()?).check_not_restored();
+    if restored.is_err() {
+        session.warn(&format!(
+            "this installation was restored from a backup, so the election may drop revocations; {advice}"
+        ));
+    }
+    Ok(())
 }
 
 fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliError> {
@@ -225,6 +240,10 @@ fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliErr
         Role::ClusterNode => "Your node leaves the cluster now",
         _ => "You will no longer cosign for the current host",
     };
+    warn_if_restored(
+        session,
+        "make sure that the candidate has the decisions that came after the backup",
+    )?;
     session.confirm(&format!(
         "You elect {} as host at {}, after entry {}. {effect}.\n\n",
         bold(&escaped(&host)),

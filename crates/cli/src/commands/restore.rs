@@ -21,7 +21,9 @@ use althing::ledger::LedgerView;
 use althing::records::RecordLog;
 use althing::storage::{FileStore, LedgerFiles};
 use althing::{LedgerId, MlDsaVerifier, Timestamp};
-use althing_hosting::internal::{Restoration, discard_signed, link_node_keys, mark_restored};
+use althing_hosting::internal::{
+    Restoration, SyncOptions, discard_history, link_node_keys, mark_restored,
+};
 use althing_views::text;
 
 /// Arguments of `restore`.
@@ -42,7 +44,7 @@ pub struct RestoreArgs {
     /// The files were put back from a snapshot of the disk; only tell the installation so.
     #[arg(long, conflicts_with = "file")]
     in_place: bool,
-    /// On a host without replicas, give up the entries that it signed or saw after the backup.
+    /// Stop waiting, and give up the decisions that came after the backup.
     #[arg(long)]
     discard_history: bool,
     /// Do nothing if the directory already holds a ledger.
@@ -65,6 +67,8 @@ struct RestoreReport {
     missing: Option<String>,
     has_keys: bool,
     is_database: bool,
+    #[serde(skip)]
+    has_discarded: bool,
 }
 
 impl CommandReport for RestoreReport {
@@ -96,18 +100,42 @@ impl CommandReport for RestoreReport {
 }
 
 impl RestoreReport {
+    fn of(dir: &Path, view: &LedgerView, session: &CliSession) -> Result<Self, CliError> {
+        let member_key = althing_hosting::MachineKey::of_member(session.keys(), &view.state)?;
+        Ok(Self {
+            ledger: view.state.ledger,
+            directory: session.ledger_name(),
+            role: Installation::at(dir).role(),
+            backup_at: None,
+            entries: view.head.seq,
+            records: None,
+            waits_for: Vec::new(),
+            missing: None,
+            has_keys: member_key.is_some(),
+            is_database: session.upstream().is_some(),
+            has_discarded: false,
+        })
+    }
+
     fn next_step(&self) -> String {
-        if !self.waits_for.is_empty() {
+        const WAY_OUT: &str =
+            "`althing restore --discard-history` gives up the decisions that came after the backup";
+        if self.has_discarded {
+            "This installation no longer waits. It allows what was revoked after the backup, so repeat what the group \
+             has decided since.\n"
+                .to_owned()
+        } else if !self.waits_for.is_empty() {
             format!(
-                "Start `althing serve`. Nothing is allowed or signed here until it has heard from {}.\n",
+                "Start `althing serve`. Nothing is allowed or signed here until it has heard from {}.\nIf that can't \
+                 happen, {WAY_OUT}.\n",
                 escaped(&self.waits_for.join(", "))
             )
         } else if self.is_database {
             "Later entries are fetched from the database.\n".to_owned()
         } else if self.missing.is_some() {
-            "Nothing is allowed here until a replica returns them. If nobody has them, run `althing restore \
-             --discard-history`.\n"
-                .to_owned()
+            format!(
+                "Nothing is allowed here until a replica returns them. If nobody has them, {WAY_OUT}.\n"
+            )
         } else {
             "No replica is known that could return later entries, so repeat what the group has decided since.\n"
                 .to_owned()
@@ -133,21 +161,38 @@ pub fn run(
                 "the database has the history; after restoring that, run `althing verify --forget`";
             return Err(CliError::usage("usage", message));
         }
-        session.confirm_loss("Give up the entries that came after the backup?")?;
+        session.confirm_loss("Give up the decisions that came after the backup? Whatever they revoked is allowed again.")?;
     }
-    let report = match &args.file {
-        Some(file) => restore_archive(file, args, session)?,
+    let (view, mut report) = match &args.file {
+        Some(file) => restore_archive(file, session)?,
         None => restore_in_place(args, session)?,
     };
+    if args.discard_history {
+        let heads = session.memory().heads();
+        let (dir, keys) = (session.ledger_dir(), Some(session.keys()));
+        discard_history(dir, &view, keys, heads.as_ref(), session.now())?;
+        report.waits_for.clear();
+        report.missing = None;
+        report.has_discarded = true;
+    }
+    if args.file.is_some() || args.discard_history {
+        session.pin_created(&view);
+    }
+    if args.discard_history && args.file.is_none() && report.role == Role::Replica {
+        // The host may be waiting for the entries that this replica has just given up.
+        session.sync_once(SyncOptions {
+            is_brief: true,
+            asks_everyone: true,
+        })?;
+    }
     output.report(&report);
     Ok(ExitReason::Ok)
 }
 
 fn restore_archive(
     file: &Path,
-    args: &RestoreArgs,
     session: &CliSession,
-) -> Result<RestoreReport, CliError> {
+) -> Result<(LedgerView, RestoreReport), CliError> {
     let input = open(file)?;
     let (target, keys) = (session.ledger_dir(), session.keys());
     if let Some(database) = session.upstream() {
@@ -163,7 +208,7 @@ fn restore_archive(
     let view = LedgerView::open(&dir, &MlDsaVerifier)?;
     verify_records(&dir, &view.state, session)?;
     check_database(&header, view.state.ledger, session)?;
-    let rollback = rollback(&dir, &view, session)?;
+    let pinned = missing_head(&dir, &view, session)?;
     // The backup may have caught a batch half written, which opening recovers from.
     drop(FileStore::open(&dir, session.wait())?);
     if header.is_database && session.upstream().is_none() {
@@ -173,72 +218,55 @@ fn restore_archive(
 
     staging.install_keys(keys)?;
     staging.install_journals(keys)?;
-    let report = note_restore(
-        &dir,
-        &view,
-        Some(header.created_at),
-        rollback,
-        args,
-        session,
-    )?;
+    let report = note_restore(&dir, &view, Some(header.created_at), pinned, session)?;
     staging.finish()?;
     if report.role == Role::ClusterNode && keys.dir().exists() {
         link_node_keys(target, keys.dir()).map_err(|error| CliError::file(target, &error))?;
     }
-    session.pin_created(&view);
-    Ok(report)
+    Ok((view, report))
 }
 
-fn restore_in_place(args: &RestoreArgs, session: &CliSession) -> Result<RestoreReport, CliError> {
+fn restore_in_place(
+    args: &RestoreArgs,
+    session: &CliSession,
+) -> Result<(LedgerView, RestoreReport), CliError> {
     let dir = session.ledger_dir();
     let view = LedgerView::open(dir, &MlDsaVerifier)?;
-    verify_records(dir, &view.state, session)?;
-    let rollback = rollback(dir, &view, session)?;
-    note_restore(dir, &view, None, rollback, args, session)
+    let pinned = missing_head(dir, &view, session)?;
+    let report = if args.in_place {
+        verify_records(dir, &view.state, session)?;
+        note_restore(dir, &view, None, pinned, session)?
+    } else {
+        RestoreReport::of(dir, &view, session)?
+    };
+    Ok((view, report))
 }
 
-/// Tells the installation in `dir` that it was restored.
+/// Tells the installation in `dir` that it was restored. `pinned` is a head that it lacks.
 fn note_restore(
     dir: &Path,
     view: &LedgerView,
     backup_at: Option<Timestamp>,
-    mut rollback: Option<String>,
-    args: &RestoreArgs,
+    pinned: Option<PinnedHead>,
     session: &CliSession,
 ) -> Result<RestoreReport, CliError> {
-    let (keys, now) = (session.keys(), session.now());
-    if args.discard_history {
-        discard_signed(dir, view, keys, now)?;
-        session.forget(Some(view.state.ledger))?;
-        rollback = None;
-    }
-    let is_database = session.upstream().is_some();
-    let pinned = match session.memory().heads() {
-        Some(heads) => heads.of_ledger(view.state.ledger)?,
-        None => None,
+    let restoration = match session.upstream() {
+        // The database has every entry, and is read before any answer or signature.
+        Some(_) => Restoration {
+            peers: Vec::new(),
+            seen: pinned.map(|pinned| pinned.seq),
+        },
+        None => mark_restored(dir, view, session.keys(), pinned.as_ref())?,
     };
-    // The database has every entry, and is read before any answer or signature.
-    let restoration = match is_database {
-        true => Restoration::default(),
-        false => mark_restored(dir, view, keys, pinned.as_ref())?,
-    };
-    let mut records = None;
-    if args.file.is_some() || args.in_place {
-        let restore = RecordLog::at(dir).note_restore(backup_at, session.wait(), now)?;
-        records = Some(restore.kept());
-    }
-    let member_key = althing_hosting::MachineKey::of_member(keys, &view.state)?;
+    let restore = RecordLog::at(dir).note_restore(backup_at, session.wait(), session.now())?;
     Ok(RestoreReport {
-        ledger: view.state.ledger,
-        directory: session.ledger_name(),
-        role: Installation::at(dir).role(),
         backup_at,
-        entries: view.head.seq,
-        records,
+        records: Some(restore.kept()),
         waits_for: restoration.peers,
-        missing: restoration.signed.or(rollback),
-        has_keys: member_key.is_some(),
-        is_database,
+        missing: restoration
+            .seen
+            .map(|entries| format!("this machine has signed or seen {entries}")),
+        ..RestoreReport::of(dir, view, session)?
     })
 }
 
@@ -276,19 +304,15 @@ fn check_database(header: &Header, ledger: LedgerId, session: &CliSession) -> Re
     ))
 }
 
-/// Describes a pinned head that the ledger in `dir` has yet to reach. Fails if another ledger is pinned here.
-fn rollback(
+/// The pinned head that the ledger in `dir` has yet to reach. Fails if another ledger is pinned here.
+fn missing_head(
     dir: &Path,
     view: &LedgerView,
     session: &CliSession,
-) -> Result<Option<String>, CliError> {
+) -> Result<Option<PinnedHead>, CliError> {
     let Some(heads) = session.memory().heads() else {
         return Ok(None);
     };
     let head = PinnedHead::new(view.state.ledger, view.head, view.state.term, session.now());
-    match heads.verify(session.ledger_dir(), &head, &LedgerFiles::of_dir(dir)) {
-        Ok(()) => Ok(None),
-        Err(error) if error.is_rollback() => Ok(Some(error.to_string())),
-        Err(error) => Err(error.into()),
-    }
+    Ok(heads.missing_from(session.ledger_dir(), &head, &LedgerFiles::of_dir(dir))?)
 }

@@ -4,6 +4,7 @@ mod confirming;
 mod cursors;
 mod following;
 mod proving;
+mod restoring;
 mod stopping;
 
 use std::cell::{Cell, RefCell};

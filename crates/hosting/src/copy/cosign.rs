@@ -4,11 +4,12 @@ use super::{CopyStatus, LedgerCopy, Synced};
 use crate::connection::HostConnection;
 use crate::error::CopyError;
 use crate::heads::{merge, sign_head};
+use crate::installation::restored;
 use crate::place::{self, Lock};
 use crate::time::{TOLERANCE, from_seconds, seconds};
 use crate::{candidacy, keyring};
+use althing::authorization::host_signature;
 use althing::authorization::quorum::{is_attested, quorum_time};
-use althing::authorization::{Fault, host_signature};
 use althing::chain::line::Line;
 use althing::keys::JournalError;
 use althing::ledger::LedgerView;
@@ -59,7 +60,7 @@ impl LedgerCopy {
         if signed_at + MAX_AGE < seconds(now) {
             return Err(CopyError::Silent(from_seconds(signed_at)));
         }
-        self.local().clear(Fault::Restored);
+        restored::hear_from_host(&self.dir, view, signed_at)?;
         check_offset(host.clock_offset())?;
         if let Some(before) = before.filter(|before| before.head().origin == shown.head().origin) {
             self.check_dates(before, state)?;

@@ -172,10 +172,8 @@ impl LedgerCopy {
         host: &dyn HostConnection,
         now: Timestamp,
     ) -> Result<(LedgerView, Checkpoint), CopyError> {
-        if !self.discards_history
-            && let Ok(Some(view)) = self.existing()
-        {
-            restore::require_lost_entries(host, &self.dir, &view)?;
+        if let Ok(Some(view)) = self.existing() {
+            restore::check_may_report(host, &self.dir, &view)?;
         }
         let mut failure = CopyError::Unsigned;
         for _ in 0..TRIES {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{ClusterRole, Node, NodeError};
+use super::{ClusterRole, Node, NodeError, Replication};
 use crate::error::CopyError;
 use crate::heads::{merge, sign_head};
 use crate::installation::guards::has_replicas;
@@ -43,6 +43,7 @@ impl Node {
         signers: &mut [JournaledKey],
         max_age: Seconds,
     ) -> Result<Checkpoint, NodeError> {
+        Replication::of(self).check_not_restored()?;
         let mut view = self.ledger.view()?;
         let mut older = None;
         let mut must_record = !self.ends_with_record(&view);

@@ -7,11 +7,13 @@ use super::{Node, NodeError, SyncReport};
 use crate::candidacy::Candidacy;
 use crate::connection::HostError;
 use crate::error::CopyError;
+use crate::installation::restored;
 use crate::machine_key::MachineKey;
 use crate::place::change_role;
 use crate::protocol::election::{Response, respond};
 use crate::protocol::facts::Facts;
 use crate::protocol::queue::Queue;
+use crate::protocol::restore::Awaited;
 use crate::protocol::role::Reason;
 use crate::{lock, transport};
 use althing::authorization::Role;
@@ -46,7 +48,16 @@ impl Elections<'_> {
             self.node.dir(),
             self.node.ledger.now(),
         );
-        let mut election = Candidacy::stand(dir, &view, url, key)?;
+        let mut election = match (
+            Candidacy::stand(dir, &view, url, key),
+            restored::missing(dir, &view)?,
+        ) {
+            // The journal knows the missing entries too, but not the way out.
+            (Err(CopyError::Sign(_)), Some(seen)) => {
+                Err(restored::still_waiting(&[Awaited::Entries(seen.entries)]))
+            }
+            (election, _) => election,
+        }?;
         for member in view.state.head_signers() {
             if let Some(keys) = self
                 .node
@@ -186,7 +197,7 @@ impl Elections<'_> {
                 self.node
                     .with(&mut replica, |replica| replica.take_over(&election, now))?;
             }
-            // Nobody can be ahead in a new term.
+            // Nobody can be ahead in a new term. The wait after a restore goes on all the same.
             self.node.start_hosting(&*self.node.ledger.view()?, false);
         }
         Ok(election)

@@ -6,7 +6,7 @@ use super::parts::Replication;
 use super::requests::no_member;
 use super::{Node, NodeError};
 use crate::copy::check_not_future;
-use crate::history::{RestoredEntries, contains, has_entry, recorded_statements};
+use crate::history::{RestoredEntries, Seen, SeenHash, contains, has_entry, recorded_statements};
 use crate::installation::restored;
 use crate::installation::roster::ReplicaId;
 use crate::lock;
@@ -44,14 +44,17 @@ impl Replication<'_> {
         lock(&self.node.peers.terms).insert(header.from, message.summary.term);
         let view = self.node.ledger.view()?;
         if !self.node.speaks_for(header.from, &view.state) {
-            let stored = (message.summary.term, message.summary.entries);
-            let (term, entries) = message.lost_end.unwrap_or(stored);
-            let entries = (term <= view.state.term).then_some(entries);
-            self.node.note_replica(
-                &ReplicaId::Member(header.from),
-                Some(header.version.as_str()),
-                entries,
-            );
+            let seen = message.seen.unwrap_or(Seen {
+                term: message.summary.term,
+                entries: message.summary.entries,
+                hash: SeenHash::LastEntry(message.summary.head),
+            });
+            let replica = ReplicaId::Member(header.from);
+            // This comes first, so that the size alone never ends a restored host's wait.
+            lock(&self.node.gate).claims.note_exact(&replica, seen);
+            let entries = (seen.term <= view.state.term).then_some(seen.entries);
+            self.node
+                .note_replica(&replica, Some(header.version.as_str()), entries);
         }
         if self.node.is_host() {
             self.node.collect(&message.ballots)?;
@@ -168,7 +171,8 @@ impl Node {
         let mut message = SyncMessage {
             summary: summary(view, &pooled, &book, confirmations),
             is_urgent,
-            lost_end: restored::lost_end(self.dir(), view),
+            // A file that can't be read must not hold up a stop.
+            seen: restored::missing(self.dir(), view).unwrap_or_default(),
             has: BTreeSet::new(),
             is_diverged: false,
             elections: Vec::new(),

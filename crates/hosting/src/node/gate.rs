@@ -1,14 +1,14 @@
 //! Gathering the facts that decide whether this installation may write. [`admit`] decides.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::SeqCst;
 
 use super::parts::Replication;
+use super::restoring::Claims;
 use super::{Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
 use crate::installation::guards::{self, TrustedClock};
-use crate::installation::restored;
+use crate::installation::restored::{self, Wait};
 use crate::installation::roster::{ReplicaId, Roster};
 use crate::lock;
 use crate::place::{self, Lock};
@@ -27,9 +27,10 @@ pub(super) struct Gate {
     is_hosting: bool,
     /// A server's wait for its replicas, while it lasts.
     start: Option<Start>,
-    /// The known replicas that may be ahead, each with the number of entries that it has reported since the start. Only
-    /// a restored host waits for them without a limit.
-    awaited: BTreeMap<String, Option<u64>>,
+    /// What the replicas have reported since this host started, in case it was restored.
+    pub(super) claims: Claims,
+    /// True if the wait after a restore was going on when this process last looked.
+    was_restored: bool,
     /// Tells commands in other processes that the kept ballots are in. It is marked while replicas may be ahead.
     serving: Option<Lock>,
     /// `None` for a host whose clock no replica has confirmed.
@@ -143,7 +144,7 @@ impl Node {
             && self.claim(role, &view.state)?
         {
             self.start_hosting(&view, true);
-            self.end_restore_if_reported(&view);
+            self.review_restore(&view)?;
             (facts.is_entitled, facts.doubt) = (true, self.doubt(commands, &view)?);
             facts.phase = self.phase(&view.state);
             if self.server.is_some() {
@@ -231,31 +232,35 @@ impl Node {
         }
     }
 
-    /// Ends a restored host's wait once no known replica is ahead of it. Only a server hears from replicas.
-    fn end_restore_if_reported(&self, view: &LedgerView) {
-        if self.server.is_none() || !self.local().has(Fault::Restored) {
-            return;
+    /// Ends a restored host's wait if the rule says so, and notices if the operator has ended it.
+    fn review_restore(&self, view: &LedgerView) -> std::io::Result<()> {
+        // A file that can't be read leaves the fault in place, and must not refuse a stop.
+        let Ok(wait) = Wait::load(self.dir()) else {
+            return Ok(());
+        };
+        if let Some(wait) = &wait {
+            lock(&self.gate).was_restored = true;
+            // Likewise if the fault's description can't be stored.
+            if !self.is_wait_over(wait, view).unwrap_or(false) {
+                return Ok(());
+            }
         }
         let mut gate = lock(&self.gate);
-        if !gate.awaited.is_empty() {
-            let mut names = Vec::new();
-            for (key, entries) in &gate.awaited {
-                let name = gate.roster.name_of(key, &view.state);
-                names.push(match entries {
-                    Some(entries) => format!("{name}, which has seen {entries} entries"),
-                    None => name,
-                });
-            }
-            restored::await_peers(self.dir(), &view.tree_head(), &names);
-            return;
+        if !std::mem::take(&mut gate.was_restored) {
+            return Ok(());
         }
-        // The replicas could not deliver their kept ballots meanwhile, so the usual start begins only now.
-        let mut start = gate.new_start(&view.state, self.now());
-        start.unreported.clear();
-        gate.start = Some(start);
-        self.local().clear(Fault::Restored);
+        if self.server.is_some() && guards::has_replicas(self.dir()) {
+            // The replicas could not deliver their kept ballots meanwhile, so the usual start begins only now.
+            let mut start = gate.new_start(&view.state, self.now());
+            start.unreported.clear();
+            gate.start = Some(start);
+        }
         drop(gate);
+        if wait.is_some() {
+            restored::end(self.dir())?;
+        }
         self.consult_journal(view);
+        Ok(())
     }
 
     pub(super) fn phase(&self, state: &State) -> Phase {
@@ -312,7 +317,7 @@ impl Node {
         if std::mem::replace(&mut gate.is_hosting, true) {
             if !waits {
                 gate.start = None;
-                gate.awaited.clear();
+                gate.claims = Claims::default();
             }
             return;
         }
@@ -326,10 +331,7 @@ impl Node {
             (trusted.or(needs_word.then_some(view.state.now)), None);
         let has_replicas = guards::has_replicas(self.dir());
         let start = gate.new_start(&view.state, self.now());
-        if waits {
-            let unreported = start.unreported.iter();
-            gate.awaited = unreported.map(|key| (key.clone(), None)).collect();
-        }
+        gate.claims = Claims::default();
         gate.start = (waits && has_replicas && self.server.is_some()).then_some(start);
         drop(gate);
         // A server without replicas would otherwise answer and mail from a restored ledger until it first signs.
@@ -344,6 +346,10 @@ impl Node {
 
     /// After a restore, only the journal may know that the host signed more.
     fn consult_journal(&self, view: &LedgerView) {
+        if restored::is_waiting(self.dir()) {
+            // The wait covers what the journal knows, and names the way out.
+            return;
+        }
         let signed = self
             .settings
             .keys
@@ -380,7 +386,6 @@ impl Node {
         let mut gate = lock(&self.gate);
         if std::mem::take(&mut gate.is_hosting) {
             (gate.start, gate.serving) = (None, None);
-            gate.awaited.clear();
             self.is_entitled.store(false, SeqCst);
             self.ledger.pause_deadlines(true);
             self.ledger.rest();
@@ -397,16 +402,13 @@ impl Node {
         let (mut gate, now) = (lock(&self.gate), self.now());
         gate.roster.note(self.dir(), replica, version, now);
         let here = self.ledger.last_view().map(|view| view.head.seq);
-        if entries.is_none() {
+        let Some(size) = entries else {
             return;
-        }
+        };
+        gate.claims.note_size(replica, size);
         if entries > here {
-            if let Some(reported) = gate.awaited.get_mut(&replica.key()) {
-                *reported = entries;
-            }
             return;
         }
-        gate.awaited.remove(&replica.key());
         if let Some(start) = &mut gate.start {
             start.unreported.remove(&replica.key());
         }

@@ -85,8 +85,10 @@ impl Node {
     /// returns the one that it has from the host.
     ///
     /// # Errors
-    /// If the host can't sign, or the replica has no checkpoint yet.
+    /// If the host can't sign, the replica has no checkpoint yet, or the installation is waiting after a restore.
     pub fn checkpoint(&self, cosigned: Option<Checkpoint>) -> Result<Checkpoint, NodeError> {
+        // Even the stored checkpoint would let a replica take the backup for the current ledger.
+        Replication::of(self).check_not_restored()?;
         if self.role() == Role::ClusterNode {
             self.await_attestations()?;
         }
@@ -117,12 +119,7 @@ impl Node {
         match signed {
             // A fresh signature would vouch for an outdated history, or rule out the ballots that are being collected.
             // The last one still lets a replica prove a fork.
-            Err(error)
-                if matches!(
-                    error.reason(),
-                    Some(Reason::Behind | Reason::Restored | Reason::Starting)
-                ) =>
-            {
+            Err(error) if matches!(error.reason(), Some(Reason::Behind | Reason::Starting)) => {
                 known_checkpoint(self.dir()).ok_or(error)
             }
             // A candidate's key signs no more heads of this term, but members have to join in order to elect it.

@@ -7,7 +7,7 @@ use super::{Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::connection::Connection;
 use crate::error::CopyError;
-use crate::installation::guards;
+use crate::installation::{guards, restored};
 use crate::lock;
 use crate::place::{change_role, followed_host, is_same_url};
 use crate::protocol::facts::Facts;
@@ -15,7 +15,7 @@ use crate::protocol::role::{Admission, Reason};
 use crate::protocol::start::Phase;
 use crate::replica::Replica;
 use crate::store::queue;
-use crate::threads::Executor;
+use crate::threads::{self, Executor};
 use althing::authorization::{Fault, Role};
 use althing::keys::JournalError;
 use althing::ledger::LedgerView;
@@ -82,7 +82,12 @@ impl Node {
             }
         });
         let has_more_to_send = self.peers.take_received() && synced.is_ok();
-        if has_more_to_send || followed_host(self.dir()).ok() != followed {
+        // It takes two signatures of different dates to end the wait, and a command should not have to be run twice.
+        let awaits_signature = !options.is_brief && self.awaits_only_signature(&synced);
+        if awaits_signature {
+            threads::sleep(Duration::from_secs(1));
+        }
+        if has_more_to_send || awaits_signature || followed_host(self.dir()).ok() != followed {
             let has_switched = synced.is_ok_and(|first| first.has_switched);
             synced = sync_host().map(|last| SyncReport {
                 has_switched: has_switched || last.has_switched,
@@ -103,6 +108,14 @@ impl Node {
             warning: self.unconfirmed_term().or(report.warning),
             ..report
         })
+    }
+
+    /// Returns whether a restored replica has synced, and has every entry that it has seen.
+    fn awaits_only_signature(&self, synced: &Result<SyncReport, NodeError>) -> bool {
+        let warning = synced.as_ref().ok().and_then(|it| it.warning.as_ref());
+        let has_all = |view: &LedgerView| matches!(restored::missing(self.dir(), view), Ok(None));
+        warning.is_some_and(|warning| warning.code() == Reason::Restored.code())
+            && self.ledger.view().is_ok_and(|view| has_all(&view))
     }
 
     fn sync_host(&self, replica: &mut Replica) -> Result<SyncReport, NodeError> {

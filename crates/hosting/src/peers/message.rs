@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use crate::confirmations::Holdings;
-use crate::history::RestoredEntries;
+use crate::history::{RestoredEntries, Seen};
 use crate::protocol::exchange::Summary;
 use althing::receipts::confirmation::Confirmation;
 use althing::rules::statement::StatementContent;
@@ -74,9 +74,9 @@ pub struct SyncMessage {
     /// True if a denial waits for this exchange, so that both sides leave the confirmations for a later one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_urgent: bool,
-    /// From a restored replica: the term and size that it knows the ledger to have reached, if it has fewer entries.
+    /// From a restored replica: how far it knows the ledger to have gone, if its own lacks that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) lost_end: Option<(u64, u64)>,
+    pub(crate) seen: Option<Seen>,
     /// The ids of the statements and addresses that the sender has.
     pub(crate) has: BTreeSet<String>,
     /// True if the recipient's last entry is not in the sender's history.

@@ -97,9 +97,7 @@ impl Reason {
             Self::Starting => {
                 "keep `althing serve` running on the host, or end the wait with `althing host confirm-time` there"
             }
-            Self::Restored => {
-                "keep `althing serve` running; on a host, `althing host resume` stops waiting for a replica that is gone"
-            }
+            Self::Restored => super::restore::HINT,
             Self::NoMember => {
                 "use the member's current machine key, or a read token: `althing join URL --token-file FILE`"
             }

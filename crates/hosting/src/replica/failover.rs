@@ -11,9 +11,10 @@ use crate::candidacy::{Candidacy, Endorsed};
 use crate::copy::{LedgerCopy, Synced, check_offset};
 use crate::error::CopyError;
 use crate::history::{REPLY_BYTES, contains, read_batches};
-use crate::installation::guards;
+use crate::installation::{guards, restored};
 use crate::place::{self, change_role, followed_host};
 use crate::protocol::election::{Standing, standing};
+use crate::protocol::restore::Awaited;
 use crate::protocol::role::BEHIND_HINT;
 use althing::authorization::Fault;
 use althing::ledger::LedgerView;
@@ -32,12 +33,19 @@ impl Replica {
         election: HostElection,
         key: &mut JournaledKey,
     ) -> Result<HostElection, CopyError> {
-        let (state, dir) = (self.copy.current()?.state, &self.settings.dir);
+        let view = self.copy.current()?;
+        let (state, dir) = (&view.state, &self.settings.dir);
+        // The journal refuses this too, if it has survived. The candidate may not know that anything is missing.
+        if let Some(seen) = restored::missing(dir, &view)?
+            && election.statement.content().size < seen.entries
+        {
+            return Err(restored::still_waiting(&[Awaited::Entries(seen.entries)]));
+        }
         let candidate = self.settings.connect(url)?;
         // The winner dates the change, and nothing can ever be dated before that.
         candidate.candidacy()?;
         check_offset(candidate.clock_offset())?;
-        let signed = Candidacy::sign(dir, &state, election, Some(candidate.as_ref()), key)?;
+        let signed = Candidacy::sign(dir, state, election, Some(candidate.as_ref()), key)?;
         let HostChange { term, size, .. } = *signed.statement.content();
         // Stored first: the signature may arrive although the reply doesn't.
         ELECTION.store(
@@ -186,6 +194,9 @@ impl Replica {
     /// will return missing entries.
     pub(crate) fn resume_hosting(&mut self, now: Timestamp) -> Result<LedgerView, CopyError> {
         let view = self.copy.current()?;
+        if let Some(seen) = restored::missing(&self.settings.dir, &view)? {
+            return Err(restored::still_waiting(&[Awaited::Entries(seen.entries)]));
+        }
         self.check_can_host(now)?;
         let keys = self.settings.keys.as_ref();
         if let Some((_, detail)) = keys.and_then(|keys| guards::signed_beyond(keys, &view)) {
@@ -197,7 +208,7 @@ impl Replica {
         change_role(&self.settings.dir, None)?;
         self.copy.local().clear(Fault::HostBehind);
         self.copy.local().clear(Fault::Fork);
-        self.copy.local().clear(Fault::Restored);
+        restored::end(&self.settings.dir)?;
         Ok(view)
     }
 

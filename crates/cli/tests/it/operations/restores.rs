@@ -135,11 +135,8 @@ fn a_restored_host_signs_nothing_until_its_replica_has_returned_a_revocation() {
     }
     let secret = token(&restored, "--scope read");
     assert_eq!(server.request_text("GET /readyz", &secret, "").0, 503);
-    let (_, checkpoint) = server.request_text("GET /v1/checkpoint", &secret, "");
-    assert_eq!(
-        checkpoint,
-        fs::read_to_string(restored.path(LEDGER).join("checkpoint.txt")).unwrap()
-    );
+    let (status, problem) = server.request("GET /v1/checkpoint", &secret, "");
+    assert_eq!((status, &problem["code"]), (503, &"restore.waiting".into()));
     let now = contents(&restored.path(KEYS).join("journal"));
     assert!(
         now.iter()
@@ -185,16 +182,16 @@ fn a_restored_replica_allows_and_signs_nothing_until_it_has_heard_from_the_host(
     // An emergency does not wait.
     let stop = run_now(&restored, "stop urn:model:other --reason Test --json").json();
     assert_eq!(stop["stopped"], true, "{stop}");
-    assert_eq!(
-        error_code(&restored, "restore --discard-history"),
-        "restore.has-peers"
-    );
 
     let _server = Server::start_at(&host, &address, "");
     wait_until("the replica is healthy", || {
         json(&restored, "status")["health"]["state"] == "ok"
     });
     await_check(&restored, "", 3);
+    assert_eq!(
+        error_code(&restored, "restore --discard-history"),
+        "restore.has-peers"
+    );
     assert_records_go_on(&restored, "bea", kept, anchored);
 }
 
@@ -237,8 +234,7 @@ fn restore_everyone(lost: &[&str]) {
     });
     assert_eq!(error_code(&restored, &check), "restore.waiting");
 
-    let give_up = format!("join http://{address} --discard-history");
-    run_now(&replica, &give_up).exits(0);
+    run_now(&replica, "restore --discard-history").exits(0);
     await_check(&restored, "", 0);
     await_check(&replica, "", 0);
     decide(&restored, &format!("revoke-model {TRIAGE}"));
@@ -314,7 +310,7 @@ fn a_newer_journal_is_kept_until_the_operator_gives_its_entries_up() {
     let journal = contents(&place.path(KEYS).join("journal"));
     let report = json(&place, "restore backup.tar.gz");
     assert!(
-        report["missing"].as_str().unwrap().contains("it signed"),
+        report["missing"].as_str().unwrap().contains("has signed"),
         "{report}"
     );
     let now = contents(&place.path(KEYS));

@@ -1,0 +1,216 @@
+//! Several installations that are restored together, from backups that lack a revocation.
+
+use std::fs;
+
+use super::Year;
+use super::following::{eventually, group};
+
+const CHECK: &str = "check urn:m:x --kind model";
+const GIVE_UP: &str = "restore --discard-history";
+const KEYS: &str = ".local/share/althing/keys";
+const STATE: &str = ".local/state/althing";
+
+/// Backs the installations up, and revokes the model. They all learn of it, and then the host goes down.
+fn back_up_and_revoke(group: &Year, names: &[&str]) {
+    for name in names {
+        group.ok(name, "status");
+    }
+    for name in names {
+        group.ok(name, "backup backup.tar.gz --with-keys");
+    }
+    group.decide("revoke-model urn:m:x", &["a", "b"]);
+    for name in names {
+        group.ok(name, "status");
+        group.run(name, CHECK).exits(3);
+    }
+    group.stop("a");
+}
+
+/// Restores an installation that has lost every directory but those in `kept`.
+fn restore(group: &Year, name: &str, kept: &[&str]) {
+    for lost in ["althing-ledger", KEYS, STATE] {
+        let path = group.one(name).home.join(lost);
+        if !kept.contains(&lost) && path.exists() {
+            fs::remove_dir_all(path).unwrap();
+        }
+    }
+    group.ok(name, "restore backup.tar.gz");
+}
+
+fn serve(group: &Year, name: &str) {
+    group.serve_with(name, &format!("--url {}", group.url(name)));
+}
+
+/// Checks that a command is refused because of the restore, and names the way out.
+#[track_caller]
+fn assert_refused(group: &Year, name: &str, line: &str) {
+    let refused = group.run(name, &format!("{line} --json"));
+    assert_eq!(
+        refused.json()["error"]["code"],
+        "restore.waiting",
+        "{name}: {refused:#?}"
+    );
+    assert!(refused.stdout.contains(GIVE_UP), "{name}: {refused:#?}");
+}
+
+/// Checks that an installation is still waiting after a sync, and returns its status.
+#[track_caller]
+fn assert_waits(group: &Year, name: &str) -> String {
+    let status = group.ok(name, "status").stdout;
+    assert!(status.contains(GIVE_UP), "{name}: {status}");
+    assert_refused(group, name, CHECK);
+    status
+}
+
+fn await_check(group: &Year, name: &str, code: i32) {
+    eventually(|| {
+        group.run(name, "status");
+        group.run(name, CHECK).code == code
+    });
+}
+
+#[test]
+fn a_replica_waits_for_as_long_as_its_host_does_whatever_its_clock() {
+    let group = group();
+    back_up_and_revoke(&group, &["a", "b", "c"]);
+    // By this clock, the host's last checkpoint was signed after the restore.
+    group.set_clock("b", -45);
+    restore(&group, "a", &[]);
+    restore(&group, "b", &[]);
+    group.serve("a");
+    eventually(|| {
+        assert_waits(&group, "b");
+        assert_waits(&group, "a").contains("waiting for c)")
+    });
+    assert_waits(&group, "b");
+    assert_refused(&group, "b", "checkpoint create --as b");
+
+    await_check(&group, "c", 3);
+    await_check(&group, "a", 3);
+    eventually(|| group.json("b", "status")["health"]["state"] == "ok");
+    group.run("b", CHECK).exits(3);
+}
+
+#[test]
+fn an_old_checkpoint_from_a_relay_does_not_end_the_wait() {
+    let group = group();
+    back_up_and_revoke(&group, &["b"]);
+    restore(&group, "b", &[]);
+    group.serve("c");
+    group.ok("b", &format!("join {}", group.url("c")));
+    assert_waits(&group, "b");
+    assert_waits(&group, "b");
+
+    group.serve("a");
+    await_check(&group, "b", 3);
+    eventually(|| group.json("b", "status")["health"]["state"] == "ok");
+}
+
+#[test]
+fn an_election_carries_the_wait_over() {
+    let group = group();
+    back_up_and_revoke(&group, &["a", "b", "c"]);
+    restore(&group, "a", &[]);
+    restore(&group, "b", &[]);
+    restore(&group, "c", &[KEYS]);
+    for name in ["a", "b", "c"] {
+        serve(&group, name);
+    }
+    let stand = |name| format!("host stand --url {}", group.url(name));
+    let sign = format!("host sign {}", group.url("b"));
+    assert_refused(&group, "c", &stand("c"));
+    let stood = group.ok("b", &stand("b"));
+    assert!(stood.stderr.contains(GIVE_UP), "{stood:#?}");
+    assert_refused(&group, "c", &sign);
+    assert_eq!(group.json("a", &sign)["has_begun"], true);
+
+    eventually(|| {
+        assert_waits(&group, "a");
+        assert_waits(&group, "c");
+        assert_waits(&group, "b").contains("(waiting for c, which has seen")
+    });
+    group.ok("c", GIVE_UP);
+    eventually(|| {
+        // An elected host needs a member's own message, which `status` sends.
+        let names = ["c", "a", "b"];
+        for name in names {
+            group.run(name, "status");
+        }
+        names.iter().all(|name| group.run(name, CHECK).code == 0)
+    });
+}
+
+#[test]
+fn a_replica_whose_pinned_head_has_survived_can_stop_and_stand() {
+    let group = group();
+    back_up_and_revoke(&group, &["a", "b", "c"]);
+    restore(&group, "a", &[]);
+    restore(&group, "b", &[]);
+    restore(&group, "c", &[STATE]);
+    serve(&group, "a");
+    assert_waits(&group, "c");
+
+    group.run("c", "stop urn:m:x --reason Again");
+    let stopped = group.json("b", "stop urn:m:x --reason Again");
+    assert_eq!(stopped["stopped"], true, "{stopped}");
+    for name in ["a", "c"] {
+        await_check(&group, name, 3);
+    }
+    group.ok("c", &format!("host stand --url {}", group.url("c")));
+}
+
+#[test]
+fn a_member_signs_receipts_again_once_it_has_given_the_history_up() {
+    let join = |group: &Year| format!("join {} --discard-history", group.url("a"));
+    let give_up = |_: &Year| GIVE_UP.to_owned();
+    for way_out in [give_up, join] {
+        let group = group();
+        let grant = group.decide("authorize-model urn:m:y", &["a", "b"]);
+        let receipt = format!("receipt create {grant} --out receipt.json");
+        back_up_and_revoke(&group, &["a", "c"]);
+        restore(&group, "a", &[KEYS, STATE]);
+        restore(&group, "c", &[KEYS, STATE]);
+        group.serve("a");
+        assert_waits(&group, "a");
+        assert_refused(&group, "a", "host resume");
+        group.ok("a", GIVE_UP);
+        await_check(&group, "a", 0);
+
+        // The host's ledger grows past what `c` has seen, with other entries.
+        for number in 0..3 {
+            let propose = format!("propose authorize-model urn:m:{number} --title T --approve");
+            eventually(|| group.run("a", &propose).code == 0);
+        }
+        assert_waits(&group, "c");
+        assert_waits(&group, "c");
+        assert_refused(&group, "c", &receipt);
+
+        group.ok("c", &way_out(&group));
+        group.ok("c", CHECK);
+        group.ok("c", &receipt);
+    }
+}
+
+#[test]
+fn a_host_waits_for_entries_that_a_replica_with_a_token_has_seen() {
+    let group = group();
+    let token = group.json("a", "token create fleet --scope read");
+    let secret = token["secret"].as_str().unwrap();
+    group.ok("z", &format!("join {} --token {secret}", group.url("a")));
+    back_up_and_revoke(&group, &["a", "b", "c", "z"]);
+    for name in ["a", "b", "c"] {
+        restore(&group, name, &[]);
+    }
+    restore(&group, "z", &[STATE]);
+    group.serve("a");
+    eventually(|| {
+        for name in ["z", "b", "c"] {
+            assert_waits(&group, name);
+        }
+        assert_waits(&group, "a").contains("(waiting for token fleet)")
+    });
+
+    group.ok("z", GIVE_UP);
+    await_check(&group, "a", 0);
+    await_check(&group, "b", 0);
+}

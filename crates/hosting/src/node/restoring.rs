@@ -1,0 +1,112 @@
+//! A host's side of the wait after a restore: gathering what its peers report.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+use super::parts::Replication;
+use super::{Node, NodeError};
+use crate::history::Seen;
+use crate::installation::restored::{self, Wait, is_peer};
+use crate::installation::roster::ReplicaId;
+use crate::lock;
+use crate::protocol::restore::{Heard, Report};
+use crate::protocol::role::Reason;
+use althing::NodeId;
+use althing::ledger::LedgerView;
+
+/// What each replica has last said of its ledger, by its key in the roster.
+#[derive(Debug, Default)]
+pub(super) struct Claims(BTreeMap<String, Claim>);
+
+#[derive(Debug, Clone, Copy)]
+enum Claim {
+    /// From a request for entries, which is all that replicas with a token and those of 0.1.0 send.
+    Size(u64),
+    /// From a member's signed message.
+    Exact(Seen),
+}
+
+impl Claims {
+    pub(super) fn note_size(&mut self, replica: &ReplicaId, entries: u64) {
+        let key = replica.key();
+        // A restored member asks for the entries after its backup, although it has seen more.
+        if !matches!(self.0.get(&key), Some(Claim::Exact(seen)) if seen.entries >= entries) {
+            self.0.insert(key, Claim::Size(entries));
+        }
+    }
+
+    pub(super) fn note_exact(&mut self, replica: &ReplicaId, seen: Seen) {
+        self.0.insert(replica.key(), Claim::Exact(seen));
+    }
+}
+
+impl Replication<'_> {
+    /// Fails while the installation waits after a restore, and so must not vouch for its ledger.
+    pub fn check_not_restored(&self) -> Result<(), NodeError> {
+        if restored::is_waiting(self.node.dir()) {
+            let detail =
+                "the installation was restored from a backup, and its peers have not reported yet";
+            return Err(Reason::Restored.because(detail));
+        }
+        Ok(())
+    }
+}
+
+impl Node {
+    /// Applies the rule on a host, and returns whether the wait is over.
+    pub(super) fn is_wait_over(&self, wait: &Wait, view: &LedgerView) -> io::Result<bool> {
+        let heard = Heard::Peers(self.reports(wait, view));
+        let awaited = wait.awaited(heard, view, self.dir());
+        // Only a server hears from peers.
+        if !awaited.is_empty() && self.server.is_some() {
+            wait.describe(&awaited, view, self.dir())?;
+        }
+        Ok(awaited.is_empty())
+    }
+
+    fn reports(&self, wait: &Wait, view: &LedgerView) -> Vec<(String, Report)> {
+        let state = &view.state;
+        let was_elected = state.term != wait.term;
+        // A replica with a token can't say exactly what it has, as an elected host needs it to.
+        let counts =
+            |member: Option<NodeId>| is_peer(member, state) && (member.is_some() || !was_elected);
+        let known = wait.replicas.iter().filter(|(_, member)| counts(*member));
+        let mut peers: BTreeSet<_> = known.map(|(key, _)| key.clone()).collect();
+        if was_elected {
+            // The backup is not a host's, so it does not say which members have a replica.
+            for (node, member) in state.members.iter() {
+                if member.machine_key.is_some() && !self.speaks_for(node, state) {
+                    peers.insert(ReplicaId::Member(node).key());
+                }
+            }
+        }
+        let gate = lock(&self.gate);
+        // A replica that joined after the backup counts once it has been heard.
+        for (key, member) in gate.roster.current(state) {
+            if counts(member) && gate.claims.0.contains_key(key) {
+                peers.insert(key.clone());
+            }
+        }
+        let claim_of = |key: &String| gate.claims.0.get(key).copied();
+        let claims: Vec<_> = peers
+            .iter()
+            .map(|key| (gate.roster.name_of(key, state), claim_of(key)))
+            .collect();
+        drop(gate);
+
+        let mut reports = Vec::new();
+        for (name, claim) in claims {
+            let report = match claim {
+                None => Report::Silent,
+                Some(Claim::Exact(seen)) if seen.is_in(view, self.dir()) => Report::NothingLater,
+                Some(Claim::Exact(seen)) => Report::Ahead(seen.entries),
+                Some(Claim::Size(entries)) if entries > view.head.seq => Report::Ahead(entries),
+                // The election may have taken the place of that replica's last entry.
+                Some(Claim::Size(_)) if was_elected => Report::Silent,
+                Some(Claim::Size(_)) => Report::NothingLater,
+            };
+            reports.push((name, report));
+        }
+        reports
+    }
+}

@@ -1,0 +1,127 @@
+//! When the wait after a restore ends.
+//!
+//! A restored installation allows nothing and vouches for nothing until its ledger has every entry that it is known to
+//! have seen, and until those who could know of later entries have confirmed, after the restore, that there are none.
+//! For a replica that is the host, and for a host those are its peers. The role is the current one, so an election
+//! changes whom an installation waits for, and never ends the wait. Only the operator can end it otherwise.
+
+use std::fmt;
+
+pub(crate) const HINT: &str = "keep `althing serve` running on the restored installation; if what it waits for is gone \
+                               for good, `althing restore --discard-history` there gives up the decisions that came \
+                               after the backup";
+
+/// What a restored installation knows now.
+#[derive(Debug)]
+pub(crate) struct WaitFacts {
+    /// The number of entries that its journal or pinned head shows, if its ledger does not contain them.
+    pub(crate) missing: Option<u64>,
+    pub(crate) heard: Heard,
+}
+
+/// What it has heard since the restore.
+#[derive(Debug)]
+pub(crate) enum Heard {
+    /// On a replica: the dates of the host's signatures in the previous sync and in this one.
+    ///
+    /// A waiting host signs nothing, but a relay or an earlier release passes old signatures on. Only a date that
+    /// advances shows that the host is signing now. Both dates are by the host's clock, so skew does not matter.
+    Host { previous: Option<u64>, latest: u64 },
+    /// On a host: its peers by name.
+    Peers(Vec<(String, Report)>),
+}
+
+/// How far a peer knows the ledger to have gone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Report {
+    Silent,
+    /// It has seen this many entries, and the host's ledger does not contain them all.
+    Ahead(u64),
+    NothingLater,
+}
+
+/// Something that the installation still waits for.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Awaited {
+    Entries(u64),
+    Host,
+    SilentPeer(String),
+    PeerAhead(String, u64),
+}
+
+/// The wait is over when this is empty.
+pub(crate) fn awaited(facts: WaitFacts) -> Vec<Awaited> {
+    let mut awaited = Vec::from_iter(facts.missing.map(Awaited::Entries));
+    match facts.heard {
+        Heard::Host { previous, latest } => {
+            if previous.is_none_or(|previous| latest <= previous) {
+                awaited.push(Awaited::Host);
+            }
+        }
+        Heard::Peers(peers) => {
+            for (name, report) in peers {
+                match report {
+                    Report::Silent => awaited.push(Awaited::SilentPeer(name)),
+                    Report::Ahead(entries) => awaited.push(Awaited::PeerAhead(name, entries)),
+                    Report::NothingLater => {}
+                }
+            }
+        }
+    }
+    awaited
+}
+
+impl fmt::Display for Awaited {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Entries(entries) => {
+                write!(f, "the entries up to {entries}, which it had seen before")
+            }
+            Self::Host => f.write_str("a new checkpoint from the host"),
+            Self::SilentPeer(name) => f.write_str(name),
+            Self::PeerAhead(name, entries) => write!(f, "{name}, which has seen {entries} entries"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Awaited::{Entries, Host, PeerAhead, SilentPeer};
+    use super::*;
+
+    #[test]
+    fn a_replica_waits_for_its_entries_and_for_a_signature_that_advances() {
+        for (missing, previous, latest, expected) in [
+            (None, None, 100, vec![Host]),
+            (None, Some(100), 100, vec![Host]),
+            (None, Some(100), 99, vec![Host]),
+            (None, Some(100), 101, vec![]),
+            (Some(11), Some(100), 101, vec![Entries(11)]),
+            (Some(11), None, 101, vec![Entries(11), Host]),
+        ] {
+            let heard = Heard::Host { previous, latest };
+            assert_eq!(awaited(WaitFacts { missing, heard }), expected);
+        }
+    }
+
+    #[test]
+    fn a_host_waits_for_its_entries_and_for_every_peer() {
+        use Report::{Ahead, NothingLater, Silent};
+        let peer = || "peer".to_owned();
+        for (missing, reports, expected) in [
+            (None, vec![], vec![]),
+            (Some(11), vec![], vec![Entries(11)]),
+            (Some(11), vec![NothingLater], vec![Entries(11)]),
+            (None, vec![NothingLater, NothingLater], vec![]),
+            (None, vec![NothingLater, Silent], vec![SilentPeer(peer())]),
+            (
+                None,
+                vec![Ahead(9), NothingLater],
+                vec![PeerAhead(peer(), 9)],
+            ),
+        ] {
+            let heard = Heard::Peers(reports.into_iter().map(|it| (peer(), it)).collect());
+            assert_eq!(awaited(WaitFacts { missing, heard }), expected);
+        }
+    }
+}
