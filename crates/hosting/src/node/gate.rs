@@ -405,7 +405,7 @@ impl Node {
         let Some(size) = entries else {
             return;
         };
-        gate.claims.note_size(replica, size);
+        gate.claims.note_size(replica, size, here.unwrap_or(0));
         if entries > here {
             return;
         }

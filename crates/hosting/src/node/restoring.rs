@@ -27,10 +27,13 @@ enum Claim {
 }
 
 impl Claims {
-    pub(super) fn note_size(&mut self, replica: &ReplicaId, entries: u64) {
+    /// `here` is the size of the host's own ledger.
+    pub(super) fn note_size(&mut self, replica: &ReplicaId, entries: u64, here: u64) {
         let key = replica.key();
-        // A restored member asks for the entries after its backup, although it has seen more.
-        if !matches!(self.0.get(&key), Some(Claim::Exact(seen)) if seen.entries >= entries) {
+        // A size adds to a member's message only if it shows entries that neither that message nor the host has. A
+        // restored member asks for the entries after its backup, although it has seen more.
+        if !matches!(self.0.get(&key), Some(Claim::Exact(seen)) if seen.entries.max(here) >= entries)
+        {
             self.0.insert(key, Claim::Size(entries));
         }
     }
