@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use rustix::process::{WaitOptions, waitpid};
+
 use super::*;
 
 const SERVER: &str = "sh -c 'echo up; exec sleep 600'";
@@ -33,6 +35,14 @@ impl Group {
             .lines()
             .map(|line| parse(parse(line)["output"].as_str().unwrap()));
         events.filter(|event| event["event"] == kind).collect()
+    }
+
+    /// A wrapper that is paused while it confirms keeps the lock, and then nobody else can confirm.
+    fn pause_between_rounds(&self, wrapper: &Running) {
+        let lock = fs::File::open(self.0.path("althing-ledger/confirming.lock")).unwrap();
+        lock.lock().unwrap();
+        wrapper.signal(Signal::STOP);
+        waitpid(Some(Pid::from_child(&wrapper.child)), WaitOptions::UNTRACED).unwrap();
     }
 
     /// Makes every lease look as if it had not been renewed for a minute.
@@ -133,7 +143,7 @@ fn a_process_that_runs_through_a_stop_is_not_counted_as_stopped() {
         let group = Group::granting("authorize-model triage");
         let model = group.start(&format!("run triage --tolerance 600 -- {SERVER}"));
         assert_eq!(model.line(), "up");
-        model.signal(Signal::STOP);
+        group.pause_between_rounds(&model);
         group.decide(&format!("{stop} triage"));
         group.decide(&format!("{end} triage"));
         assert_eq!(group.outcome(), json!(["outlasted", 1, 0]));
