@@ -164,12 +164,17 @@ impl HttpHost {
         wait: Duration,
     ) -> Result<Answer, HostError> {
         let url = format!("{}{path}", self.url);
-        let sent = match body {
-            None => self.prepare(self.agent.get(url), wait).call(),
+        let attempt = || match body {
+            None => self.prepare(self.agent.get(&url), wait).call(),
             Some(body) => self
-                .prepare(self.agent.post(url), wait)
+                .prepare(self.agent.post(&url), wait)
                 .header("content-type", "application/json")
                 .send(body),
+        };
+        // A server or proxy may close an idle connection just as it is used again. No request here does harm twice.
+        let sent = match attempt() {
+            Err(error) if transport::was_closed(&error) => attempt(),
+            sent => sent,
         };
         let failed = |error: ureq::Error| HostError::Unreachable {
             url: self.url.clone(),
@@ -431,4 +436,41 @@ fn offset_of(date: &str) -> Option<i64> {
     let stated = httpdate::parse_http_date(date).ok()?;
     let stated = i64::try_from(stated.duration_since(UNIX_EPOCH).ok()?.as_secs()).ok()?;
     stated.checked_sub_unsigned(seconds(system_time()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::net::{TcpListener, TcpStream};
+
+    use super::*;
+
+    fn read_request(client: &TcpStream) {
+        let mut lines = BufReader::new(client).lines();
+        while !lines.next().unwrap().unwrap().is_empty() {}
+    }
+
+    fn answer(mut client: &TcpStream) {
+        read_request(client);
+        let response = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
+        client.write_all(response).unwrap();
+    }
+
+    #[test]
+    fn a_request_is_repeated_if_the_server_closes_the_connection_under_it() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let server = std::thread::spawn(move || {
+            let (first, _) = listener.accept().unwrap();
+            answer(&first);
+            read_request(&first);
+            drop(first);
+            answer(&listener.accept().unwrap().0);
+        });
+        let host = HttpHost::new(&url, Vec::new()).unwrap();
+        for _ in 0..2 {
+            assert_eq!(host.entries(0, Duration::ZERO).unwrap(), b"ok");
+        }
+        server.join().unwrap();
+    }
 }

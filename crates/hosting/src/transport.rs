@@ -5,6 +5,7 @@ mod proxy;
 mod resolver;
 mod roots;
 
+use std::io::ErrorKind;
 use std::time::Duration;
 
 use ureq::Agent;
@@ -21,6 +22,9 @@ use roots::CurrentRoots;
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(crate) const CONNECT: Duration = Duration::from_secs(5);
+
+/// How long an unused connection is kept. Althing's server closes one after 15 seconds.
+const IDLE: Duration = Duration::from_secs(10);
 
 /// An HTTP endpoint that receives JSON notifications, such as a webhook.
 #[derive(Debug)]
@@ -112,6 +116,16 @@ pub(crate) fn connect_to_peer(url: &str, allows_private: bool) -> Result<(Agent,
     Ok((Agent::with_parts(config, connector(), resolver), uri))
 }
 
+/// Returns whether the other side closed the connection without a response.
+pub(crate) fn was_closed(error: &ureq::Error) -> bool {
+    let kinds = [
+        ErrorKind::UnexpectedEof,
+        ErrorKind::ConnectionReset,
+        ErrorKind::BrokenPipe,
+    ];
+    matches!(error, ureq::Error::Io(error) if kinds.contains(&error.kind()))
+}
+
 pub(crate) fn is_loopback(uri: &Uri) -> bool {
     uri.host() == Some("localhost")
         || literal_address(uri).is_some_and(|address| address.is_loopback())
@@ -161,6 +175,7 @@ fn config(uri: &Uri) -> Result<Config, HostError> {
         .max_redirects(0)
         .user_agent(concat!("althing/", env!("CARGO_PKG_VERSION")))
         .timeout_connect(Some(CONNECT))
+        .max_idle_age(IDLE)
         .proxy(proxy)
         .build())
 }
