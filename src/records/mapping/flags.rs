@@ -69,7 +69,7 @@ impl Rules {
         rules.timezone = flags.timezone.clone().or(rules.timezone);
         rules.erasable |= flags.erasable;
         rules.drop = rules.drop.and(&flags.drop);
-        rules.filter.0.extend(flags.filter.0.clone());
+        rules.filter.extend_with_literals(&flags.filter);
         rules.context.extend(flags.context.clone());
         rules.names.extend(flags.names.clone());
         if !flags.model.is_empty() {

@@ -132,6 +132,17 @@ impl Conditions {
         Self(BTreeMap::from([(path.to_owned(), values)]))
     }
 
+    /// Adds conditions whose values are plain text, in which `*` is no wildcard.
+    pub fn extend_with_literals(&mut self, literals: &Self) {
+        for (path, values) in &literals.0 {
+            let mut patterns = List::default();
+            for value in values.iter() {
+                patterns.push(value.replace('*', "[*]"));
+            }
+            self.0.insert(path.clone(), patterns);
+        }
+    }
+
     /// Takes the text of a row or a call, and its fields.
     pub fn all_hold(&self, text: &str, fields: &[LoggedMember<'_>]) -> bool {
         self.may_all_hold(text, fields, |_| false)
@@ -175,27 +186,47 @@ fn holds(text: &str, fields: &[LoggedMember<'_>], path: &str, wanted: &List) -> 
 
 fn matches(pattern: &str, json: &str) -> bool {
     let text = unquoted(json);
-    let Some((start, others)) = pattern.split_once('*') else {
+    if !pattern.contains('*') {
         return text == pattern || whole_number(&text) == Some(pattern);
+    }
+    let parts = fixed_parts(pattern);
+    let [start, middle @ .., end] = parts.as_slice() else {
+        return parts.iter().all(|whole| text == whole.as_str());
     };
     if json == "null" || text.is_empty() {
         return false;
     }
-    let (middle, end) = others.rsplit_once('*').unwrap_or(("", others));
     let between = text
-        .strip_prefix(start)
-        .and_then(|rest| rest.strip_suffix(end));
+        .strip_prefix(start.as_str())
+        .and_then(|rest| rest.strip_suffix(end.as_str()));
     let Some(mut rest) = between else {
         return false;
     };
     // The first occurrence of each part leaves the most room for the others, so no backtracking is needed.
-    for part in middle.split('*') {
-        match rest.split_once(part) {
+    for part in middle {
+        match rest.split_once(part.as_str()) {
             Some((_, after)) => rest = after,
             None => return false,
         }
     }
     true
+}
+
+/// The texts before, between and after a pattern's wildcards.
+fn fixed_parts(pattern: &str) -> Vec<String> {
+    let (mut parts, mut part, mut rest) = (Vec::new(), String::new(), pattern);
+    while let Some((before, after)) = rest.split_once('*') {
+        if let (Some(before), Some(after)) = (before.strip_suffix('['), after.strip_prefix(']')) {
+            part.extend([before, "*"]);
+            rest = after;
+        } else {
+            part.push_str(before);
+            parts.push(std::mem::take(&mut part));
+            rest = after;
+        }
+    }
+    parts.push(part + rest);
+    parts
 }
 
 /// What a name in the log stands for: a subject, or `None` for one that was never approved.

@@ -225,6 +225,19 @@ fn a_star_in_a_condition_stands_for_any_text() {
 }
 
 #[test]
+fn a_star_in_the_where_option_is_plain_text_as_in_earlier_releases() {
+    let place = place();
+    let rows = ["*", "a*", "ab", "[*]"].map(|url| json!({"url": url}));
+    place.file("log", lines(&rows));
+    for value in ["*", "a*", "[*]"] {
+        place.ok(&format!(
+            "record prediction log --subject small --where url={value}"
+        ));
+        assert_eq!(take_verdicts(&place).len(), 1, "{value}");
+    }
+}
+
+#[test]
 fn a_mapping_selects_lines_of_plain_text() {
     let place = place();
     let log = [
