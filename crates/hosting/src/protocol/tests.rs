@@ -12,7 +12,7 @@ mod world;
 
 use althing::Decision;
 use oracle::Violation;
-use steps::{Matter, Step};
+use steps::{Matter, Recipient, Step};
 use world::World;
 
 fn setting(name: &str, default: u64) -> u64 {
@@ -95,6 +95,27 @@ fn a_newcomer_denies_for_a_stop_that_was_complete_before_its_admission() {
         world.take(step).unwrap();
     }
     assert_eq!(world.observe()[4].unrecordable.len(), 1);
+}
+
+#[test]
+fn members_are_asked_to_sign_again_if_the_host_was_given_an_earlier_deciding_ballot() {
+    let approval = |member, proposal, offset| Step::RogueVote {
+        to: Recipient::Peer(member),
+        proposal,
+        decision: Decision::Approve,
+        offset,
+    };
+    let schedule = [
+        Step::Stop {
+            member: 1,
+            revokes: true,
+        },
+        Step::Exchange { one: 2, other: 1 },
+        approval(1, 0, -3_600),
+        Step::Pass(Matter::Renew),
+        approval(2, 1, 0),
+    ];
+    run(&[1, 2, 2, 4], &schedule).unwrap();
 }
 
 fn explore(weights: &[u64], world: &World, schedule: &mut Vec<Step>, depth: u64) {

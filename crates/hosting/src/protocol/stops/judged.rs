@@ -75,6 +75,16 @@ impl Stop<'_> {
         Count::as_now(self.proposal, self.recorded, membership, &self.rivals)
     }
 
+    /// Why the host may be refusing a complete revocation that is still not in the ledger after its voting day. A signer
+    /// can give the host an earlier ballot than the one that decided here, and nothing tells this installation of it.
+    pub(super) fn doubt(&self, facts: Facts<'_>) -> Option<&'static str> {
+        let is_doubtful = facts.now >= self.deadline
+            && has_later_grant(self.proposal, self.proposal.created_at, facts.state);
+        is_doubtful.then_some(
+            "the host may count it as complete before the group approved its subject again",
+        )
+    }
+
     /// Why the ledger would not pass a complete stop with the ballots that are here.
     pub(super) fn shortfall(
         &self,

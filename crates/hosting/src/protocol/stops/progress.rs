@@ -127,7 +127,7 @@ impl StopProgress {
             progress.denies_until = until.filter(|until| *until != Timestamp::MAX);
             progress.obstacle = match stop.obstacle {
                 Some(obstacle) => Some(obstacle.reason()),
-                None => stop.shortfall(membership, state),
+                None => stop.shortfall(membership, state).or(stop.doubt(facts)),
             };
             if progress.obstacle.is_none() {
                 progress.state = StopState::Pending;

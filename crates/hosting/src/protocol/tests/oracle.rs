@@ -63,6 +63,9 @@ pub(super) struct Oracle {
     promises: BTreeMap<(NodeId, ProposalId), Timestamp>,
     /// The time of each installation's last entry before this step. It counts by the members that it knows.
     known_until: BTreeMap<NodeId, Timestamp>,
+    /// The voters whose ballots on a stop each installation was given before it counted that stop as complete.
+    given: BTreeMap<(NodeId, ProposalId), BTreeSet<NodeId>>,
+    counted: BTreeSet<(NodeId, ProposalId)>,
 }
 
 impl Oracle {
@@ -75,6 +78,8 @@ impl Oracle {
             acknowledged: Vec::new(),
             promises: BTreeMap::new(),
             known_until: BTreeMap::new(),
+            given: BTreeMap::new(),
+            counted: BTreeSet::new(),
         }
     }
 
@@ -85,6 +90,36 @@ impl Oracle {
     pub(super) fn note_ballot(&mut self, ballot: &Ballot) {
         let ballots = self.ballots.entry(id_of(&ballot.proposal)).or_default();
         ballots.push(ballot.clone());
+    }
+
+    pub(super) fn note_given(&mut self, member: NodeId, statements: &[Command]) {
+        for statement in statements {
+            if let Command::Vote(signed) = statement {
+                self.note_given_ballot(member, signed.content());
+            }
+        }
+    }
+
+    fn note_given_ballot(&mut self, member: NodeId, ballot: &Ballot) {
+        let place = (member, id_of(&ballot.proposal));
+        if !self.counted.contains(&place) {
+            self.given.entry(place).or_default().insert(ballot.voter);
+        }
+    }
+
+    /// Takes an installation's ledger, and the stops that it counts as complete.
+    pub(super) fn note_counted(&mut self, member: NodeId, state: &State, complete: &[Digest]) {
+        let votes = state.proposals.iter();
+        for vote in votes.filter(|vote| vote.content.action.revokes().is_some()) {
+            for cast in vote.electorate.values().filter_map(|it| it.last_vote()) {
+                self.note_given_ballot(member, cast.ballot.content());
+            }
+            if vote.status == ProposalStatus::Passed {
+                self.counted.insert((member, vote.id));
+            }
+        }
+        self.counted
+            .extend(complete.iter().map(|hash| (member, id_of(hash))));
     }
 
     pub(super) fn note_acknowledged(&mut self, member: NodeId, command: &Command) {
@@ -112,7 +147,7 @@ impl Oracle {
             self.check_grants(seen, now)?;
             self.check_statements(seen)?;
             self.check_promises(seen, now)?;
-            self.check_new_grants(seen)?;
+            self.check_new_grants(seen, all[0].member)?;
         }
         let mut accused = all[0].state.evidence.iter();
         require(accused.all(|found| found.node == self.rogue), 5, || {
@@ -173,7 +208,7 @@ impl Oracle {
         now: Timestamp,
     ) -> Result<(), Violation> {
         let proposal = &self.proposals[&stop];
-        let Some(signed_at) = self.signed_by_majority(stop, group) else {
+        let Some(signed_at) = self.signed_by_majority(stop, group, |_| true) else {
             return Ok(());
         };
         let since = signed_at.max(voting_day_end(proposal));
@@ -294,11 +329,13 @@ impl Oracle {
     }
 
     /// Invariant 8.
-    fn check_new_grants(&self, seen: &Observation) -> Result<(), Violation> {
+    fn check_new_grants(&self, seen: &Observation, host: NodeId) -> Result<(), Violation> {
         let state = &seen.state;
         let grants = state.grants.iter();
-        let ended = grants.filter_map(|(id, grant)| Some((id, grant.ended?.0)));
-        for (grant, stop) in ended.chain(seen.denied.iter().copied()) {
+        let ended = grants.filter_map(|(id, grant)| Some((id, grant.ended?.0, host)));
+        let denied = seen.denied.iter();
+        let denied = denied.map(|(grant, stop)| (*grant, *stop, seen.member));
+        for (grant, stop, counter) in ended.chain(denied) {
             let revocation = &self.proposals[&stop];
             let is_general = revocation
                 .action
@@ -312,9 +349,11 @@ impl Oracle {
                     && twin.content.action == revocation.action
                     && revocation.created_at < *at
             });
+            let given = self.given.get(&(counter, stop));
+            let was_given = |voter| given.is_some_and(|given| given.contains(&voter));
             let mut completions = twins
                 .map(|(_, at)| at)
-                .chain(self.signed_by_majority(stop, state));
+                .chain(self.signed_by_majority(stop, state, was_given));
             require(
                 completions.all(|at| granted.content.created_at <= at),
                 8,
@@ -330,8 +369,13 @@ impl Oracle {
     }
 
     /// When honest members with more than half of the weight had approved a stop within its voting day, counting only
-    /// those who never signed otherwise.
-    fn signed_by_majority(&self, stop: ProposalId, state: &State) -> Option<Timestamp> {
+    /// those who never signed otherwise, and for whom `counts` holds.
+    fn signed_by_majority(
+        &self,
+        stop: ProposalId,
+        state: &State,
+        counts: impl Fn(NodeId) -> bool,
+    ) -> Option<Timestamp> {
         let proposal = &self.proposals[&stop];
         let mut approvers = BTreeSet::new();
         for ballot in self.approvals(stop) {
@@ -341,6 +385,7 @@ impl Oracle {
             let is_steady = own.nth(1).is_none();
             if ballot.voter == self.rogue
                 || !is_steady
+                || !counts(ballot.voter)
                 || ballot.cast_at >= voting_day_end(proposal)
             {
                 continue;

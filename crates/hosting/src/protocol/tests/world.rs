@@ -250,6 +250,10 @@ impl World {
         let denials = &mut installation.denials;
         denials.retain(|denial| !settled.judged.contains(&denial.proposal()));
         denials.extend(settled.in_force);
+        let complete = Vec::from_iter(installation.queue.stops.complete().copied());
+        let member = self.group.id(installation.member);
+        self.oracle
+            .note_counted(member, &installation.state, &complete);
     }
 
     fn install_newcomers(&mut self) {
@@ -365,6 +369,8 @@ impl World {
         self.oracle
             .note_acknowledged(self.group.id(installation.member), &command);
         let commands = [command];
+        self.oracle
+            .note_given(self.group.id(installation.member), &commands);
         installation.queue.accept(&commands, 0, self.now);
         installation.queue.receive(&commands, &[], facts);
         self.settle(index);
@@ -504,6 +510,8 @@ impl World {
     fn receive(&mut self, index: usize, statements: &[Command], complete: &[Digest]) {
         if !statements.is_empty() {
             let installation = &mut self.installations[index];
+            self.oracle
+                .note_given(self.group.id(installation.member), statements);
             installation
                 .queue
                 .receive(statements, complete, facts(&installation.state, self.now));
