@@ -160,7 +160,7 @@ impl SigningJournal {
     }
 
     /// Forgets the checkpoints that the key has signed of a ledger, because the operator has given that history up.
-    /// Ballots and elections are remembered, and the whole journal is copied to `aside`. Whoever has it open gets
+    /// Ballots and elections are remembered, and the whole journal is copied to `aside`. A process that has it open gets
     /// `journal.replaced`.
     #[doc(hidden)]
     pub fn discard_tree_heads(
