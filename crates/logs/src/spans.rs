@@ -84,7 +84,8 @@ const AGENT_ENDINGS: [&str; 4] = ["agent", "agentname", "agentid", "agentrole"];
 const OTHER_AGENTS: &str = "from to previous next parent source target user";
 const MAX_ALIAS_BYTES: usize = 256;
 /// The attributes of an export's resource that its spans get.
-const RESOURCE_ATTRIBUTES: &str = "gen_ai.agent.name gen_ai.agent.id service.name";
+const RESOURCE_ATTRIBUTES: &str = "gen_ai.agent.name gen_ai.agent.id service.name \
+                                   deployment.environment.name deployment.environment";
 const TOOLS: &[&str] = &[
     "attributes.gen_ai.tool.name",
     "attributes.tool.name",
@@ -477,8 +478,8 @@ fn mlflow_spans(trace: &Value) -> Option<Vec<Span>> {
     spans.iter().any(Span::is_call).then_some(spans)
 }
 
-/// Returns the part of an export's resource that may say who made its calls.
-fn actor_in(resource: &Value) -> Option<Value> {
+/// Returns the part of an export's resource that may say who made its calls, and in which environment.
+fn origin_in(resource: &Value) -> Option<Value> {
     let mut attributes = attributes_of(resource)?;
     let kept = attributes.as_object_mut()?;
     kept.retain(|name, _| RESOURCE_ATTRIBUTES.split(' ').any(|wanted| wanted == name));

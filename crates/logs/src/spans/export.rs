@@ -3,7 +3,7 @@
 use memchr::memmem::find;
 use serde_json::{Map, Value};
 
-use super::actor_in;
+use super::origin_in;
 use crate::decoder::Output;
 use crate::{LogError, Result};
 
@@ -69,7 +69,7 @@ impl Export {
                 self.held.push(byte);
                 let resource =
                     serde_json::from_str(&output.repair(&self.held)).map_err(|_| malformed())?;
-                self.resource = actor_in(&resource).map(|actor| (actor, self.depth));
+                self.resource = origin_in(&resource).map(|origin| (origin, self.depth));
                 self.within_resource = None;
             }
             _ if self.within_resource.is_some() => {

@@ -184,6 +184,28 @@ fn a_tool_call_has_the_agent_of_a_remote_parent_an_id_or_a_resource() {
 }
 
 #[test]
+fn a_mapping_takes_the_environment_from_a_resource() {
+    let place = place();
+    place.pass("authorize-model scoped --scope environment=prod");
+    let name = "deployment.environment.name";
+    let log = export(&[
+        (&[(name, "prod")], &[&otlp_span(1, "scoped")]),
+        (&[(name, "staging")], &[&otlp_span(2, "scoped")]),
+    ]);
+    let log = place.file("log", log.to_string());
+    let mapping = format!(
+        "version = 1\nmodel = 'attributes.gen_ai.request.model'\n\
+         context = {{ environment = 'resource.attributes.{name}' }}"
+    );
+    place.file("m.toml", mapping);
+    place.ok(&format!("record prediction {log} --mapping m.toml"));
+    assert_eq!(
+        take_verdicts(&place),
+        ["model:scoped granted", "model:scoped out-of-scope"]
+    );
+}
+
+#[test]
 fn an_amount_counts_in_the_arguments_of_a_span_and_where_it_is_named() {
     let place = place();
     let (refund, large) = (("gen_ai.tool.name", "refund"), r#"{"amount":9000}"#);
