@@ -12,29 +12,39 @@ use super::harness::{TestCluster, wait_for};
 /// The number under which the second process of node 4 runs.
 const TWIN: usize = 5;
 
-/// Gives node 4 a twin that signs with the same key and remembers nothing of what the other signs. Node 4 talks to
-/// nodes 1 and 2, its twin to node 3.
-fn split(cluster: &TestCluster) {
+/// Starts the cluster with a twin of node 4, which signs with the same key and remembers nothing of what the other
+/// signs. Node 4 talks to nodes 1 and 2, its twin to node 3.
+fn start_split(cluster: &mut TestCluster) {
     copy(&cluster.node(4), &cluster.node(TWIN));
     let (four, twin) = (cluster.address(4), cluster.address(TWIN));
     cluster.configure(TWIN, |text| text.replace(&four, &twin));
-    for (node, peers) in [
-        (1, vec![2, 3, 4]),
-        (2, vec![1, 3, 4]),
-        (3, vec![1, 2, TWIN]),
-        (4, vec![1, 2]),
-        (TWIN, vec![3]),
-    ] {
-        let peers: Vec<String> = peers
-            .into_iter()
-            .map(|peer| cluster.address(peer))
-            .collect();
-        cluster.configure(node, |text| {
-            let (before, rest) = text.split_once("peers = [").unwrap();
-            let (_, after) = rest.split_once(']').unwrap();
-            format!("{before}peers = {peers:?}{after}")
-        });
+    set_peers(cluster, 1, &[2, 3, 4]);
+    set_peers(cluster, 3, &[1, 2, TWIN]);
+    set_peers(cluster, 4, &[1, 2]);
+    set_peers(cluster, TWIN, &[3]);
+    // A node is silent until it has heard from a quorum, so node 2 first talks to the twin.
+    set_peers(cluster, 2, &[1, 3, TWIN]);
+    for node in [1, 2, 3, TWIN] {
+        cluster.start(node);
     }
+    wait_for("the twin to catch up", || {
+        cluster.log(TWIN).contains("caught up").then_some(())
+    });
+    cluster.kill(2);
+    set_peers(cluster, 2, &[1, 3, 4]);
+    for node in [2, 4] {
+        cluster.start(node);
+        cluster.status(node);
+    }
+}
+
+fn set_peers(cluster: &TestCluster, node: usize, peers: &[usize]) {
+    let peers: Vec<String> = peers.iter().map(|peer| cluster.address(*peer)).collect();
+    cluster.configure(node, |text| {
+        let (before, rest) = text.split_once("peers = [").unwrap();
+        let (_, after) = rest.split_once(']').unwrap();
+        format!("{before}peers = {peers:?}{after}")
+    });
 }
 
 fn copy(from: &Path, to: &Path) {
@@ -55,8 +65,7 @@ fn copy(from: &Path, to: &Path) {
 #[test]
 fn whoever_says_one_thing_to_some_and_another_to_others_is_found_out_and_removed() {
     let mut cluster = TestCluster::of(4);
-    split(&cluster);
-    cluster.start_all(TWIN);
+    start_split(&mut cluster);
     let is_found = |cluster: &TestCluster| !cluster.state(1).evidence.is_empty();
     // Each half of the liar hears of the commands of its own acquaintances.
     for round in 0..15 {
