@@ -82,22 +82,32 @@ pub fn time(at: Timestamp) -> String {
     whole.get(..19).unwrap_or(&whole).replace('T', " ")
 }
 
-/// The time from `now` to another instant in its largest unit, rounded down: "in 4 days", "3 hours ago".
+/// The time from `now` to another instant in its largest unit: "in 4 days", "3 hours ago".
+///
+/// A time ahead is rounded up in the last quarter of a unit, so that a new freeze of three days ends "in 3 days".
+/// Otherwise it is rounded down, because a deadline should not seem much further away than it is.
 #[must_use]
 pub fn distance(now: Timestamp, then: Timestamp) -> String {
     let seconds = now.as_micros().abs_diff(then.as_micros()) / 1_000_000;
-    let units = [(86_400, "day"), (3_600, "hour"), (60, "minute")];
-    let mut counts = units.map(|(unit, name)| (seconds / unit, name)).into_iter();
-    match counts.find(|(count, _)| *count > 0) {
-        None => "now".to_owned(),
-        Some((count, name)) => {
-            let length = plural(usize::try_from(count).unwrap_or(usize::MAX), name);
-            if then > now {
-                format!("in {length}")
-            } else {
-                format!("{length} ago")
-            }
-        }
+    if seconds < 60 {
+        return "now".to_owned();
+    }
+    let is_ahead = then > now;
+    let count = |unit: u64| {
+        let slack = if is_ahead { unit / 4 } else { 0 };
+        usize::try_from((seconds + slack) / unit).unwrap_or(usize::MAX)
+    };
+    let length = if count(60) < 60 {
+        plural(count(60), "minute")
+    } else if count(3_600) < 24 {
+        plural(count(3_600), "hour")
+    } else {
+        plural(count(86_400), "day")
+    };
+    if is_ahead {
+        format!("in {length}")
+    } else {
+        format!("{length} ago")
     }
 }
 
@@ -172,14 +182,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_distance_is_never_longer_than_it_is() {
+    fn a_distance_is_rounded_up_only_if_it_is_ahead_and_nearly_whole() {
         let now = Timestamp::from_micros(500_000_000_000).unwrap();
         for (seconds, later, earlier) in [
             (0, "now", "now"),
             (59, "now", "now"),
             (60, "in 1 minute", "1 minute ago"),
-            (7_199, "in 1 hour", "1 hour ago"),
-            (86_400 * 2 - 1, "in 1 day", "1 day ago"),
+            (3_599, "in 1 hour", "59 minutes ago"),
+            (5_400, "in 1 hour", "1 hour ago"),
+            (7_199, "in 2 hours", "1 hour ago"),
+            (3_600 * 20, "in 20 hours", "20 hours ago"),
+            (86_399, "in 1 day", "23 hours ago"),
+            (3_600 * 66 - 1, "in 2 days", "2 days ago"),
+            (3_600 * 66, "in 3 days", "2 days ago"),
+            (86_400 * 3 - 1, "in 3 days", "2 days ago"),
             (86_400 * 4, "in 4 days", "4 days ago"),
         ] {
             let then = Timestamp::from_micros(now.as_micros() + seconds * 1_000_000).unwrap();
