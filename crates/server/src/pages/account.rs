@@ -23,17 +23,20 @@ pub(super) fn is_irreplaceable(state: &State, member: Option<NodeId>) -> bool {
             <= own
 }
 
-/// A first key: a passkey, or a file.
-pub(super) fn key_choice() -> Markup {
+/// A first key: a passkey, or a file. A secretary's key only logs in.
+pub(super) fn key_choice(is_voter: bool) -> Markup {
     html! {
-        p { "A passkey logs you in and signs your votes. You confirm it the way you unlock your device. It asks twice, to check that it works." }
+        p {
+            "A passkey logs you in" @if is_voter { " and signs your votes" }
+            ". You confirm it the way you unlock your device. It asks twice, to check that it works."
+        }
         p.without-script { "This needs JavaScript." }
         p { button #join-passkey type="button" { "Create my passkey" } }
         div role="alert" {}
-        p.quiet { "Your voting key is made on this device and is never sent. You do trust this server to deliver an honest page: a dishonest one could take the key." }
+        p.quiet { "Your " @if is_voter { "voting " } "key is made on this device and is never sent. You do trust this server to deliver an honest page: a dishonest one could take the key." }
         details.more {
             summary { "Use a key file instead" }
-            p { "Anyone who has the file can vote as you, so keep it private." }
+            p { "Anyone who has the file can " @if is_voter { "vote" } @else { "log in" } " as you, so keep it private." }
             p { button.second #join-download type="button" { "Save a new key file" } }
             label.field { "Then choose the saved file" input #join-file type="file"; }
         }

@@ -59,7 +59,7 @@ impl Checked {
                         .to_owned(),
                 )
             } else if checked.ready.len() >= allowance {
-                Some("it must wait for another member, or until midnight UTC, so that you keep signatures for today".to_owned())
+                Some("it must wait for another member, or until midnight UTC, so that the signer keeps signatures for today".to_owned())
             } else if let Err(hazard) = invitations.check_key(&proposal.action) {
                 Some(hazard.to_string())
             } else {
@@ -156,7 +156,10 @@ fn card(source: &PageSource<'_>, proposal: &ProposalDraft, is_in_full: bool) -> 
             (parts::changes(&preview))
             @if let Some(warning) = ClusterRole::of(node).cluster_warning(&source.state, &proposal.action) { p.notice.open { (escaped(&warning)) } }
             @if offered_key(&proposal.action).is_some() {
-                p.notice.open { "You rely on the secretary for whose key this is. To check it yourself, type the invitee's fingerprint under Members." }
+                p.notice.open {
+                    @if source.is_secretary() { "The member who signs this relies on the secretary for whose key this is." }
+                    @else { "You rely on the secretary for whose key this is. To check it yourself, type the invitee's fingerprint under Members." }
+                }
             }
             @if is_in_full { (case) } @else { p.soft { (escaped(&facts_in_brief(proposal))) } }
         }

@@ -55,7 +55,7 @@ async fn page(State(desk): Desk, Path(secret): Path<String>) -> Result<Response,
             data-fingerprint=[seat.key.as_ref().map(PublicKey::fingerprint)] {
             @if seat.key.is_none() {
                 p.lead { "You are invited to found this group, as " strong { (parts::said(shown(seat))) } "." }
-                (account::key_choice())
+                (account::key_choice(true))
             } @else {
                 // Showing the code to anyone with the link would have the real founder vouch for the first visitor.
                 div.not-mine {

@@ -37,6 +37,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         }
         @if let Some(round) = &round { (support(source, &handover, round, reader)) }
         @match reader {
+            None if source.is_secretary() => p { "Only members take part in a handover." },
             None => p { a href="/login?to=/hosting" { "Log in" } " with your passkey or key file to take part." },
             Some(node) if !is_candidate(&node) && (members::has_no_server(source, node) || handover.key_of(node).is_some()) => {
                 (account::key_change(state, node, ("take-over", "Take over hosting"), &standing))

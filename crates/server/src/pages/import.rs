@@ -151,7 +151,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         }
         form.upload.card.slim {
             p { "Choose your spreadsheet as it is: an Excel workbook (.xlsx) or a CSV file, up to 16 MiB. Only a column of names is required." }
-            p { "You see a preview before you sign. Import the same file again whenever it changes: only the differences are proposed." }
+            p { "You see a preview first. Import the same file again whenever it changes: only the differences are proposed." }
             p.without-script { "This needs JavaScript." }
             label.field { "Spreadsheet" input type="file"; }
             div role="alert" {}

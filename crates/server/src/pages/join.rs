@@ -91,7 +91,7 @@ fn offer(invitation: &Invitation, state: &althing::State, secret: &str) -> Marku
             @if invitation.secretary.is_some() {
                 p.lead { (name) ", you are invited as the secretary. You prepare proposals for the members to sign, and have no vote." }
             } @else { p.lead { "You are invited to vote as " (name) "." } }
-            (account::key_choice())
+            (account::key_choice(invitation.secretary.is_none()))
         }
     }
 }

@@ -77,7 +77,7 @@ pub(super) fn pending_notices(source: &PageSource<'_>, subject: Option<&Subject>
                     @if !is_freeze && stop.state == StopState::Collecting { " Members approve it with " code { "althing stop --revoke" } "." }
                 }
                 @if let Some(subject) = subject.filter(|_| is_freeze && stop.state == StopState::Collecting) {
-                    a.button href=(link("/stop", &subject)) { "Review and vote" }
+                    a.button href=(link("/stop", &subject)) { @if source.is_secretary() { "Open" } @else { "Review and vote" } }
                 }
             }
         }
@@ -197,8 +197,12 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
             @if state.grants.is_frozen(&subject, state.at) { p.notice { "It is frozen already. Another freeze would only extend that." } }
             (block_notice(source, &subject))
             p {
-                @if open.is_some() { "You approve the freeze that is already proposed." } @else { "You propose this freeze and approve it." }
-                @if can_block { " Because you operate this server, it is also blocked here at once." }
+                @if source.is_secretary() {
+                    "Call the members" @if open.is_some() { " who have not voted" } ", and ask them to choose Stop next to this system."
+                } @else {
+                    @if open.is_some() { "You approve the freeze that is already proposed." } @else { "You propose this freeze and approve it." }
+                    @if can_block { " Because you operate this server, it is also blocked here at once." }
+                }
             }
             @if let Some(rule) = progress::warning(state, action, state.at) { p.notice.open { (escaped(&source.names.plain(&rule))) } }
             (signing.form(&link("/stop", &subject), &fields, "stop it"))

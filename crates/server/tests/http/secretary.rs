@@ -102,6 +102,38 @@ fn a_secretary_is_confirmed_by_a_local_member_and_never_signs() {
 }
 
 #[test]
+fn only_members_are_told_of_their_vote() {
+    let mut group = Group::new();
+    group.pass(actions::authorize("triage"));
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let join_page = |form: &str| {
+        let invited = chair.post("/invitations", form).is(200).text();
+        let link = format!("/join/{}", after(&invited, "/join/", 32));
+        server.ask("GET", &link, &[], "").is(200).text()
+    };
+    let for_member = join_page("name=Nina");
+    let for_secretary = join_page("name=Olu&secretary=on");
+    for text in ["signs your votes", "voting key", "vote as you"] {
+        assert!(for_member.contains(text), "{text}");
+        assert!(!for_secretary.contains(text), "{text}");
+    }
+
+    let (sam, fingerprint) = invite_secretary(&group, &chair);
+    confirm(&chair, &fingerprint).is(200);
+    let check_stop_page = |for_member: &str, for_secretary: &str| {
+        let path = "/stop?subject=urn:model:triage";
+        assert!(chair.get(path).is(200).text().contains(for_member));
+        let page = sam.get(path).is(200).text();
+        assert!(page.contains(for_secretary) && !page.contains(for_member));
+    };
+    check_stop_page("You propose this freeze", "Call the members, and ask");
+    group.open(actions::freeze("triage", 3));
+    check_stop_page("You approve the freeze", "members who have not voted");
+    assert!(!sam.get("/hosting").is(200).text().contains("to take part"));
+}
+
+#[test]
 fn a_draft_is_signed_once_and_never_undoes_a_later_decision() {
     let mut group = Group::new();
     let server = Server::start(&group, "tokens signs");

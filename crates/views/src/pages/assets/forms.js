@@ -6,7 +6,7 @@
 
   // Nobody should sign or share a preview that no longer matches the form.
   draft?.addEventListener("input", () => {
-    document.querySelector(".desk > .ballot")?.replaceChildren(notice("plain", "The form has changed. Preview it again before you sign."));
+    document.querySelector(".desk > .ballot")?.replaceChildren(notice("plain", "The form has changed. Preview it again."));
   });
 
   // A shared draft travels in the fragment, which has no length limit at a proxy.
@@ -73,7 +73,7 @@
 
   // Nobody should sign a preview of other columns than those shown.
   document.getElementById("columns")?.addEventListener("input", () => {
-    document.getElementById("preview-rows")?.replaceChildren(notice("plain", "The choices have changed. Update the preview before you sign."));
+    document.getElementById("preview-rows")?.replaceChildren(notice("plain", "The choices have changed. Update the preview."));
   });
 
   // A form that meets an expired login is kept for this tab, and comes back after the login.
