@@ -42,11 +42,11 @@ pub(crate) fn warning(state: &State, action: &Action, at: Timestamp) -> Option<S
         escaped_revocation(state, terms),
         widened.map(|(id, _)| {
             let (short, old) = (id.short(), describe(*id));
-            format!("This allows more than grant {short}, which says: \"{old}\" To keep its limits, renew it instead.")
+            format!("This allows more than the grant {short}, which says: \"{old}\" To keep its limits, renew it instead.")
         }),
         surviving.map(|(id, _)| {
             let (short, old) = (id.short(), describe(*id));
-            format!("Grant {short} stays in force unless this one replaces it: \"{old}\"")
+            format!("The grant {short} stays in force unless this one replaces it: \"{old}\"")
         }),
         ended_delegations(state, terms, at),
     ];
@@ -79,7 +79,7 @@ pub(crate) fn revived(state: &State, terms: &GrantTerms) -> Option<String> {
     };
     let short = terms.replaces.iter().find(has_ended)?.short();
     Some(format!(
-        "Grant {short} has already been revoked or replaced. This brings back what it allowed."
+        "The grant {short} has already been revoked or replaced. This brings back what it allowed."
     ))
 }
 
@@ -106,7 +106,7 @@ fn ended_parent(state: &State, action: &Action, at: Timestamp) -> Option<String>
     SettledState::at_hand(state, state, at).ending(*parent, state.grants.get(*parent)?)?;
     let short = parent.short();
     Some(format!(
-        "Grant {short}, which this is delegated from, has ended, so this allows nothing."
+        "The grant {short}, which this is delegated from, has ended, so this allows nothing."
     ))
 }
 

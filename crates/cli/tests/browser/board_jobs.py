@@ -261,7 +261,7 @@ def report_to_an_auditor(site, member):
     says(auditor, "For: medicine, Ethics", ".cards")
     says(auditor, "Cited file: ", ".cards")
     says(auditor, "retrained for children", ".cards")
-    says(auditor, "without any grant", "[aria-label=Use] tr:has-text('meeting-notes')")
+    says(auditor, "without any approval", "[aria-label=Use] tr:has-text('meeting-notes')")
     entries = auditor.inner_text("dt:text('Entries') + dd")
     says(auditor, site.run("replay", "--at", entries)["head"])
     site.inspect(auditor, "report")

@@ -84,7 +84,7 @@ fn a_report_shows_its_own_period_however_long_ago() {
     for text in [
         ">approved<",
         "environment prod, version 1.2, for 365 days",
-        "1 without any grant",
+        "1 without any approval",
         ">never proposed<",
     ] {
         assert!(old.contains(text) && !new.contains(text), "{text}");
@@ -159,7 +159,7 @@ fn a_report_does_not_call_a_system_revoked_that_kept_its_grant() {
     place.pass("authorize-agent porter");
     place.pass("revoke-model urn:agent:porter");
     let report = || place.ok("report --since 2020-01-01 --out -").stdout;
-    assert!(report().contains("<small>the revocation ended no grant<"));
+    assert!(report().contains("<small>the revocation ended no approval<"));
     assert!(!report().contains("<small>revoked<"));
     place.pass("revoke-agent porter");
     assert!(report().contains("<small>revoked<"));

@@ -153,7 +153,7 @@ impl News<'_> {
             for item in &section.items {
                 let key = feeds::id_of(item);
                 if sent.is_some() && is_new(&key) {
-                    let sentence = escaped(&self.names.plain(&item.sentence));
+                    let sentence = escaped(&self.names.explained(&item.sentence));
                     let link = self.link("", &item.subject.link(LinkStyle::Paths));
                     letter.add(
                         section.title,

@@ -162,7 +162,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
             }
         }
         (part(shown, (from, systems.len()), |from| selection.link(&selection.sort, from)).steps("Other systems"))
-        p { a href="/grants.csv" { "All grants as CSV" } @if uses.is_some() { " · " a href="/uses.csv" { "Use by day as CSV" } } }
+        p { a href="/grants.csv" { "All approvals as CSV" } @if uses.is_some() { " · " a href="/uses.csv" { "Use by day as CSV" } } }
     };
     Ok(PageContent::of(
         NavItem::Authorizations,

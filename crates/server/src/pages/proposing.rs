@@ -92,7 +92,7 @@ fn review(source: &PageSource<'_>, id: GrantId, conclusion: Option<Conclusion>) 
         (decision::facts(&approved_facts(state, grant.kind, subject, None)))
         h3.label { "What should the group decide?" }
         (review::choices(id))
-        p.quiet { "Rejecting a review stops nothing. Only a limit or a withdrawal that passes does." }
+        p.quiet { "Rejecting a review stops nothing. Only a limit or a revocation that passes does." }
     };
     let title = format!("Review of {}", source.names.system(subject.as_str()));
     Ok(PageContent::titled(title, NavItem::Proposals, body))

@@ -35,7 +35,7 @@ fn take_subject(
     parameters: &mut Parameters,
 ) -> Result<(GrantKind, Subject), HttpError> {
     if let Some(id) = parameters.take::<GrantId>("grant")? {
-        let unknown = || HttpError::not_found("grant.unknown", "there is no such grant");
+        let unknown = || HttpError::not_found("grant.unknown", "there is no such approval");
         let grant = state.grants.get(id).ok_or_else(unknown)?;
         return Ok((grant.kind, grant.terms.subject.clone()));
     }
@@ -221,7 +221,7 @@ fn answer(source: &PageSource<'_>, question: Question<'_>) -> Markup {
             Ok(answer) => {
                 p #answer data-reason=(answer.reason()) {
                     (yes_or_no(answer.is_allowed())) " "
-                    (escaped(&source.names.plain(&AnswerView::check(source.authorizer, question, &answer).sentence)))
+                    (escaped(&source.names.explained(&AnswerView::check(source.authorizer, question, &answer).sentence)))
                 }
             }
             Err(unavailable) => {

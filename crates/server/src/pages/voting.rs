@@ -121,7 +121,8 @@ fn propose_again(source: &PageSource<'_>, proposal: &ProposalState) -> Markup {
     let fields = html! { input type="hidden" name="approve" value="on"; };
     html! {
         section.ballot aria-label="Propose again" {
-            p { "Propose it again to all of today's members, and approve it." }
+            @if source.is_secretary() { p { "Any member can propose it again to all of today's members." } }
+            @else { p { "Propose it again to all of today's members, and approve it." } }
             @if progress::offered_key(&proposal.content.action).is_some() { p { "The same key is used, so no new invitation is needed." } }
             (signing.form(&format!("/proposals/{}/again", proposal.id), &fields, "propose again"))
         }
@@ -153,7 +154,7 @@ fn notices(source: &PageSource<'_>, proposal: &ProposalState, with_status: bool)
             @if let Some(refusal) = progress::refusal(state, proposal) { p.notice.bad { (escaped(&refusal)) } }
             @for objection in card::earlier_objections(state, names, proposal) { p.notice.bad { (objection) } }
         }
-        @for warning in warning.into_iter().chain(for_cluster.flatten()) { p.notice.open { (escaped(&names.plain(&warning))) } }
+        @for warning in warning.into_iter().chain(for_cluster.flatten()) { p.notice.open { (escaped(&names.explained(&warning))) } }
     }
 }
 

@@ -18,6 +18,34 @@ fn values<'a>(page: &'a str, attribute: &str) -> Vec<&'a str> {
 }
 
 #[test]
+fn the_pages_for_a_board_call_a_grant_an_approval() {
+    let mut group = Group::new();
+    group.pass(actions::authorize("triage"));
+    group.pass(actions::authorize("scribe"));
+    let revocation = group.pass(actions::revoke("scribe"));
+    let server = Server::start(&group, "");
+    for path in [
+        "/",
+        "/authorizations",
+        "/authorizations?subject=urn:model:triage",
+        "/authorizations?subject=urn:model:scribe",
+        &format!("/proposals/{revocation}"),
+        "/propose",
+        "/propose?kind=authorize-model",
+        "/propose?kind=delegation",
+        "/propose?kind=revoke-model&subject=triage&title=End",
+    ] {
+        let page = server.ask("GET", path, &[HTML], "").is(200).text();
+        let texts = page.split('<').filter_map(|part| part.split_once('>'));
+        for (_, text) in texts {
+            let mut words = text.split([' ', '.', ',', ':']);
+            let is_grant = |word: &str| ["grant", "grants"].contains(&&*word.to_lowercase());
+            assert!(!words.any(is_grant), "{path}: {text}");
+        }
+    }
+}
+
+#[test]
 fn every_link_of_every_page_leads_to_an_answer() {
     let mut group = Group::new();
     group.pass(actions::authorize("triage"));

@@ -63,8 +63,11 @@ fn what_a_member_used_is_for_its_own_people_to_see() {
     for (path, shown) in [
         ("/v1/status", said),
         ("/feed.atom", said),
-        // Today shows names, not ids.
-        ("/", said.trim_start_matches("urn:model:")),
+        // Today shows names, not ids, and has the board's word for a grant.
+        (
+            "/",
+            "shadow made 2 predictions that the group had not allowed: 2 without any approval.",
+        ),
         ("/authorizations", "urn:model:shadow"),
         (
             subject,

@@ -134,7 +134,7 @@ impl Card {
             })
             .or_else(|| is_cancelled.then(|| CANCELLED.to_owned()))
             .or_else(|| progress::is_outgrown(state, proposal).then(|| OUTGROWN.to_owned()))
-            .or_else(|| progress::caveat(state, proposal)),
+            .or_else(|| progress::caveat(state, proposal).map(|text| words::with_approval(&text))),
             reasons: all_reasons,
             now: state.at,
             link: LinkStyle::Paths.proposal(proposal.id),

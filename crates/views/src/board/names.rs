@@ -368,11 +368,16 @@ impl<'a> Names<'a> {
     /// Puts the warnings and changes of a preview into [plain](Self::plain) words.
     pub fn reword(&self, preview: &mut Preview) {
         for warning in &mut preview.warnings {
-            *warning = self.plain(warning);
+            *warning = self.explained(warning);
         }
         for change in &mut preview.changes {
-            change.what = self.plain(&change.what);
+            change.what = self.explained(&change.what);
         }
+    }
+
+    /// As [`plain`](Self::plain), and in the board's terms. Not for a text that a member wrote, such as a title.
+    pub fn explained(&self, sentence: &str) -> String {
+        self.plain(&words::with_approval(sentence))
     }
 
     /// A sentence of the library, with names for identifiers and members, and dates for timestamps.

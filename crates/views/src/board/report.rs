@@ -11,6 +11,7 @@ use super::names::Names;
 use super::outcome::Outcome;
 use super::review::would_continue;
 use super::table::{COLUMNS, sort, table};
+use super::words::with_approval;
 use crate::SettledState;
 use crate::pages::parts::{self, said};
 use crate::pages::{self, STYLE};
@@ -235,7 +236,7 @@ impl Report<'_> {
                         ids.filter_map(|id| state.ending(*id, state.grants.get(*id)?));
                     let cause = match endings.any(|(by, _)| by == proposal.id) {
                         true => "revoked",
-                        false => "the revocation ended no grant",
+                        false => "the revocation ended no approval",
                     };
                     let target = FreezeTarget::Subject(terms.subject.clone());
                     (target, cause, Timestamp::MAX)
@@ -356,7 +357,7 @@ fn usage(uses: &UseCounts, names: &Names<'_>, period: Period) -> Markup {
     let rows = html! {
         @for (name, used) in &uses.names {
             @let reasons = sum(used.days.values());
-            tr { th scope="row" { (said(&names.system(&name.name))) } td { (reasons.values().sum::<u64>()) } td { (in_words(&denied_of(&reasons))) } }
+            tr { th scope="row" { (said(&names.system(&name.name))) } td { (reasons.values().sum::<u64>()) } td { (with_approval(&in_words(&denied_of(&reasons)))) } }
         }
     };
     html! {

@@ -45,7 +45,7 @@ impl Conclusion {
             ),
             Self::Withdraw => (
                 "withdraw",
-                "Withdraw",
+                "Revoke",
                 "Its approval is revoked as soon as a majority agrees. That vote is open for one day.",
             ),
         }
@@ -62,7 +62,7 @@ impl Conclusion {
         let grant = state.grants.get(id).filter(|grant| grant.ended.is_none())?;
         let subject = &grant.terms.subject;
         let name = shortened(&names.system(subject.as_str()), 50);
-        let title = format!("Review of {name}: {}", self.words().0);
+        let title = format!("Review of {name}: {}", self.words().1.to_lowercase());
         let next_review = date(now.saturating_add(INTERVAL));
         let same_terms = ProposalForm::change_facts(state, id)?.and("review_date", next_review);
         let form = match self {

@@ -197,7 +197,7 @@ impl Today<'_> {
                     h3.label { (StatusSection::UNAUTHORIZED) ", last 30 days" }
                     (uses::denied(self.state.at, found))
                     @for item in found.iter().take(MOST).map(StatusItem::from) {
-                        p.use { a href=(item.subject.link(LINKS)) { (escaped(&self.names.plain(&item.sentence))) } }
+                        p.use { a href=(item.subject.link(LINKS)) { (escaped(&self.names.explained(&item.sentence))) } }
                     }
                     @if found.len() > MOST { p { a href="/authorizations?sort=-used" { (found.len() - MOST) " more" } } }
                     p { small { "From this server's records, not the shared ledger." } }

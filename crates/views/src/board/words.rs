@@ -33,6 +33,33 @@ const MONTHS: [&str; 12] = [
     "December",
 ];
 
+/// Whole phrases, because a member or a limit can be called "grant" too.
+const GRANT_PHRASES: [(&str, &str); 12] = [
+    ("its grant", "its approval"),
+    ("Its grant", "Its approval"),
+    ("the grant ", "the approval "),
+    ("The grant ", "The approval "),
+    ("a grant of ", "an approval of "),
+    ("any grant", "any approval"),
+    ("new grant ", "new approval "),
+    ("parent grant ", "parent approval "),
+    ("replaced grant ", "replaced approval "),
+    (" grant of urn:", " approval of urn:"),
+    (" grant of did:", " approval of did:"),
+    ("for grants change", "for approvals change"),
+];
+
+/// A sentence that the terminal shows too, with the board's word for a grant. Quoted terms stay as they were signed.
+pub(crate) fn with_approval(sentence: &str) -> String {
+    let mut parts = Vec::from_iter(sentence.split('"').map(str::to_owned));
+    for unquoted in parts.iter_mut().step_by(2) {
+        for (phrase, replacement) in GRANT_PHRASES {
+            *unquoted = unquoted.replace(phrase, replacement);
+        }
+    }
+    parts.join("\"")
+}
+
 /// "31 March 2027", in UTC.
 pub fn day(at: Timestamp) -> String {
     let text = time(at);
@@ -177,7 +204,7 @@ fn described(
         (Action::ChangeNode(change), None) => change.node,
         (Action::RemoveNode { node }, _) => *node,
         (Action::ReplaceKey { keys }, _) => keys.node,
-        _ => return names.plain(signed),
+        _ => return names.explained(signed),
     };
     let (unique, shown) = (state.members.name_of(node), names.person(node));
     // The member's name stands first, or after one of these.
@@ -271,5 +298,20 @@ pub fn limits(scope: &Scope) -> String {
     match Vec::from_iter(limits).join(" and ").as_str() {
         "" => "everywhere".to_owned(),
         limits => format!("where {limits}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::with_approval;
+
+    #[test]
+    fn only_our_own_word_for_a_grant_is_replaced() {
+        assert_eq!(
+            with_approval(
+                r#"The grant 1a says: "team the grant office" Ask grant about its grants."#
+            ),
+            r#"The approval 1a says: "team the grant office" Ask grant about its approvals."#
+        );
     }
 }

@@ -92,7 +92,7 @@ const FRESH: FormField = FormField::rare(
 );
 const REPLACES: FormField = FormField::rare(
     "replaces",
-    "Grants that it replaces",
+    "Approvals that it replaces",
     "Their ids, one per line",
 )
 .by(FieldInput::Lines);
@@ -120,10 +120,10 @@ const CASE: FormField = FormField::optional(
 )
 .by(FieldInput::Lines);
 
-const PARENT: FormField = FormField::needed("parent", "Grant to delegate from", "Its id");
+const PARENT: FormField = FormField::needed("parent", "Approval to delegate from", "Its id");
 const GRANT: FormField = FormField::optional(
     "grant",
-    "Only this grant",
+    "Only this approval",
     "Its id. Leave it empty for all of them",
 );
 const TARGET: FormField = FormField::needed("target", "Model or agent", "");
@@ -186,7 +186,7 @@ pub const fn invitation(kind: ProposalKind) -> &'static str {
         ProposalKind::RevokeModel => "Revoke a model",
         ProposalKind::AuthorizeAgent => "Let an agent act",
         ProposalKind::RevokeAgent => "Revoke an agent",
-        ProposalKind::Delegation => "Delegate part of an agent's grant",
+        ProposalKind::Delegation => "Delegate part of an agent's approval",
         ProposalKind::RevokeDelegation => "Revoke a delegation",
         ProposalKind::EmergencyFreeze => "Freeze something at once",
         ProposalKind::LiftFreeze => "End a freeze early",

@@ -55,7 +55,7 @@ pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalF
             }
             details open[!form.rows(FILE, 0).is_empty()] {
                 summary { "Cite files" }
-                p { "For example, a model card or an evaluation. The file stays on your device: only its name, link and fingerprint are signed. Each preview adds room for more." }
+                p { "For example, a model card or an evaluation. The file stays on your device: only its name, link and checksum are signed. Each preview adds room for more." }
                 @for row in form.rows(FILE, 2) { (citation(&row)) }
             }
             @if !rare.is_empty() {
@@ -153,7 +153,7 @@ fn citation(row: &Row<'_>) -> Markup {
             div role="alert" {}
             (line(row, "name", "Name", ""))
             (line(row, "link", "Link", "Where reviewers can get it"))
-            (line(row, "sha256", "Fingerprint (SHA-256)", "Filled in when you choose the file"))
+            (line(row, "sha256", "Checksum (SHA-256)", "Filled in when you choose the file"))
         }
     }
 }

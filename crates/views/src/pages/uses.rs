@@ -5,6 +5,7 @@ use maud::{Markup, html};
 use super::links::LinkStyle;
 use super::parts::said;
 use crate::SettledState;
+use crate::board::words::with_approval;
 use crate::uses::{
     ChartDay, DayStanding, UnauthorizedUse, chart_of, chart_of_denied, date, denied_of, in_words,
     plural_uses, sum,
@@ -112,7 +113,7 @@ pub(crate) fn summary(kind: GrantKind, uses: &DailyUses) -> String {
         true => format!("{made} in the last 90 days, all of them allowed."),
         false => {
             let count: u64 = denied.values().sum();
-            let why = in_words(&denied);
+            let why = with_approval(&in_words(&denied));
             format!("{made} in the last 90 days; {count} were not allowed: {why}.")
         }
     }

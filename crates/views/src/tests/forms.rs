@@ -61,12 +61,12 @@ fn each_kind_becomes_its_action_or_says_what_is_missing() {
         (
             "revoke-agent",
             "subject=did:example:x; grant=a",
-            json!("Only this grant: "),
+            json!("Only this approval: "),
         ),
         (
             "delegation",
             "subject=did:example:x",
-            json!("Grant to delegate from: "),
+            json!("Approval to delegate from: "),
         ),
         (
             "emergency-freeze",
