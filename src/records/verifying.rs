@@ -15,8 +15,6 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
-use aws_lc_rs::digest::{SHA256, digest};
-
 use super::book::records_dir;
 use super::deletion::start_of_rest;
 use super::judgement::{RecentAnswers, grant_kinds};
@@ -32,7 +30,6 @@ use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
 use crate::storage::OpenError;
-use crate::values::digest::Digest;
 use crate::values::merkle::{LeafHash, MerkleAccumulator, TreeRoot};
 use crate::values::time::Timestamp;
 
@@ -197,7 +194,7 @@ impl Joined<'_> {
     fn take(&mut self, chunk: &CheckedChunk) -> Result<(), RecordsError> {
         for (line, leaf) in &chunk.lines {
             self.chain.link(line).map_err(VerifyError::from)?;
-            self.merkle.push_leaf_with(*leaf, node_hash);
+            self.merkle.push_leaf(*leaf);
             for anchor in self.anchors.iter().filter(|it| it.size == line.seq) {
                 if anchor.root == self.merkle.root() {
                     self.held.push((*anchor).clone());
@@ -236,7 +233,7 @@ impl CheckedChunk {
             let (raw, others) = rest.split_at(end);
             rest = others.get(1..).unwrap_or_default();
             let Some(record) =
-                &StoredRecord::unhashed(raw).filter(|record| has_own_hash(&record.line))
+                &StoredRecord::unhashed(raw).filter(|record| record.line.hash_matches())
             else {
                 found.bad = Some(raw.to_owned());
                 return found;
@@ -249,41 +246,11 @@ impl CheckedChunk {
             if record.has(RecordMark::Event) {
                 found.retractions.extend(Retraction::of(record));
             }
-            let leaf = leaf_hash(&record.line.entry_hash);
+            let leaf = LeafHash::of_entry(&record.line.entry_hash);
             found.lines.push((record.line.without_text(), leaf));
         }
         found
     }
-}
-
-/// As [`Digest::of`], but in assembly, which is three times as fast on processors without SHA instructions.
-fn sha256(bytes: &[u8]) -> Digest {
-    // With them, the cost of each call into that library outweighs the hashing.
-    #[cfg(target_arch = "x86_64")]
-    if is_x86_feature_detected!("sha") {
-        return Digest::of(bytes);
-    }
-    let hash = digest(&SHA256, bytes);
-    Digest::from_bytes(hash.as_ref().first_chunk().copied().unwrap_or_default())
-}
-
-fn has_own_hash(line: &Line<'_>) -> bool {
-    sha256(line.covered()) == line.entry_hash
-}
-
-/// As [`LeafHash::of_entry`].
-fn leaf_hash(entry_hash: &Digest) -> LeafHash {
-    let mut bytes = [0x00; 33];
-    bytes[1..].copy_from_slice(entry_hash.as_bytes());
-    LeafHash::from_digest(sha256(&bytes))
-}
-
-/// As [`merkle::node_hash`](crate::values::merkle::node_hash).
-fn node_hash(left: &Digest, right: &Digest) -> Digest {
-    let mut bytes = [0x01; 65];
-    bytes[1..33].copy_from_slice(left.as_bytes());
-    bytes[33..].copy_from_slice(right.as_bytes());
-    sha256(&bytes)
 }
 
 /// Judges a record by the whole ledger, with the period for which the answer holds. What can't be read was not allowed.

@@ -11,8 +11,6 @@ mod whole;
 
 use std::sync::Arc;
 
-use sha2::{Digest as _, Sha256};
-
 use super::digest::Digest;
 
 pub(crate) use proof::consistency_subtrees;
@@ -32,13 +30,15 @@ impl LeafHash {
     /// The hash of a leaf with these data: `SHA-256(0x00 ‖ data)`.
     #[must_use]
     pub fn of(data: &[u8]) -> Self {
-        Self(hash(0x00, &[data]))
+        Self(Digest::of(&[&[0x00], data].concat()))
     }
 
     /// The hash of the leaf of a line: its data are the 32 raw bytes of the line's hash (CKPT-1).
     #[must_use]
     pub fn of_entry(entry_hash: &Digest) -> Self {
-        Self::of(entry_hash.as_bytes())
+        let mut bytes = [0x00; 33];
+        bytes[1..].copy_from_slice(entry_hash.as_bytes());
+        Self(Digest::of(&bytes))
     }
 
     /// Wraps thirty-two bytes that are already the hash of a leaf.
@@ -111,15 +111,6 @@ impl MerkleAccumulator {
 
     /// Appends a leaf.
     pub fn push_leaf(&mut self, leaf: LeafHash) {
-        self.push_leaf_with(leaf, node_hash);
-    }
-
-    /// As [`push_leaf`](Self::push_leaf), with a faster implementation of [`node_hash`].
-    pub(crate) fn push_leaf_with(
-        &mut self,
-        leaf: LeafHash,
-        node_hash: impl Fn(&Digest, &Digest) -> Digest,
-    ) {
         let mut node = leaf.0;
         // Each trailing one of the size is a perfect subtree as large as what is being added.
         for height in 1..=self.size.trailing_ones() {
@@ -190,16 +181,10 @@ pub(crate) fn peak_sizes(leaves: u64) -> impl Iterator<Item = u64> {
 /// The hash of an inner node: `SHA-256(0x01 ‖ left ‖ right)`.
 #[must_use]
 pub fn node_hash(left: &Digest, right: &Digest) -> Digest {
-    hash(0x01, &[left.as_bytes(), right.as_bytes()])
-}
-
-#[inline(always)]
-fn hash(prefix: u8, parts: &[&[u8]]) -> Digest {
-    let mut hasher = Sha256::new_with_prefix([prefix]);
-    for part in parts {
-        hasher.update(part);
-    }
-    Digest::from_bytes(hasher.finalize().into())
+    let mut bytes = [0x01; 65];
+    bytes[1..33].copy_from_slice(left.as_bytes());
+    bytes[33..].copy_from_slice(right.as_bytes());
+    Digest::of(&bytes)
 }
 
 #[cfg(test)]
