@@ -155,7 +155,10 @@ pub(super) fn spans(survey: &Survey) -> Option<&str> {
         .filter(|field| field.key.ends_with('*'));
     items.map(|field| field.path.as_str()).find(|at| {
         let has = |name: &str| survey.has(&joined(at, name));
-        has("attributes") && (has("span_id") || has("context.span_id"))
+        // A span's links have both too, but neither a name nor a time.
+        has("attributes")
+            && (has("span_id") || has("context.span_id"))
+            && (has("name") || has("start_time"))
     })
 }
 

@@ -129,6 +129,7 @@ fn a_preview_says_what_would_be_counted_twice_left_out_or_stored_readable() {
     let span = |id: &str, parent: &str, attributes: Value| json!({"context": {"trace_id": "t", "span_id": id}, "parent_id": parent, "start_time": at, "attributes": attributes});
     let chat = |id: &str, parent: &str| span(id, parent, json!({"gen_ai.request.model": "small"}));
     let tool = span("2", "0", json!({"gen_ai.tool.name": "refill"}));
+    let link = json!({"context": {"trace_id": "t", "span_id": "0"}, "attributes": {"a": 1}});
     let asked = json!([{"function": {"name": "refill", "arguments": "{}"}}]);
     let question = json!({"said": ["Is my rash catching?"]});
     let twice = "repeat an earlier request id or row: 1";
@@ -159,6 +160,7 @@ fn a_preview_says_what_would_be_counted_twice_left_out_or_stored_readable() {
         ),
         ("", vec![chat("1", "0"), chat("1", "0")], None),
         ("", vec![with(call("a"), "run", json!([tool]))], Some(spans)),
+        ("", vec![with(call("a"), "run", json!([link]))], None),
         ("", vec![url], Some(readable)),
         ("", vec![with(call("a"), "tool_calls", asked)], Some(tools)),
         ("", vec![chat("1", "0"), tool], Some(tool_spans)),
