@@ -111,7 +111,10 @@ impl Fault {
         }
     }
 
-    pub(super) const fn hint(self) -> &'static str {
+    /// What the operator can do about it.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn hint(self) -> &'static str {
         match self {
             Self::Fork | Self::IllegalEntry => {
                 "elect another host with `althing host stand`; `althing override` keeps existing grants usable meanwhile"
@@ -133,7 +136,7 @@ impl Fault {
                 "ask the host's operator to check `althing status` there; if it goes on, start a failover with `althing host stand`"
             }
             Self::Restored => {
-                "keep `althing serve` running; if the entries that it waits for are lost, `althing restore --discard-history` gives up the decisions that came after the backup"
+                "keep `althing serve` running on the restored installation, where `althing status` says what it waits for; if that will not arrive, `althing restore --discard-history` there gives up the decisions that came after the backup"
             }
             Self::LoginRefused => "check this replica's machine key or read token",
             Self::ClockSkew => "synchronize the clocks of the host and its replicas",

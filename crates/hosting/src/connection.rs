@@ -10,6 +10,7 @@ use crate::history::RestoredEntries;
 use crate::peers::{PeerRequest, StopFeed, SyncMessage};
 use crate::protocol::exchange::Summary;
 use crate::protocol::leases::Lease;
+use crate::protocol::role::Reason;
 use althing::receipts::confirmation::Confirmation;
 use althing::rules::statements::HostElection;
 use althing::values::merkle::ConsistencyProof;
@@ -219,6 +220,13 @@ impl HostError {
     #[must_use]
     pub fn is_unknown_route(&self) -> bool {
         self.code() == "request.unknown-path"
+    }
+
+    /// Returns whether the server answered that it is waiting after a restore. That is a 503, so the code is only in
+    /// the text.
+    pub(crate) fn is_waiting_after_restore(&self) -> bool {
+        let code = format!("[{}]", Reason::Restored.code());
+        matches!(self, Self::Unreachable { problem, .. } if problem.contains(&code))
     }
 
     pub(crate) fn is_login_refused(&self) -> bool {

@@ -3,6 +3,7 @@
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
+use super::restore::{GIVE_UP_QUESTION, GIVEN_UP};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
@@ -40,7 +41,8 @@ Any other member's login confirms it too. Until then the host adds no entries."
         "  althing host resume
 
 Use this only if no other machine is hosting and no replica has entries that this one lacks.
-Otherwise the ledger forks."
+Otherwise the ledger forks. It also ends the wait after a restore, and whatever was revoked
+after the backup is then allowed again."
     ))]
     Resume,
     /// Stop listing the statements that were lost and need a new signature.
@@ -169,25 +171,38 @@ pub fn run(
             session.unsynced_node()?.confirm_time()?;
             done(format!("Confirmed that the time is {now}."));
         }
-        HostCommand::Resume => {
-            session.confirm_loss("If another machine is hosting, or a replica has later entries, this forks the ledger. Resume?")?;
-            let node = session.unsynced_node()?;
-            Elections::of(node).resume_hosting().map_err(|error| match error {
-                NodeError::Copy(CopyError::Sign(_)) => CliError::from(error)
-                    .hint("fetch the missing entries with `althing join MEMBER-URL`, or have another member run `althing host stand`"),
-                error => error.into(),
-            })?;
-            done(format!(
-                "This machine hosts the ledger after entry {}.",
-                node.ledger().view().map_err(NodeError::from)?.head.seq
-            ));
-        }
+        HostCommand::Resume => done(resume(session)?),
         HostCommand::Dismiss => {
             let count = session.node()?.dismiss_lost()?;
             done(format!("Dismissed {}.", plural(count, "lost statement")));
         }
     }
     Ok(ExitReason::Ok)
+}
+
+fn resume(session: &CliSession) -> Result<String, CliError> {
+    session.confirm_loss(
+        "If another machine is hosting, or a replica has later entries, this forks the ledger. Resume?",
+    )?;
+    let node = session.unsynced_node()?;
+    let is_waiting = Replication::of(node).check_not_restored().is_err();
+    let resumed = if is_waiting {
+        session.confirm_loss(GIVE_UP_QUESTION)?;
+        Elections::of(node).resume_discarding_history()
+    } else {
+        Elections::of(node).resume_hosting()
+    };
+    resumed.map_err(|error| match error {
+        NodeError::Copy(CopyError::Sign(_)) => CliError::from(error)
+            .hint("fetch the missing entries with `althing join MEMBER-URL`, or have another member run `althing host stand`"),
+        error => error.into(),
+    })?;
+    let entries = node.ledger().view().map_err(NodeError::from)?.head.seq;
+    let hosts = format!("This machine hosts the ledger after entry {entries}.");
+    if is_waiting {
+        return Ok(format!("{hosts}\n{GIVEN_UP}"));
+    }
+    Ok(hosts)
 }
 
 fn offer(stand: &StandArgs, session: &CliSession) -> Result<HostReport, CliError> {

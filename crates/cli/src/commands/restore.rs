@@ -26,6 +26,14 @@ use althing_hosting::internal::{
 };
 use althing_views::text;
 
+/// Asked before the operator ends the wait.
+pub(super) const GIVE_UP_QUESTION: &str =
+    "Give up the decisions that came after the backup? Whatever they revoked is allowed again.";
+
+/// Said afterwards, since a script is asked nothing.
+pub(super) const GIVEN_UP: &str = "This installation no longer waits. It allows what was revoked after the backup, so \
+                                   repeat what the group has decided since.";
+
 /// Arguments of `restore`.
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
@@ -121,9 +129,7 @@ impl RestoreReport {
         const WAY_OUT: &str =
             "`althing restore --discard-history` gives up the decisions that came after the backup";
         if self.has_discarded {
-            "This installation no longer waits. It allows what was revoked after the backup, so repeat what the group \
-             has decided since.\n"
-                .to_owned()
+            format!("{GIVEN_UP}\n")
         } else if !self.waits_for.is_empty() {
             format!(
                 "Start `althing serve`. Nothing is allowed or signed here until it has heard from {}.\nIf that can't \
@@ -161,7 +167,7 @@ pub fn run(
                 "the database has the history; after restoring that, run `althing verify --forget`";
             return Err(CliError::usage("usage", message));
         }
-        session.confirm_loss("Give up the decisions that came after the backup? Whatever they revoked is allowed again.")?;
+        session.confirm_loss(GIVE_UP_QUESTION)?;
     }
     let (view, mut report) = match &args.file {
         Some(file) => restore_archive(file, session)?,

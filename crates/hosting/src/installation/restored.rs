@@ -1,7 +1,7 @@
 //! The stored state of the wait after a restore. [`awaited`] decides when it ends.
 //!
 //! The fault [`Restored`](Fault::Restored) makes grants unavailable, and the file [`RESTORED`] holds what the rule
-//! needs. The file is looked at first, so an installation that is not waiting never lists its directory for this.
+//! needs. The file is looked at first, so an installation that was not restored never lists its directory for this.
 
 use std::io;
 use std::path::Path;
@@ -14,13 +14,13 @@ use crate::error::CopyError;
 use crate::history::{Seen, SeenHash, contains};
 use crate::keyring;
 use crate::place::Lock;
-use crate::protocol::restore::{Awaited, HINT, Heard, WaitFacts, awaited};
+use crate::protocol::restore::{Awaited, HINT, Heard, WaitFacts, awaited, failover_advice};
 use crate::protocol::role::Reason;
 use crate::time::seconds;
 use althing::authorization::{Fault, Installation, PinnedHead, PinnedHeads, Role};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
-use althing::side_files::{CONFIRMING_LOCK, REPLICA_LOCK, RESTORED};
+use althing::side_files::{CONFIRMING_LOCK, RESTORED};
 use althing::storage::LedgerFiles;
 use althing::{KeyStore, NodeId, State, Timestamp};
 
@@ -28,7 +28,7 @@ use althing::{KeyStore, NodeId, State, Timestamp};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Wait {
     /// The backup's term.
-    pub(crate) term: u64,
+    term: u64,
     /// The furthest point beyond the backup that a journal or a pinned head showed.
     seen: Option<Seen>,
     /// The replicas that the backup knows, by their keys in the roster. The roster itself forgets silent ones.
@@ -45,6 +45,11 @@ impl Wait {
             return RESTORED.load(dir);
         }
         Ok(None)
+    }
+
+    /// Returns whether a host has been elected since the backup.
+    pub(crate) fn spans_election(&self, state: &State) -> bool {
+        state.term != self.term
     }
 
     /// What the installation has seen and `view` lacks.
@@ -64,7 +69,12 @@ impl Wait {
         view: &LedgerView,
         dir: &Path,
     ) -> io::Result<()> {
-        let description = description(awaited);
+        let mut description = description(awaited);
+        if self.spans_election(&view.state)
+            && let Some(advice) = failover_advice(awaited)
+        {
+            description = format!("{description}; {advice}");
+        }
         if description == self.description {
             return Ok(());
         }
@@ -87,21 +97,8 @@ impl Wait {
 
 /// Returns whether the installation in `dir` was restored and is still waiting.
 pub(crate) fn is_waiting(dir: &Path) -> bool {
-    if !RESTORED.exists(dir) {
-        return false;
-    }
-    let local = Installation::at(dir);
-    if local.has(Fault::Restored) {
-        return true;
-    }
-    // A cluster node that has caught up clears only the fault.
-    if let Ok(Some(_lock)) = Lock::attempt(dir, REPLICA_LOCK)
-        && !local.has(Fault::Restored)
-    {
-        // The file alone has no effect.
-        let _ = RESTORED.remove(dir);
-    }
-    false
+    // The file alone has no effect: a cluster node that has caught up clears only the fault.
+    RESTORED.exists(dir) && Installation::at(dir).has(Fault::Restored)
 }
 
 /// What a waiting installation has seen and `view` lacks.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::parts::Elections;
+use super::parts::{Elections, Replication};
 use super::{Node, NodeError, SyncReport};
 use crate::candidacy::Candidacy;
 use crate::connection::HostError;
@@ -150,8 +150,15 @@ impl Elections<'_> {
     }
 
     /// Makes this directory the host's again, on the operator's word that no other machine hosts and that no replica
-    /// will return missing entries.
+    /// will return missing entries. Fails while the installation waits after a restore.
     pub fn resume_hosting(&self) -> Result<(), NodeError> {
+        Replication::of(self.node).check_not_restored()?;
+        self.resume_discarding_history()
+    }
+
+    /// As [`resume_hosting`](Self::resume_hosting), but ends the wait after a restore. Whatever was revoked after the
+    /// backup is then allowed again, which the caller has to tell the operator.
+    pub fn resume_discarding_history(&self) -> Result<(), NodeError> {
         if self.node.role() == Role::ClusterNode {
             return Err(self
                 .node

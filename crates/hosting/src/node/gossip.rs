@@ -93,11 +93,15 @@ impl Node {
                 .collect();
             self.settings
                 .executor
-                .map(&peers, |peer| match self.connect_to_peer(peer, TIMEOUT) {
-                    // The outcome is noted for `status`.
-                    Ok(connection) => drop(self.exchange_with(peer, &connection, None, false)),
-                    Err(error) => self.note_unreachable(peer, &error),
-                });
+                .map(&peers, |peer| self.exchange_once(peer));
+        }
+    }
+
+    /// The outcome is noted for `status`.
+    pub(super) fn exchange_once(&self, peer: &Peer) {
+        match self.connect_to_peer(peer, TIMEOUT) {
+            Ok(connection) => drop(self.exchange_with(peer, &connection, None, false)),
+            Err(error) => self.note_unreachable(peer, &error),
         }
     }
 

@@ -1,4 +1,4 @@
-//! A host's side of the wait after a restore: gathering what its peers report.
+//! The reports that end a host's wait after a restore.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -56,6 +56,16 @@ impl Replication<'_> {
 }
 
 impl Node {
+    /// Tells the followed server again what this member has seen. The relay exchanges only while the summaries differ,
+    /// and a report can change without that, as when this member gives its history up.
+    pub(super) fn report_to_waiting_host(&self) {
+        for peer in self.peer_list(false) {
+            if peer.is_followed {
+                self.exchange_once(&peer);
+            }
+        }
+    }
+
     /// Applies the rule on a host, and returns whether the wait is over.
     pub(super) fn is_wait_over(&self, wait: &Wait, view: &LedgerView) -> io::Result<bool> {
         let heard = Heard::Peers(self.reports(wait, view));
@@ -69,7 +79,7 @@ impl Node {
 
     fn reports(&self, wait: &Wait, view: &LedgerView) -> Vec<(String, Report)> {
         let state = &view.state;
-        let was_elected = state.term != wait.term;
+        let was_elected = wait.spans_election(state);
         // A replica with a token can't say exactly what it has, as an elected host needs it to.
         let counts =
             |member: Option<NodeId>| is_peer(member, state) && (member.is_some() || !was_elected);

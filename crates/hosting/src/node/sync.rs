@@ -163,6 +163,12 @@ impl Node {
             _ if self.role() == Role::ClusterNode => self.cluster_step(&mut replica).map(|()| None),
             (false, _) => self.replica_step(&mut replica),
         };
+        drop(replica);
+        if let Err(NodeError::Copy(CopyError::Host(error))) = &outcome
+            && error.is_waiting_after_restore()
+        {
+            self.report_to_waiting_host();
+        }
         self.refresh_stops();
         outcome.map(|warning| self.unconfirmed_term().or(warning))
     }

@@ -7,9 +7,9 @@
 
 use std::fmt;
 
-pub(crate) const HINT: &str = "keep `althing serve` running on the restored installation; if what it waits for is gone \
-                               for good, `althing restore --discard-history` there gives up the decisions that came \
-                               after the backup";
+use althing::authorization::Fault;
+
+pub(crate) const HINT: &str = Fault::Restored.hint();
 
 /// What a restored installation knows now.
 #[derive(Debug)]
@@ -71,6 +71,20 @@ pub(crate) fn awaited(facts: WaitFacts) -> Vec<Awaited> {
     awaited
 }
 
+/// The way out that loses nothing, for a host that was elected while it waited. Its election took the place of the
+/// entries that it lacks, so no peer can return them, but the peer that has the most can be elected in turn.
+pub(crate) fn failover_advice(awaited: &[Awaited]) -> Option<String> {
+    let ahead = awaited.iter().filter_map(|awaited| match awaited {
+        Awaited::PeerAhead(name, entries) => Some((entries, name)),
+        _ => None,
+    });
+    let (_, name) = ahead.max()?;
+    Some(format!(
+        "if {name} still has its entries, electing it loses nothing: run `althing host stand` there and `althing host \
+         sign` at the other members, and both again if signing fails with host.promised"
+    ))
+}
+
 impl fmt::Display for Awaited {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -102,6 +116,15 @@ mod tests {
             let heard = Heard::Host { previous, latest };
             assert_eq!(awaited(WaitFacts { missing, heard }), expected);
         }
+    }
+
+    #[test]
+    fn the_peer_that_has_seen_most_is_the_one_to_elect() {
+        let ahead = |name: &str, entries| PeerAhead(name.to_owned(), entries);
+        let advice = failover_advice(&[ahead("a", 12), ahead("b", 14), ahead("c", 13)]).unwrap();
+        assert!(advice.starts_with("if b still has"), "{advice}");
+        let nobody_ahead = [Entries(11), SilentPeer("a".to_owned())];
+        assert_eq!(failover_advice(&nobody_ahead), None);
     }
 
     #[test]

@@ -1,6 +1,12 @@
 //! Several installations that are restored together, from backups that lack a revocation.
 
 use std::fs;
+use std::sync::Arc;
+
+use althing::KeyStore;
+use althing::ledger::clock::system_time;
+use althing_hosting::Node;
+use althing_hosting::internal::{Elections, discard_history};
 
 use super::Year;
 use super::following::{eventually, group};
@@ -39,6 +45,12 @@ fn restore(group: &Year, name: &str, kept: &[&str]) {
 
 fn serve(group: &Year, name: &str) {
     group.serve_with(name, &format!("--url {}", group.url(name)));
+}
+
+fn open(group: &Year, name: &str) -> Arc<Node> {
+    let home = &group.one(name).home;
+    let builder = Node::builder(home.join("althing-ledger"));
+    builder.keys(KeyStore::new(home.join(KEYS))).open().unwrap()
 }
 
 /// Checks that a command is refused because of the restore, and names the way out.
@@ -130,14 +142,89 @@ fn an_election_carries_the_wait_over() {
         assert_waits(&group, "b").contains("(waiting for c, which has seen")
     });
     group.ok("c", GIVE_UP);
+    for name in ["b", "a", "c"] {
+        eventually(|| group.run(name, CHECK).code == 0);
+    }
+}
+
+#[test]
+fn a_follower_repeats_its_report_to_a_waiting_host() {
+    let group = group();
+    back_up_and_revoke(&group, &["a", "b", "c"]);
+    restore(&group, "a", &[]);
+    restore(&group, "b", &[]);
+    restore(&group, "c", &[KEYS]);
+    serve(&group, "a");
+    // A server would also confirm stops, which causes an exchange of its own within a minute.
+    let follower = open(&group, "c").follow().unwrap();
     eventually(|| {
-        // An elected host needs a member's own message, which `status` sends.
-        let names = ["c", "a", "b"];
-        for name in names {
-            group.run(name, "status");
-        }
-        names.iter().all(|name| group.run(name, CHECK).code == 0)
+        assert_waits(&group, "b");
+        assert_waits(&group, "a").contains("(waiting for c, which has seen")
     });
+    // Replicas can still return entries to this host, so it needs no successor.
+    let status = assert_waits(&group, "a");
+    assert!(!status.contains("althing host stand"), "{status}");
+
+    // Unlike the command, this tells the host nothing, as if the command's one exchange had timed out.
+    let home = &group.one("c").home;
+    let dir = home.join("althing-ledger");
+    let view = follower.ledger().view().unwrap();
+    let keys = KeyStore::new(home.join(KEYS));
+    discard_history(&dir, &view, Some(&keys), None, system_time()).unwrap();
+    eventually(|| group.run("a", CHECK).code == 0);
+}
+
+#[test]
+fn an_elected_host_names_the_way_out_that_loses_nothing() {
+    let group = group();
+    back_up_and_revoke(&group, &["a", "b", "c"]);
+    let revoked = group.run("c", &format!("{CHECK} --json")).json();
+    for name in ["a", "b"] {
+        restore(&group, name, &[]);
+        serve(&group, name);
+    }
+    let elect = |name| {
+        group.ok(name, &format!("host stand --url {}", group.url(name)));
+        group.run("a", &format!("host sign {} --json", group.url(name)))
+    };
+    assert_eq!(elect("b").json()["has_begun"], true);
+    serve(&group, "c");
+    let advice =
+        "if c still has its entries, electing it loses nothing: run `althing host stand` there";
+    eventually(|| {
+        group.run("c", "status");
+        group.ok("b", "status").stdout.contains(advice)
+    });
+
+    let mut signed = elect("c");
+    if signed.json()["error"]["code"] == "host.promised" {
+        signed = elect("c");
+    }
+    assert_eq!(signed.json()["has_begun"], true, "{signed:#?}");
+    assert_eq!(signed.json()["entries"], revoked["as_of_seq"]);
+    for name in ["c", "a", "b"] {
+        eventually(|| group.json(name, "status")["health"]["state"] == "ok");
+        group.run(name, CHECK).exits(3);
+    }
+}
+
+#[test]
+fn resuming_ends_the_wait_only_on_request_and_says_what_is_given_up() {
+    let group = group();
+    back_up_and_revoke(&group, &["a", "b", "c"]);
+    restore(&group, "a", &[]);
+    let node = open(&group, "a");
+    let refused = Elections::of(&node).resume_hosting().unwrap_err();
+    assert_eq!(refused.code(), "restore.waiting");
+    drop(node);
+    assert_waits(&group, "a");
+
+    let warning = "It allows what was revoked after the backup";
+    let resumed = group.ok("a", "host resume").stdout;
+    assert!(resumed.contains(warning), "{resumed}");
+    group.ok("a", CHECK);
+    let again = group.ok("a", "host resume").stdout;
+    assert!(!again.contains(warning), "{again}");
 }
 
 #[test]
