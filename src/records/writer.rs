@@ -15,7 +15,6 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use super::book::RecordBook;
-use super::draft::RecordDrafts;
 use super::follow_ups::RequestIndex;
 use super::log_reader::LogReader;
 use super::{
@@ -26,7 +25,6 @@ use crate::chain::line::{EncodedBatch, Head};
 use crate::chain::verify::DatedHead;
 use crate::ledger::Ledger;
 use crate::storage::LockTimeout;
-use crate::values::time::Timestamp;
 
 /// Time after which a busy writer lets other programs write, and after which an idle one does.
 const TURN: Duration = Duration::from_millis(250);
@@ -35,7 +33,7 @@ const IDLE: Duration = Duration::from_millis(20);
 /// Bytes of records from which a batch takes no further submission.
 const FULL_BYTES: usize = 4 << 20;
 
-/// Bytes from which hashing and writing take long enough to be worth a thread, so that the next batch is read meanwhile.
+/// Bytes from which a write takes long enough to be worth a thread, so that the next batch is made meanwhile.
 const LONG_BYTES: usize = 256 << 10;
 
 /// The outcome of a submission. All that share a write share its error.
@@ -289,7 +287,7 @@ impl RecordWriter {
         book.take_turn()?;
         let turn = WriterTurn {
             reader: LogReader::open(dir, book.tip().head.seq, requests)?,
-            last_seq: book.tip().head.seq,
+            tip: book.tip(),
             begun: Instant::now(),
             writer: self,
         };
@@ -301,26 +299,25 @@ impl RecordWriter {
 struct WriterTurn<'a> {
     writer: &'a mut RecordWriter,
     reader: LogReader<'a>,
-    /// The number of the last record that was drafted, which may not be written yet.
-    last_seq: u64,
+    /// The end of the last batch that was made, which may not be written yet.
+    tip: DatedHead,
     begun: Instant,
 }
 
 impl WriterTurn<'_> {
     fn write_all(mut self, first: LogSubmission, book: &mut RecordBook) {
         let is_closed = &*Arc::clone(&self.writer.is_closed);
-        let mut tip = book.tip();
         let mut next = Some(self.batch(first));
         while let Some(batch) = next {
             next = if batch.is_long() {
                 thread::scope(|scope| {
-                    scope.spawn(|| batch.write(&mut tip, book, is_closed));
+                    scope.spawn(|| batch.write(book, is_closed));
                     self.next_batch()
                 })
             } else {
-                batch.write(&mut tip, book, is_closed);
+                batch.write(book, is_closed);
                 // Where the write failed, the turn ends.
-                (book.tip().head.seq == self.last_seq)
+                (book.tip() == self.tip)
                     .then(|| self.next_batch())
                     .flatten()
             };
@@ -335,7 +332,7 @@ impl WriterTurn<'_> {
         Some(self.batch(first))
     }
 
-    /// Drafts the records of a submission and of those that wait behind it.
+    /// Makes the lines of a submission and of those that wait behind it.
     fn batch(&mut self, first: LogSubmission) -> RecordBatch {
         let ledger = &self.writer.ledger;
         // Before the look at the ledger: each is judged by all that was decided when it came.
@@ -346,8 +343,9 @@ impl WriterTurn<'_> {
         let now = authorizer
             .as_ref()
             .map_or_else(|_| ledger.now(), |authorizer| authorizer.now());
-        let mut positions = Vec::new();
+        let mut asked_positions = Vec::new();
         let (mut next, mut answers) = (Some(first), Vec::<(Answer, Outcome)>::new());
+        self.reader.drafts.truncate(0);
         while let Some(it) = next.take() {
             let report = match (&it.content, &authorizer) {
                 (Content::Events(events), _) => {
@@ -361,11 +359,12 @@ impl WriterTurn<'_> {
                     .into())
                 }
                 (Content::Lines(options, lines), Ok(authorizer)) => {
-                    self.reader.read(options, lines, authorizer, self.last_seq)
+                    self.reader
+                        .read(options, lines, authorizer, self.tip.head.seq)
                 }
                 (_, Err(error)) => Err(RecordsError::Ledger(error.clone().into())),
             };
-            positions.push(it.position);
+            asked_positions.push(it.position);
             // A failure ends the batch, so that it is told before anything behind it is written.
             if report.is_ok() && self.reader.drafts.bytes() < FULL_BYTES {
                 next = self.writer.waiting.pop_front();
@@ -373,45 +372,52 @@ impl WriterTurn<'_> {
             answers.push((it.answer, report.map_err(Arc::new)));
         }
         let synced = self.reader.persons.sync().map_err(RecordsError::from);
-        let drafts = std::mem::take(&mut self.reader.drafts);
-        if synced.is_ok() {
-            self.last_seq += drafts.count() as u64;
+        let lines = synced.and_then(|()| self.reader.drafts.chain(&mut self.tip, now));
+        if let Ok(Some(lines)) = &lines {
+            let mut entries = lines.entries().iter();
+            for report in answers
+                .iter_mut()
+                .filter_map(|(_, report)| report.as_mut().ok())
+            {
+                let count = usize::try_from(report.counts.recorded).unwrap_or(usize::MAX);
+                let last = count.checked_sub(1).and_then(|before| entries.nth(before));
+                report.first_record = last.map(|entry| entry.seq + 1 - report.counts.recorded);
+                report.last_record = last.map(|entry| Head {
+                    seq: entry.seq,
+                    hash: entry.hash,
+                });
+            }
+        }
+        let mut positions = BTreeMap::new();
+        for (position, (_, outcome)) in asked_positions.into_iter().zip(&answers) {
+            if let (Some((path, value)), Ok(report)) = (position, outcome) {
+                positions.insert(path, value(report));
+            }
         }
         RecordBatch {
-            drafts: synced.map(|()| drafts),
-            now,
+            lines,
             positions,
             answers,
         }
     }
 }
 
-/// The records of one write, and those who wait for it.
+/// The lines of one write, if there are any, and those who wait for it.
 struct RecordBatch {
-    drafts: Result<RecordDrafts, RecordsError>,
-    now: Timestamp,
-    /// One for each answer.
-    positions: Vec<Option<(PathBuf, PositionValue)>>,
+    lines: Result<Option<EncodedBatch>, RecordsError>,
+    positions: BTreeMap<PathBuf, String>,
     answers: Vec<(Answer, Outcome)>,
 }
 
 impl RecordBatch {
     fn is_long(&self) -> bool {
-        matches!(&self.drafts, Ok(drafts) if drafts.bytes() >= LONG_BYTES)
+        matches!(&self.lines, Ok(Some(lines)) if lines.bytes().len() >= LONG_BYTES)
     }
 
-    /// Chains the records to `tip` and writes them. The tip moves even if the write fails, so that the book refuses
-    /// any batch that was made behind this one.
-    fn write(mut self, tip: &mut DatedHead, book: &mut RecordBook, is_closed: &AtomicBool) {
-        let lines = self.drafts.and_then(|drafts| drafts.chain(tip, self.now));
-        if let Ok(Some(lines)) = &lines {
-            number_reports(&mut self.answers, lines);
-        }
-        // Even without records, because an importer also learns here of the rows that were repeats.
-        let positions = position_values(self.positions, &self.answers);
-        let written = match lines {
+    fn write(self, book: &mut RecordBook, is_closed: &AtomicBool) {
+        let written = match self.lines {
             _ if is_closed.load(SeqCst) => Err(RecordsError::Closed),
-            Ok(Some(lines)) => (positions.into_iter())
+            Ok(Some(lines)) => (self.positions.into_iter())
                 .try_for_each(|(path, value)| positions::prepare(&path, value, lines.head()))
                 .and_then(|()| book.write(&lines)),
             nothing => nothing.map(drop),
@@ -421,35 +427,4 @@ impl RecordBatch {
             answer(written.clone().and(report));
         }
     }
-}
-
-/// Gives each report the numbers of its first and last records.
-fn number_reports(answers: &mut [(Answer, Outcome)], lines: &EncodedBatch) {
-    let mut entries = lines.entries().iter();
-    for report in answers
-        .iter_mut()
-        .filter_map(|(_, report)| report.as_mut().ok())
-    {
-        let count = usize::try_from(report.counts.recorded).unwrap_or(usize::MAX);
-        let last = count.checked_sub(1).and_then(|before| entries.nth(before));
-        report.first_record = last.map(|entry| entry.seq + 1 - report.counts.recorded);
-        report.last_record = last.map(|entry| Head {
-            seq: entry.seq,
-            hash: entry.hash,
-        });
-    }
-}
-
-/// Returns the latest value of each position whose submission was read.
-fn position_values(
-    positions: Vec<Option<(PathBuf, PositionValue)>>,
-    answers: &[(Answer, Outcome)],
-) -> BTreeMap<PathBuf, String> {
-    let mut values = BTreeMap::new();
-    for (position, (_, outcome)) in positions.into_iter().zip(answers) {
-        if let (Some((path, value)), Ok(report)) = (position, outcome) {
-            values.insert(path, value(report));
-        }
-    }
-    values
 }
