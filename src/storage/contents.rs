@@ -2,14 +2,12 @@
 
 use std::io;
 
-use sha2::{Digest as _, Sha256};
-
 use super::backend::{Storage, StorageFile as _};
 use super::diagnosis::SegmentDiagnosis;
 use super::layout::Layout;
 use super::open::{ExaminedSegments, OpenError, SegmentFile};
 use super::recovery;
-use super::seals::{SegmentHashes, digest, hash_of};
+use super::seals::{RunningHash, SegmentHashes, digest, hash_of};
 use crate::chain::verify::DatedHead;
 use crate::values::digest::Digest;
 
@@ -22,7 +20,7 @@ pub(super) struct OpenSegments<S: Storage> {
     /// The active segment, open at its end.
     pub(super) file: S::File,
     /// The hash of the active segment so far; `None` if its beginning was not read.
-    pub(super) hash: Option<Sha256>,
+    pub(super) hash: Option<RunningHash>,
     pub(super) tip: DatedHead,
     /// True if starting another segment was begun and not completed.
     pub(super) is_rolling: bool,
@@ -132,7 +130,7 @@ impl<S: Storage> OpenSegments<S> {
         self.sealed.push(std::mem::replace(&mut self.active, next));
         self.seals = seals;
         self.file = file;
-        self.hash = Some(Sha256::new());
+        self.hash = Some(RunningHash::new());
         self.is_rolling = false;
         Ok(())
     }

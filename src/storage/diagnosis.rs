@@ -2,8 +2,7 @@
 
 use std::io::{self, Read, Seek, SeekFrom};
 
-use sha2::{Digest as _, Sha256};
-
+use super::seals::RunningHash;
 use super::tail;
 use crate::chain::line::MAX_BATCH_BYTES;
 use crate::chain::lines::{LineEnding, LineReader, ReadLineError};
@@ -149,7 +148,7 @@ pub(super) struct KnownBytes {
     /// Their number.
     pub(super) bytes: u64,
     /// Their hash so far; `None` if they were trusted without being read.
-    pub(super) hash: Option<Sha256>,
+    pub(super) hash: Option<RunningHash>,
 }
 
 impl KnownBytes {
@@ -157,7 +156,7 @@ impl KnownBytes {
     pub(super) fn nothing() -> Self {
         Self {
             bytes: 0,
-            hash: Some(Sha256::new()),
+            hash: Some(RunningHash::new()),
         }
     }
 }
@@ -210,7 +209,7 @@ struct Scan {
     keep_bytes: u64,
     committed: DatedHead,
     /// The hash of the segment up to there, where its beginning was read.
-    hash: Option<Sha256>,
+    hash: Option<RunningHash>,
     clean: bool,
 }
 

@@ -5,7 +5,7 @@
 use std::io::{self, Read as _};
 use std::path::Path;
 
-use sha2::{Digest as _, Sha256};
+use aws_lc_rs::digest::{Context, SHA256};
 
 use super::backend::{Storage, StorageFile};
 use super::layout::{Layout, temporary};
@@ -118,8 +118,8 @@ fn parse_line(line: &[u8]) -> Option<(u64, Digest)> {
 }
 
 /// The hash of the first `bytes` bytes of a segment.
-pub(super) fn hash_of<S: Storage>(storage: &S, path: &Path, bytes: u64) -> io::Result<Sha256> {
-    let mut hash = Sha256::new();
+pub(super) fn hash_of<S: Storage>(storage: &S, path: &Path, bytes: u64) -> io::Result<RunningHash> {
+    let mut hash = RunningHash::new();
     let mut file = storage.open(path)?.take(bytes);
     let mut chunk = vec![0; 1 << 16];
     loop {
@@ -132,8 +132,30 @@ pub(super) fn hash_of<S: Storage>(storage: &S, path: &Path, bytes: u64) -> io::R
 }
 
 /// Returns what a hash comes to so far.
-pub(super) fn digest(hash: &Sha256) -> Digest {
-    Digest::from_bytes(hash.clone().finalize().into())
+pub(super) fn digest(hash: &RunningHash) -> Digest {
+    let hash = hash.0.clone().finish();
+    Digest::from_bytes(hash.as_ref().first_chunk().copied().unwrap_or_default())
+}
+
+/// The hash of a segment that may still grow. Every write waits for it, and AWS-LC is also fast on processors without
+/// SHA instructions.
+#[derive(Clone)]
+pub(super) struct RunningHash(Context);
+
+impl RunningHash {
+    pub(super) fn new() -> Self {
+        Self(Context::new(&SHA256))
+    }
+
+    pub(super) fn update(&mut self, bytes: &[u8]) {
+        self.0.update(bytes);
+    }
+}
+
+impl std::fmt::Debug for RunningHash {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        digest(self).fmt(f)
+    }
 }
 
 #[cfg(test)]

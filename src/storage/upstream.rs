@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use memchr::memchr;
-use sha2::Digest as _;
 
 use super::AppendError;
 use super::backend::{Storage, StorageFile as _};

@@ -2,9 +2,8 @@
 
 use std::thread;
 
-use sha2::{Digest as _, Sha256};
-
 use super::backend::StorageFile;
+use super::seals::RunningHash;
 use super::{AppendError, full_or};
 
 /// From here on it takes longer to hash a batch than to start a thread that does so during the sync.
@@ -15,8 +14,8 @@ const BYTES_OF_THEIR_OWN_THREAD: usize = 256 << 10;
 pub(super) fn write(
     file: &mut impl StorageFile,
     bytes: &[u8],
-    hash: Option<Sha256>,
-) -> Result<Option<Sha256>, AppendError> {
+    hash: Option<RunningHash>,
+) -> Result<Option<RunningHash>, AppendError> {
     let hashed = || {
         let mut hash = hash?;
         hash.update(bytes);
