@@ -10,6 +10,9 @@ use crate::storage::files;
 /// The file that a writer locks.
 pub(super) const LOCK: &str = "LOCK";
 
+/// The directory that holds the segments.
+pub(super) const SEGMENTS: &str = "ledger";
+
 /// The paths of one ledger (FILE-1).
 #[derive(Debug, Clone)]
 pub(super) struct Layout {
@@ -28,8 +31,8 @@ impl Layout {
     pub(super) fn new(dir: &Path) -> Self {
         let dir = files::resolve(dir);
         Self {
-            ledger: dir.join("ledger"),
-            seals: dir.join("ledger").join(SegmentHashes::NAME),
+            ledger: dir.join(SEGMENTS),
+            seals: dir.join(SEGMENTS).join(SegmentHashes::NAME),
             quarantine: dir.join("quarantine"),
             lock: dir.join(LOCK),
             dir,

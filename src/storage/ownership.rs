@@ -12,7 +12,7 @@ use std::sync::OnceLock;
 
 use rustix::process::geteuid;
 
-use super::layout::LOCK;
+use super::layout::{LOCK, SEGMENTS};
 
 /// How far below its ledger directory a file can be.
 const DEPTH: usize = 4;
@@ -51,7 +51,10 @@ pub(super) fn of_ledger_around(path: &Path) -> Option<u32> {
 /// Returns whether `path` lies in a ledger, or in a private directory such as the state directory.
 pub(super) fn belongs_to_a_service(path: &Path) -> bool {
     let parent = fs::metadata(super::files::parent_of(path));
-    of_ledger_around(path).is_some() || parent.is_ok_and(|parent| parent.mode() & 0o077 == 0)
+    // A new ledger gets its directory of segments before it has a lock.
+    path.ends_with(SEGMENTS)
+        || of_ledger_around(path).is_some()
+        || parent.is_ok_and(|parent| parent.mode() & 0o077 == 0)
 }
 
 /// Refuses to create what the user of the surrounding ledger could not read.

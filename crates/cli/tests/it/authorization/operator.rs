@@ -240,6 +240,20 @@ fn what_root_creates_belongs_to_the_owner_of_the_ledger() {
     for path in everything() {
         assert_eq!(path.metadata().unwrap().uid(), OWNER, "{}", path.display());
     }
+
+    fs::set_permissions(home.path(), fs::Permissions::from_mode(0o700)).unwrap();
+    let (server, token) = (host.serve(""), host.token("replica --scope read"));
+    for (name, command) in [
+        ("founded", "init --name New --founder ada".to_owned()),
+        ("joined", format!("join {} --token {token}", server.url)),
+    ] {
+        let dir = home.path().join(name);
+        host.ok(&format!("{command} --ledger {}", dir.display()));
+        let segment = dir.join("ledger/00000000000000000001.jsonl");
+        for path in segment.ancestors().take(3) {
+            assert_eq!(path.metadata().unwrap().uid(), OWNER, "{}", path.display());
+        }
+    }
 }
 
 #[test]
