@@ -148,7 +148,8 @@ fn is_other_file(path: &Path) -> bool {
     let read = File::open(path).and_then(|file| file.take(2).read_to_end(&mut start));
     match read {
         Ok(_) => !start.is_empty() && start != [0x1f, 0x8b],
-        Err(error) => error.kind() == io::ErrorKind::PermissionDenied,
+        // In a directory that can't be entered, the write fails and names that cause.
+        Err(error) => error.kind() == io::ErrorKind::PermissionDenied && path.exists(),
     }
 }
 
