@@ -22,7 +22,9 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
     def do_GET(self):
-        self.server.requests.append(self.path)
+        # LiteLLM lists some providers' models by itself, at any time.
+        if self.path != "/v1/models":
+            self.server.requests.append(self.path)
         if self.headers["Upgrade"] == "websocket" and self.headers["Connection"].lower() == "upgrade":
             self.wfile.write(b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n")
             self.wfile.write(self.rfile.readline())

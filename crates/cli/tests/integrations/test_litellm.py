@@ -321,8 +321,7 @@ def test_jobs_that_outlive_their_request_are_refused_although_their_models_are_a
     for path, body, value in JOBS:
         response = client.post(path, json=body)
         assert (response.status_code, f"add {value} to" in response.text) == (403, True), (path, response.text)
-    # LiteLLM lists some providers' models by itself.
-    assert set(provider.requests) <= {"/v1/models"}
+    assert provider.requests == []
     errors, paths = fine_tune(client, provider, "create")
     assert ("add fine_tuning to" in errors, paths) == (True, []), errors
 
@@ -343,7 +342,7 @@ def test_unchecked_jobs_need_a_grant_and_their_polls_are_no_uses(clinic, provide
     def reached(method, path, body=None):
         provider.requests.clear()
         client.request(method, path, json=body)
-        return bool(set(provider.requests) - {"/v1/models"})
+        return bool(provider.requests)
 
     def call_types():
         records = clinic.run("records", "find")
