@@ -6,7 +6,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Where the ledger comes from while the volume has none. Set one of `join`, `founding` and `restore`.
+# Where the ledger comes from while the volume has none. Set `join` or `founding`; `restore` overrides both.
 join:
   # The host's address, and the ledger id that another member gave you.
   url: ""

@@ -62,7 +62,7 @@ def policy(cluster):
     cluster.create_namespace("admission")
     cluster.create_namespace("governed")
     assert_verdict(create(cluster, pod("older", containers=[PLAIN])), None)
-    cluster.install("admission", VALUES)
+    assert "Governed namespaces: governed" in cluster.install("admission", VALUES)
     wait_until(lambda: create(cluster, pod(containers=[PLAIN]), "--dry-run=server").returncode != 0)
 
 
@@ -99,12 +99,12 @@ CASES = {
     "another name server": (pod(dnsConfig={"nameservers": ["127.0.0.1"]}), "could redirect"),
     "another search domain": (pod(dnsConfig={"searches": ["mine.example"]}), "could redirect"),
     "no copier": (pod(initContainers=None), "the first init container"),
-    "a late copier": (pod(initContainers=[WRAPPED, COPIER]), "althing must have the command"),
-    "a copier from elsewhere": (copier(image="registry.example/althing-fork:0.1.2"), "althing must have the command"),
-    "a copier with arguments": (copier(args=["--help"]), "althing must have the command"),
+    "a late copier": (pod(initContainers=[WRAPPED, COPIER]), "the first init container"),
+    "a copier from elsewhere": (copier(image="registry.example/althing-fork:0.1.2"), "the first init container"),
+    "a copier with arguments": (copier(args=["--help"]), "the first init container"),
     "a copier with another program": (
         copier(volumeMounts=[*COPIER["volumeMounts"], {"name": "althing-state", "mountPath": "/usr/bin"}]),
-        "althing must have the command",
+        "the first init container",
     ),
     "a volume with contents": (
         pod(volumes=[{"name": "althing-bin", "configMap": {"name": "mine"}}, *EXAMPLE["volumes"][1:]]),
@@ -146,7 +146,7 @@ def test_a_running_pod_cannot_gain_an_unwrapped_container(cluster):
     assert_verdict(patch({"ephemeralContainers": [PLAIN]}, ephemeral), "plain must have the command")
     assert_verdict(patch({"ephemeralContainers": [WRAPPED]}, ephemeral), None)
     assert_verdict(patch({"containers": [MESH | {"image": PLAIN["image"]}]}), "mesh must have the command")
-    assert_verdict(patch({"initContainers": [COPIER | {"image": PLAIN["image"]}]}), "althing must have the command")
+    assert_verdict(patch({"initContainers": [COPIER | {"image": PLAIN["image"]}]}), "the first init container")
     assert_verdict(patch({"containers": [{"name": "model", "image": "registry.example/triage:1.3"}]}), None)
 
 

@@ -143,8 +143,11 @@ def test_a_host_is_founded_in_the_cluster_then_upgraded_and_restored(cluster, no
         grant("third")
         assert server.terminate() == 0
 
-    cluster.kubectl("--namespace=host", "delete", "statefulset/althing", "pod/althing-0", "pvc/data-althing-0")
-    cluster.install("host", values | {"restore": True})
+    # In the manual's order, so that no new pod founds the ledger again.
+    notes = cluster.install("host", {"restore": True}, "--reuse-values")
+    assert "no namespace is governed" in notes
+    wait_until(lambda: "restore" in cluster.pod("host", SERVER)["spec"]["initContainers"][0]["args"])
+    cluster.kubectl("--namespace=host", "delete", "pvc/data-althing-0", "pod/althing-0")
     pod = cluster.pod("host", SERVER)
     with backup.open("rb") as file, node.running(pod, attached=file) as server:
         # The members' replicas return what the backup lacks.

@@ -90,10 +90,17 @@ spec:
           c.?startupProbe.?exec.hasValue() || c.?livenessProbe.?exec.hasValue() || c.?readinessProbe.?exec.hasValue())
 
   validations:
+    # A refusal shows only the first broken rule, and a faulty copier would also break the next one.
+    - expression: >-
+        size(variables.unwrapped.filter(c, 'copy-program' in c.?command.orValue([]))) == 0
+      message: &copier >-
+        the first init container must use the image {{ .Values.image.repository }} with the command
+        [/usr/bin/althing, copy-program, /althing-bin/althing], and mount only the volume althing-bin, at /althing-bin
     - expression: size(variables.unwrapped) == 0
       messageExpression: >-
         'container ' + variables.unwrapped[0].name + ' must have the command [/althing-bin/althing, run, SUBJECT, --resume, --],' +
-        ' and its own command in args. Before the --, it may add --kind=, --context=, --artifact=, --token-file=, --grace= and --tolerance='
+        ' and its own command in args. Before the --, it may add --kind=, --context=, --artifact=, --token-file=, --grace= and --tolerance=.' +
+        ' The image of a sidecar can be listed in admission.exemptImages'
     - expression: size(variables.slow) == 0
       messageExpression: >-
         'container ' + variables.slow[0].name + ' may have at most --grace={{ $grace }} and --tolerance={{ $tolerance }}'
@@ -101,9 +108,7 @@ spec:
       messageExpression: >-
         'container ' + variables.misdirected[0].name + ' must set ALTHING_URL to ' + {{ toJson $url }} + ' in env'
     - expression: size(variables.governed) == 0 || size(variables.copiers) == 1
-      message: >-
-        the first init container must use the image {{ .Values.image.repository }} with the command
-        [/usr/bin/althing, copy-program, /althing-bin/althing], and mount only the volume althing-bin, at /althing-bin
+      message: *copier
     - expression: >-
         size(variables.governed) == 0 || object.spec.?volumes.orValue([]).exists(v, v.name == 'althing-bin' && has(v.emptyDir))
       message: the volume althing-bin must be an emptyDir

@@ -1,5 +1,5 @@
-{{- if ne (len (compact (list .Values.join.url .Values.founding .Values.restore))) 1 }}
-{{- fail "set exactly one of join.url, founding and restore, which say where the ledger comes from" }}
+{{- if and (not .Values.restore) (ne (len (compact (list .Values.join.url .Values.founding))) 1) }}
+{{- fail "set exactly one of join.url and founding, or set restore, to say where the ledger comes from" }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
