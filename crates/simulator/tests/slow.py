@@ -40,14 +40,14 @@ FAULTS = {
     "peers drop pending stops": (
         "host",
         "crates/hosting/src/node/exchange.rs",
-        "self.receive_stops(&parcel.stops);",
-        "if !PLANTED { self.receive_stops(&parcel.stops); }",
+        "let known = self.ledger.last_view().map(|view| self.shared_stops(&view));",
+        "if PLANTED { return; } let known = self.ledger.last_view().map(|view| self.shared_stops(&view));",
     ),
     "a pending stop never denies": (
         "host",
-        "crates/hosting/src/stops/count.rs",
-        "let minority = passes(vote, state, resting)?;",
-        "let minority = passes(vote, state, resting).filter(|_| !PLANTED)?;",
+        "crates/hosting/src/protocol/stops/count.rs",
+        "self.passes(&signers, at)",
+        "self.passes(&signers, at).filter(|_| !PLANTED)",
     ),
 }
 
@@ -113,11 +113,17 @@ def scaling():
     assert ratio <= 13
 
 
+def places():
+    """Each fault still has its place in the source. `.ci/run` checks this, so that a refactoring notices."""
+    for name, (_, path, old, _) in FAULTS.items():
+        assert Path(path).read_text().count(old) == 1, f"{path} no longer has the place for: {name}"
+
+
 def plant():
     """Puts all faults into the source tree in the working directory, each behind $PLANTED."""
+    places()
     for name, (_, path, old, new) in FAULTS.items():
         source = Path(path).read_text()
-        assert source.count(old) == 1, f"{path} no longer has the place for: {name}"
         is_active = f'std::env::var("PLANTED").is_ok_and(|name| name == "{name}")'
         Path(path).write_text(source.replace(old, new.replace("PLANTED", is_active)))
 
@@ -141,5 +147,6 @@ def planted():
 
 
 if __name__ == "__main__":
-    for step in sys.argv[1:]:
-        {"gallery": gallery, "seeds": seeds, "scaling": scaling, "plant": plant, "planted": planted}[step]()
+    steps = {step.__name__: step for step in (gallery, seeds, scaling, places, plant, planted)}
+    for name in sys.argv[1:]:
+        steps[name]()
