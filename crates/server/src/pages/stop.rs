@@ -77,7 +77,7 @@ pub(super) fn pending_notices(source: &PageSource<'_>, subject: Option<&Subject>
                     @if !is_freeze && stop.state == StopState::Collecting { " Members approve it with " code { "althing stop --revoke" } "." }
                 }
                 @if let Some(subject) = subject.filter(|_| is_freeze && stop.state == StopState::Collecting) {
-                    a.button href=(link("/stop", &subject)) { @if source.is_secretary() { "Open" } @else { "Review and vote" } }
+                    a.button href=(link("/stop", &subject)) { "Open" }
                 }
             }
         }
@@ -204,7 +204,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
                     @if can_block { " Because you operate this server, it is also blocked here at once." }
                 }
             }
-            @if let Some(rule) = progress::warning(state, action, state.at) { p.notice.open { (escaped(&source.names.plain(&rule))) } }
+            @if let Some(rule) = progress::warning(state, action, state.at) { p.notice.open { (escaped(&source.names.explained(&rule))) } }
             (signing.form(&link("/stop", &subject), &fields, "stop it"))
             @if can_block {
                 form method="post" action=(link("/stop/block", &subject)) {
