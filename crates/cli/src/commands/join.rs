@@ -112,7 +112,8 @@ pub fn run(
     }
     if join.discard_history {
         session.confirm_loss(
-            "Replace this replica's history with the host's, even if it lacks signed entries?",
+            "Replace this replica's history with the host's, even if it lacks signed entries? Whatever they revoked \
+             is allowed again.",
         )?;
     }
     let from_file = join.token_file.as_deref().map(read_token).transpose()?;
