@@ -96,7 +96,8 @@ def every_front_says_the_same(server, ledger):
     check(len(lines) >= 10, f"there is something to compare: {lines}")
     for sentence, note in zip(lines[::2], lines[1::2]):
         decision, note = note.split(": ", 1)
-        check(sentence in shown, f"{sentence}: on the page {shown}")
+        # The board calls a grant an approval.
+        check(sentence.replace(" grant", " approval") in shown, f"{sentence}: on the page {shown}")
         # What is read tomorrow does not say that something is "in 4 days".
         lasting = re.sub(r"( UTC), (now|in \d+ \w+|\d+ \w+ ago)\.", r"\1.", note)
         check(sentence in feed and lasting in feed, f"{sentence} {lasting}: in the feed {feed}")
