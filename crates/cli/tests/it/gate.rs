@@ -171,6 +171,20 @@ fn downloads_and_cache_snapshots_of_one_revision_match() {
 }
 
 #[test]
+fn a_revocation_that_ends_the_only_vote_on_a_bare_name_reports_the_stop() {
+    for kind in ["model", "agent"] {
+        let place = Place::founded();
+        let vote = place.propose(&format!("authorize-{kind} draft"));
+        let stop = |member| place.run(&format!("stop draft --revoke --reason Test --as {member}"));
+        stop("ada").exits(3);
+        let stopped = stop("dan").exits(0);
+        assert!(stopped.stdout.contains("Stopped, and in the ledger."));
+        assert!(stopped.stdout.contains(&format!("urn:{kind}:draft")));
+        assert_ne!(place.status(&vote), "open");
+    }
+}
+
+#[test]
 fn bare_names_become_urns_and_typos_get_a_suggestion() {
     let place = Place::founded();
     for name in [

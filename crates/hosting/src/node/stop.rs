@@ -15,13 +15,14 @@ use althing::rules::state::ProposalState;
 use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
 use althing::{
-    Action, Command, Decision, Digest, NodeId, Proposal, ProposalId, State, SubjectName, Timestamp,
+    Action, Command, Decision, Digest, GrantKind, NodeId, Proposal, ProposalId, State, Subject,
+    SubjectName, Timestamp,
 };
 
 /// What a member asks [`Node::stop`] for.
 #[derive(Debug, Clone)]
 pub struct StopRequest {
-    pub(super) subject: SubjectName,
+    subject: SubjectName,
     reason: Prose,
     pub(super) revokes: bool,
 }
@@ -64,7 +65,9 @@ impl Node {
         let now = signing.stop_time()?;
         let mut signed = Vec::new();
         let mut warnings = Vec::new();
-        for action in self.stop_actions(request)? {
+        // A stop can end the only open vote that a bare name refers to, so the name is looked up only once.
+        let target = request.subject.resolve(&self.ledger.view()?.state)?;
+        for action in self.actions_to_stop(&target, request)? {
             let verb = if request.revokes { "Revoke" } else { "Freeze" };
             let subject = action.subject().unwrap_or_default();
             let title = format!("{verb} {subject:.240}");
@@ -95,7 +98,7 @@ impl Node {
             // Without one, an identical stop has passed in its place, or the vote has ended.
             signed.extend(progress);
         }
-        self.stop_outcome(request, signed, warnings)
+        self.stop_outcome(&target, request, signed, warnings)
     }
 
     /// What [`stop`](Self::stop) would ask the group to decide, to show to the member first. It is empty if the ledger
@@ -104,12 +107,20 @@ impl Node {
     /// # Errors
     /// If the name is ambiguous, or the ledger can't be read.
     pub fn stop_actions(&self, request: &StopRequest) -> Result<Vec<Action>, NodeError> {
+        let target = request.subject.resolve(&self.ledger.view()?.state)?;
+        self.actions_to_stop(&target, request)
+    }
+
+    pub(super) fn actions_to_stop(
+        &self,
+        (kind, subject): &(GrantKind, Subject),
+        request: &StopRequest,
+    ) -> Result<Vec<Action>, NodeError> {
         let view = self.ledger.view()?;
-        let (kind, subject) = request.subject.resolve(&view.state)?;
         let now = self.ledger.now();
         Ok(stops_to_sign(
-            kind,
-            &subject,
+            *kind,
+            subject,
             request.revokes,
             &view.state,
             now,

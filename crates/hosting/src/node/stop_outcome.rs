@@ -12,7 +12,7 @@ use crate::protocol::stops::{StopProgress, StopState};
 use althing::authorization::Authorizer;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
-use althing::{Action, ProposalId, ProposalKind, Seconds, Subject, Timestamp};
+use althing::{Action, GrantKind, ProposalId, ProposalKind, Seconds, Subject, Timestamp};
 
 /// How far a stop has come. It displays as one sentence, and serializes as `althing stop --json` prints it.
 #[derive(Debug, Serialize)]
@@ -75,14 +75,15 @@ impl Node {
     /// `stops` are the votes that the member has just approved.
     pub(super) fn stop_outcome(
         &self,
+        target: &(GrantKind, Subject),
         request: &StopRequest,
         mut stops: Vec<StopProgress>,
         mut warnings: Vec<String>,
     ) -> Result<StopOutcome, NodeError> {
         let report = self.report()?;
         let authorizer = self.authorizer()?;
-        let (_, subject) = request.subject.resolve(&authorizer.view().state)?;
-        let left = self.stop_actions(request)?;
+        let subject = target.1.clone();
+        let left = self.actions_to_stop(target, request)?;
         for stop in &mut stops {
             if stop.state == StopState::Collecting
                 && let Some(twin) = complete_twin(stop, &report, authorizer.now())
