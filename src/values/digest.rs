@@ -21,8 +21,8 @@ impl Digest {
     /// The digest of `bytes`.
     #[must_use]
     pub fn of(bytes: &[u8]) -> Self {
-        // Without SHA instructions, AWS-LC's assembly is three times as fast. With them, the cost of each call into
-        // that library outweighs the hashing.
+        // Without SHA instructions, AWS-LC's assembly is faster. With them, the cost of each call into that library
+        // outweighs the hashing.
         #[cfg(target_arch = "x86_64")]
         if !is_x86_feature_detected!("sha") {
             let hash = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, bytes);
