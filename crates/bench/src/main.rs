@@ -46,7 +46,7 @@ use tempfile::TempDir;
 const USAGE: &str = "\
 How long Althing takes beside programs that do a part of its work, as a table.
 
-Usage: cargo run --profile dist -p althing-bench [-- PART]
+Usage: cargo run --release -p althing-bench [-- PART]
 
 PART is ledgers, start-up, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, cluster, idle, inventory,
 pages, formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
