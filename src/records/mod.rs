@@ -4,56 +4,11 @@
 //! by the ledger: may the model run, was the agent allowed to? Now and then it signs the head of its records into the
 //! ledger, so that nothing can be changed or left out afterwards (SIGN-7).
 
-mod amounts;
-mod anchors;
-mod book;
-mod calls;
-mod deletion;
-mod disk;
-mod draft;
-mod erasures;
 mod error;
-mod event;
-mod follow_ups;
-mod governance_export;
-mod judgement;
-mod layout;
-mod log;
-mod log_form;
-mod log_line;
-mod log_reader;
-mod mapping;
-mod marks;
-mod obstacles;
-mod older_log;
-mod options;
-mod paths;
-mod persons;
-mod positions;
-mod presets;
-mod preview;
-mod proof;
-mod repeats;
-mod report;
-mod reported;
-mod restored;
-mod restores;
-mod retraction;
-mod row;
-mod row_context;
-mod sealing;
-mod search;
-mod settings;
-mod spelling;
-mod stored;
-mod subject_keys;
-mod subjects;
-mod times;
-mod tombstones;
-mod unmapped_names;
-mod uses;
-mod verifying;
-mod writer;
+mod import;
+mod privacy;
+mod store;
+mod usage;
 
 use std::collections::BTreeMap;
 
@@ -63,36 +18,36 @@ use crate::rules::grants::CheckReason;
 use crate::values::text::named_enum;
 use crate::values::time::{Seconds, Timestamp};
 
-pub use deletion::RecordDeletion;
 pub use error::RecordsError;
-pub use event::{Enforcement, EventKind, RecordEvent};
-pub use log::{RecordLog, VerifyLogError};
-pub use log_form::{LogForm, LogMember};
-pub use log_line::{flat, wrong_form};
-pub use mapping::{Mapping, MappingError};
-pub use marks::RecordMark;
-pub use older_log::{OlderLog, OlderLogError};
-pub use options::LogOptions;
-pub use persons::{forget, pseudonym};
-pub use positions::{PositionLock, Positions};
-pub use presets::Preset;
+pub use import::log_form::{LogForm, LogMember};
+pub use import::log_line::{flat, wrong_form};
+pub use import::mapping::{Mapping, MappingError};
+pub use import::older_log::{OlderLog, OlderLogError};
+pub use import::options::LogOptions;
+pub use import::positions::{PositionLock, Positions};
+pub use import::presets::Preset;
 #[doc(hidden)]
-pub use preview::{MappingDraft, RecordSurvey, Survey};
-pub use proof::prove;
-pub use report::{CallGroup, LogReport, LogWarning};
-pub use reported::{Prediction, PredictionLog, RecordedPrediction};
-pub use restores::RecordRestore;
+pub use import::preview::{MappingDraft, RecordSurvey, Survey};
+pub use import::report::{CallGroup, LogReport, LogWarning};
+pub use import::reported::{Prediction, PredictionLog, RecordedPrediction};
 #[doc(hidden)]
-pub use retraction::Retracted;
-pub use retraction::{Retraction, RetractionError};
-pub use sealing::{OpenedRecord, RecordKey};
-pub use search::RecordQuery;
-pub use stored::StoredRecord;
+pub use import::times::Offsets;
+pub use privacy::persons::{forget, pseudonym};
+pub use privacy::sealing::{OpenedRecord, RecordKey};
+pub use store::deletion::RecordDeletion;
+pub use store::log::{RecordLog, VerifyLogError};
+pub use store::marks::RecordMark;
+pub use store::proof::prove;
+pub use store::restores::RecordRestore;
 #[doc(hidden)]
-pub use times::Offsets;
-pub use uses::{DailyUses, SetAside, USED_DAYS, UseCounts, UsedName, day_before};
-pub use verifying::{RecordAudit, RecordCounts, VerifiedRecords, verify};
-pub use writer::{RecordResult, Records};
+pub use store::retraction::Retracted;
+pub use store::retraction::{Retraction, RetractionError};
+pub use store::search::RecordQuery;
+pub use store::stored::StoredRecord;
+pub use store::verifying::{RecordAudit, RecordCounts, VerifiedRecords, verify};
+pub use store::writer::{RecordResult, Records};
+pub use usage::event::{Enforcement, EventKind, RecordEvent};
+pub use usage::uses::{DailyUses, SetAside, USED_DAYS, UseCounts, UsedName, day_before};
 
 /// The name that a member gives to its records where it keeps only one log.
 pub const LOG: &str = "records";

@@ -156,36 +156,49 @@ fn each_part_names_only_those_below_it() {
     }
 }
 
+/// The module of hosting that a path belongs to. Three folders hold several layers, so each of their modules counts.
+fn hosting_module(root: &Path, path: &str) -> String {
+    let mut parts = path.split("::").map(|part| {
+        let mut words = part
+            .trim()
+            .split(|c: char| !c.is_alphanumeric() && c != '_');
+        words.next().unwrap_or_default()
+    });
+    let top = parts.next().unwrap_or_default();
+    let child = parts.next().unwrap_or_default();
+    let is_layered = ["replica", "store", "transport"].contains(&top);
+    if is_layered && root.join(top).join(format!("{child}.rs")).exists() {
+        return format!("{top}::{child}");
+    }
+    top.to_owned()
+}
+
 #[test]
 fn the_modules_of_hosting_import_each_other_without_a_cycle() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/hosting/src");
     let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for file in sources(&root) {
-        let top = file.strip_prefix(&root).unwrap().iter().next().unwrap();
-        let module = top.to_str().unwrap().trim_end_matches(".rs").to_owned();
+        let relative = file.strip_prefix(&root).unwrap().to_str().unwrap();
+        let module = hosting_module(&root, &relative.replace('/', "::"));
         let text = fs::read_to_string(&file).unwrap();
         let code = text
             .lines()
             .filter(|line| !line.trim_start().starts_with("//"));
         let code: String = code.collect();
+
         let paths = code.split("crate::").skip(1).flat_map(|after| {
             let list = after
                 .strip_prefix('{')
                 .and_then(|list| list.split('}').next());
             list.map_or_else(|| vec![after], |list| list.split(',').collect())
         });
-        let names = paths.filter_map(|path| {
-            path.trim()
-                .split(|c: char| !c.is_alphanumeric() && c != '_')
-                .next()
-        });
-        let others: Vec<_> = names
+        let others: Vec<_> = paths
+            .map(|path| hosting_module(&root, path))
             .filter(|name| *name != module)
-            .map(str::to_owned)
             .collect();
         imports.entry(module).or_default().extend(others);
     }
-    assert!(imports["node"].contains("replica"));
+    assert!(imports["node"].contains("replica") && imports["replica"].contains("store::place"));
     assert_no_cycle(imports);
 }
 
@@ -350,7 +363,11 @@ fn pure_parts_know_no_clock_no_chance_no_files_no_floats_and_no_unordered_maps()
 #[test]
 fn files_that_somebody_else_may_have_prepared_are_reached_through_one_module() {
     // The first is built for tests only, the others read certificates and models that the user names.
-    let others = ["storage/faulty.rs", "server/src/tls.rs", "src/artifact.rs"];
+    let others = [
+        "storage/faulty.rs",
+        "server/src/http/tls.rs",
+        "src/artifact.rs",
+    ];
     for dir in ["src", "crates/server/src"] {
         for (place, line) in code_below(dir) {
             if !others.iter().any(|other| place.contains(other)) {

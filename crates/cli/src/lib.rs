@@ -20,6 +20,7 @@ mod enforcement;
 mod error;
 mod exit;
 mod first_release;
+mod options;
 mod output;
 mod overview;
 mod problem;

@@ -7,9 +7,9 @@ use anstream::{AutoStream, ColorChoice};
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use super::args::{ColorMode, GlobalArgs};
 use super::error::CliError;
 use super::exit::ExitReason;
+use super::options::{ColorMode, GlobalArgs};
 use super::style;
 
 /// A result that a command reports.

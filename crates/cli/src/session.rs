@@ -17,9 +17,9 @@ use std::time::Duration;
 use etcetera::BaseStrategy as _;
 use zeroize::Zeroizing;
 
-use crate::args::GlobalArgs;
 use crate::error::CliError;
 use crate::exit::ExitReason;
+use crate::options::GlobalArgs;
 use crate::state_directory::StateDirectory;
 use crate::style::escaped;
 use crate::upstream;

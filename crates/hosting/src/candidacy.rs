@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::connection::{Connection, HostConnection};
 use crate::discarded::Discarded;
 use crate::error::CopyError;
-use crate::http::HttpHost;
-use crate::place;
 use crate::protocol::election::{add_signatures, is_won, next_term};
 use crate::protocol::facts::Facts;
+use crate::store::place;
 use crate::store::queue;
+use crate::transport::connection::{Connection, HostConnection};
+use crate::transport::http::HttpHost;
 use althing::keys::JournalError;
 use althing::ledger::clock::system_time;
 use althing::ledger::proofs::{consistency, root_at};

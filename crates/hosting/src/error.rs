@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use crate::connection::HostError;
+use crate::transport::connection::HostError;
 use althing::keys::KeyStoreError;
 use althing::ledger::signing::SignError;
 use althing::{LedgerError, LedgerId, State, Timestamp};

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::place;
+use crate::store::place;
 use crate::time::{TOLERANCE, seconds};
 use althing::authorization::quorum::{attestors, is_attested, quorum_time};
 use althing::chain::checkpoint::CheckpointError;

@@ -14,25 +14,16 @@
 
 mod candidacy;
 mod changes;
-mod cluster;
-mod confirmations;
-mod connection;
-mod copy;
 mod discarded;
 mod driver;
 mod error;
 mod heads;
 mod history;
-mod http;
-mod installation;
-mod kept_checkpoints;
 mod keyring;
-mod leases;
 mod login;
 mod machine_key;
 mod node;
 mod peers;
-mod place;
 mod protocol;
 mod published;
 mod replica;
@@ -49,41 +40,35 @@ mod witness;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use candidacy::Candidacy;
-pub use connection::{HostConnection, HostError};
-pub use copy::{CopyStatus, LedgerCopy};
 pub use driver::follower::{Follower, FollowerBuilder};
 pub use error::CopyError;
 pub use heads::SignedHeads;
 #[allow(deprecated, reason = "released")]
 pub use heads::merged;
 pub use history::RestoredEntries;
-pub use http::HttpHost;
 pub use login::HostLogin;
 pub use machine_key::MachineKey;
 pub use node::{
     Declined, Node, NodeBuilder, NodeError, NodeReport, Reach, StopOutcome, StopRequest,
     Submission, SyncReport,
 };
-pub use place::{followed_host, known_checkpoint};
-#[allow(deprecated, reason = "released")]
-pub use place::{set_followed_host, vouched_until};
 pub use protocol::stops::{StopProgress, StopState};
 pub use published::compare_published;
+pub use replica::copy::{CopyStatus, LedgerCopy};
 pub use service_client::ServiceClient;
+pub use store::place::{followed_host, known_checkpoint};
+#[allow(deprecated, reason = "released")]
+pub use store::place::{set_followed_host, vouched_until};
 pub use store::statements::{DroppedStatement, SentStatement, dropped_statements, sent};
 pub use transport::HttpReceiver;
+pub use transport::connection::{HostConnection, HostError};
+pub use transport::http::HttpHost;
 
 /// Shared with Althing's own server and CLI. Not part of the stable API.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::changes::Changes;
-    pub use crate::cluster::{ClusterStatus, RECORD_STATE};
-    pub use crate::confirmations::Holdings;
-    pub use crate::connection::{ClusterStart, Connection, Connector};
     pub use crate::driver::worker::BackgroundWorker;
-    pub use crate::installation::restored::{Restoration, discard_history, mark_restored};
-    pub use crate::installation::roster::ReplicaId;
-    pub use crate::leases::RENEWAL;
     pub use crate::node::cosigning::CheckpointKeeper;
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{
@@ -92,11 +77,17 @@ pub mod internal {
     };
     pub use crate::node::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
     pub use crate::peers::{PeerRequest, StopFeed, SyncMessage};
-    pub use crate::place::{check_room, is_node_running, link_node_keys};
     pub use crate::protocol::exchange::Summary;
     pub use crate::protocol::leases::{Lease, Point};
     pub use crate::protocol::role::Reason;
     pub use crate::protocol::stops::open_stop;
+    pub use crate::store::confirmations::Holdings;
+    pub use crate::store::installation::restored::{Restoration, discard_history, mark_restored};
+    pub use crate::store::installation::roster::ReplicaId;
+    pub use crate::store::leases::RENEWAL;
+    pub use crate::store::place::{check_room, is_node_running, link_node_keys};
+    pub use crate::transport::cluster::{ClusterStatus, RECORD_STATE};
+    pub use crate::transport::connection::{ClusterStart, Connection, Connector};
 }
 
 /// A panic can't leave these values inconsistent: they are caches of what is on disk.

@@ -6,9 +6,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::connection::HostError;
 pub(crate) use crate::protocol::role::{NO_MEMBER, WRONG_CLOCK};
 use crate::time::{from_seconds, seconds};
+use crate::transport::connection::HostError;
 use althing::rules::statement::StatementContent;
 use althing::{PublicKey, Timestamp};
 

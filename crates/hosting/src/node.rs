@@ -35,11 +35,11 @@ use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use crate::error::CopyError;
 use crate::heads::SignedHeads;
-use crate::installation::pins::Pins;
-use crate::installation::restored;
 use crate::lock;
-use crate::place::followed_host;
 use crate::replica::{Replica, Settings};
+use crate::store::installation::pins::Pins;
+use crate::store::installation::restored;
+use crate::store::place::followed_host;
 use althing::authorization::{
     Answer, Authorizer, HeadError, Installation, Question, Role, Unavailable,
 };

@@ -1,9 +1,9 @@
 //! Detects split views by comparing the heads that members publish at their domains.
 
-use crate::copy::LedgerCopy;
 use crate::error::CopyError;
-use crate::http::HttpHost;
+use crate::replica::copy::LedgerCopy;
 use crate::threads::Executor;
+use crate::transport::http::HttpHost;
 use althing::keys::MlDsaVerifier;
 use althing::rules::record::HeadSigner;
 use althing::{Checkpoint, State};

@@ -1,5 +1,9 @@
 //! A replica together with the choice of server to follow.
+//!
+//! [`copy`] replicates from one server through `transport`, and verifies every entry before it is stored. This file and
+//! `failover` choose that server, so replication needs to know nothing about elections.
 
+pub(crate) mod copy;
 mod failover;
 
 use std::path::{Path, PathBuf};
@@ -10,18 +14,18 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use crate::candidacy::Candidacy;
-use crate::connection::{Connection, Connector, HostError};
-use crate::copy::{LedgerCopy, Synced};
 use crate::discarded::Discarded;
 use crate::error::CopyError;
-use crate::http::HttpHost;
-use crate::installation::restored;
 use crate::machine_key::MachineKey;
 use crate::peers::AddressBook;
-use crate::place::{change_role, followed_host, is_same_url};
 use crate::protocol::role::Reason;
+use crate::replica::copy::{LedgerCopy, Synced};
+use crate::store::installation::restored;
+use crate::store::place::{change_role, followed_host, is_same_url};
 use crate::threads::Executor;
 use crate::transport::REQUEST_TIMEOUT;
+use crate::transport::connection::{Connection, Connector, HostError};
+use crate::transport::http::HttpHost;
 use althing::authorization::{Fault, Role};
 use althing::ledger::ViewLoader;
 use althing::side_files::{ELECTION, HOST_TOKEN};

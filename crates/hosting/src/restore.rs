@@ -5,12 +5,12 @@
 
 use std::path::Path;
 
-use crate::connection::HostConnection;
 use crate::error::CopyError;
 use crate::history::RestoredEntries;
-use crate::installation::restored;
-use crate::place::known_checkpoint;
 use crate::protocol::role::BEHIND_HINT;
+use crate::store::installation::restored;
+use crate::store::place::known_checkpoint;
+use crate::transport::connection::HostConnection;
 use althing::ledger::LedgerView;
 use althing::storage::LedgerFiles;
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde_json::Value;
 use ureq::Agent;
 
-use crate::connection::HostError;
 use crate::transport::connect;
+use crate::transport::connection::HostError;
 
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
 

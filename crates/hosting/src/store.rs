@@ -1,4 +1,12 @@
-//! The side files of a ledger directory, which several processes share.
+//! The side files of a ledger directory: its role, queue, leases, confirmations and restore state.
+//!
+//! Several processes share a directory, so these facts live in files. This folder loads and saves them, and leaves the
+//! decisions to `protocol`. It does not use `node` or `driver`.
 
+pub(crate) mod confirmations;
+pub(crate) mod installation;
+pub(crate) mod kept_checkpoints;
+pub(crate) mod leases;
+pub(crate) mod place;
 pub(crate) mod queue;
 pub(crate) mod statements;

@@ -1,5 +1,11 @@
-//! HTTP clients: TLS roots, proxies and webhooks.
+//! Connections to other processes: the host's requests, HTTP with its TLS roots and proxies, and the cluster's socket.
+//!
+//! The layers above talk to the traits in [`connection`], so tests and the simulator can replace the network. This
+//! folder carries the messages of `peers` and `protocol`, and decides nothing about them.
 
+pub(crate) mod cluster;
+pub(crate) mod connection;
+pub(crate) mod http;
 mod private;
 mod proxy;
 mod resolver;
@@ -13,7 +19,7 @@ use ureq::config::Config;
 use ureq::http::Uri;
 use ureq::unversioned::transport::{ConnectProxyConnector, Connector, TcpConnector};
 
-use crate::connection::HostError;
+use crate::transport::connection::HostError;
 use private::PublicOnly;
 use resolver::{SystemResolver, literal_address};
 use roots::CurrentRoots;

@@ -5,8 +5,8 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
-use crate::connection::HostError;
-use crate::http::HttpHost;
+use crate::transport::connection::HostError;
+use crate::transport::http::HttpHost;
 use althing::chain::note::SignedNote;
 use althing::values::merkle::ConsistencyProof;
 use althing::{Checkpoint, NodeId};

@@ -16,52 +16,16 @@
     reason = "a service is clock, files and threads"
 )]
 
-mod access;
-mod blocks;
-mod connections;
-mod description;
-mod drafts;
-mod endpoints;
+mod api;
+mod auth;
+mod board;
 mod error;
-mod events;
-mod feeds;
-mod files;
 mod following;
-#[doc(hidden)]
-pub mod founding;
-mod gate;
-mod group;
-mod handover;
-mod health;
-mod history;
-mod hosted_keys;
-mod hosting;
-#[doc(hidden)]
-pub mod invitations;
-mod leases;
-mod listen;
-mod mail;
-mod metrics;
-mod observe;
+mod http;
 mod options;
 mod pages;
-mod parameters;
-mod passkeys;
-mod peers;
-mod proofs;
-mod public_url;
-mod records;
-mod resources;
-mod routes;
-mod schemas;
 mod service;
-mod shares;
-mod side_file;
-mod signing_log;
-mod submit;
-mod tls;
-pub mod tokens;
-mod webhook;
+mod tasks;
 
 use std::io;
 use std::net::SocketAddr;
@@ -78,10 +42,15 @@ use althing_hosting::internal::BackgroundReplay;
 use althing_hosting::internal::Serving;
 use althing_hosting::{CopyError, HostError, MachineKey, Node};
 
-pub use access::{AccessMode, ProxyLogin, ProxyRule, TokenScope};
-pub use mail::{MailAddress, MailSettings};
+pub use auth::access::{AccessMode, ProxyLogin, ProxyRule, TokenScope};
+pub use auth::tokens;
+pub use board::founding;
+#[doc(hidden)]
+#[doc(hidden)]
+pub use board::invitations;
+pub use http::public_url::PublicUrl;
 pub use options::ServerOptions;
-pub use public_url::PublicUrl;
+pub use tasks::mail::{MailAddress, MailSettings};
 
 /// A server's settings.
 #[derive(Debug)]
@@ -264,7 +233,7 @@ pub fn serve_node<E: From<ServeError>>(
         .build()
         .map_err(ServeError::from)?;
     let ended = runtime.block_on(async {
-        let listener = listen::Listener::bind(&config, &options).await?;
+        let listener = http::listen::Listener::bind(&config, &options).await?;
         let (news, serving) = service::LedgerNews::new(&config);
         let node = open(serving)?;
         let _replay = BackgroundReplay::start(&node, log_replay).map_err(ServeError::from)?;

@@ -11,13 +11,13 @@ use tokio::sync::{Mutex, Semaphore, oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use crate::access::{AccessMode, Client};
+use crate::api::metrics::Metrics;
+use crate::api::records::RecordDesk;
+use crate::auth::access::{AccessMode, Client};
+use crate::auth::tokens::TokenFile;
 use crate::error::HttpError;
-use crate::metrics::Metrics;
+use crate::http::shares::{FairShares, ShareGuard};
 use crate::pages::LoginCookies;
-use crate::records::RecordDesk;
-use crate::shares::{FairShares, ShareGuard};
-use crate::tokens::TokenFile;
 use crate::{MailAddress, ProxyLogin, PublicUrl, ServeError, ServerConfig, ServerOptions};
 use althing::authorization::{Authorizer, Block, Unavailable};
 use althing::ledger::clock::system_time;
@@ -65,13 +65,13 @@ pub(crate) struct Service {
     pub(crate) patience: Duration,
     pub(crate) url: PublicUrl,
     /// `None` without TLS.
-    pub(crate) certificate: Option<watch::Receiver<crate::tls::ServedCertificate>>,
+    pub(crate) certificate: Option<watch::Receiver<crate::http::tls::ServedCertificate>>,
     /// True once the service ends.
     pub(crate) ending: watch::Sender<bool>,
     /// The latest authorizer, for those who wait for a denial.
     pub(crate) answers: watch::Sender<Option<Authorizer>>,
     pub(crate) waiting_leases: Semaphore,
-    pub(crate) gates: crate::leases::Gates,
+    pub(crate) gates: crate::api::leases::Gates,
     pub(crate) records: RecordDesk,
     pub(crate) denials: althing::DenialLog,
     pub(crate) node: Arc<Node>,
@@ -176,7 +176,7 @@ impl Service {
             ending: watch::Sender::new(false),
             answers: watch::Sender::new(None),
             waiting_leases: Semaphore::new((config.connections / 2).min(Semaphore::MAX_PERMITS)),
-            gates: crate::leases::Gates::default(),
+            gates: crate::api::leases::Gates::default(),
             signer_key: (config.signer.as_ref()).map(|it| it.key.public_key().clone()),
             signer: config.signer.map(Mutex::new),
             reads: FairShares::new(READS),

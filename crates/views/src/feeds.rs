@@ -2,12 +2,12 @@
 
 use maud::{PreEscaped, html};
 
-use crate::board::names::Names;
-use crate::board::story::caption;
-use crate::board::timeline::{EventKind, Timeline};
+use crate::model::timeline::{EventKind, Timeline};
 use crate::pages::LinkStyle;
+use crate::pages::story::caption;
 use crate::status::{StatusItem, StatusSection, StatusView};
 use crate::text::{escaped, time};
+use crate::wording::names::Names;
 use althing::{LedgerId, State, Timestamp};
 
 /// A feed with an entry for each item.

@@ -11,10 +11,10 @@ pub use fields::{FieldInput, FormField, fields, invitation};
 
 use super::authorizations::GrantView;
 use super::pages::links;
-use crate::board::facts::{self, SystemFacts};
-use crate::board::register::{approved_facts, same_again};
-use crate::board::subjects::subject_of;
 use crate::input;
+use crate::model::facts::{self, SystemFacts};
+use crate::model::register::{approved_facts, same_again};
+use crate::model::subjects::subject_of;
 use crate::uses::date;
 use althing::ledger::signing::{ClaimedKey, ProposalDraft};
 use althing::rules::action::{FreezeTarget, MemberChange, NewMember, RevocationTerms};

@@ -9,14 +9,14 @@
 pub mod answer;
 pub mod audit;
 pub mod authorizations;
-#[doc(hidden)]
-pub mod board;
 pub mod checkpoint;
 pub mod evidence;
 pub mod feeds;
 pub mod filter;
 pub mod forms;
 pub mod input;
+#[doc(hidden)]
+pub mod model;
 #[doc(hidden)]
 pub mod moment;
 pub mod nodes;
@@ -32,6 +32,8 @@ pub mod text;
 pub mod timeline;
 pub mod uses;
 pub mod why;
+#[doc(hidden)]
+pub mod wording;
 
 #[cfg(test)]
 mod tests;

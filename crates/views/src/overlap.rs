@@ -6,7 +6,7 @@ use althing::rules::grants::CheckReason;
 use althing::{Action, Grant, GrantId, Scope, State, Timestamp};
 
 use crate::SettledState;
-use crate::board::words::ARTIFACT;
+use crate::wording::words::ARTIFACT;
 
 /// Returns a warning if the grant narrows nothing, widens an earlier one, revives an ended one, or ends delegations.
 pub(crate) fn warning(state: &State, action: &Action, at: Timestamp) -> Option<String> {

@@ -10,10 +10,10 @@ use althing::rules::state::ProposalState;
 use althing::{GrantKind, Member, NodeId, PublicKey};
 
 use super::SettledState;
-use super::board::facts::SystemFacts;
-use super::board::names::Names;
-use super::board::words;
 use super::pages::{LinkStyle, NavItem, links};
+use crate::model::facts::SystemFacts;
+use crate::wording::names::Names;
+use crate::wording::words;
 
 /// The number of things of one sort that are found at most.
 const MOST: usize = 50;
@@ -108,7 +108,7 @@ pub fn used(uses: &UseCounts, text: &str, links: LinkStyle) -> Vec<FoundItem> {
         found(
             "used here",
             links.uses(it.kind, &it.name),
-            crate::board::inventory::short_name(&it.name).to_owned(),
+            crate::model::inventory::short_name(&it.name).to_owned(),
         )
     });
     found.take(MOST).collect()

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::text::{contradiction, failure, plural, time};
-use crate::board::outcome::Outcome;
+use crate::model::outcome::Outcome;
 use althing::{Decision, Event, NodeId, ProposalId, ProposalStatus, State};
 
 /// A piece of a summary.

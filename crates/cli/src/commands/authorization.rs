@@ -10,8 +10,8 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, PastArgs};
 use crate::style::{TextGrid, escaped};
 use althing_views::authorizations::{GrantList, GrantView};
-use althing_views::board::names::spelled_out;
 use althing_views::moment::MomentViews as _;
+use althing_views::wording::names::spelled_out;
 use althing_views::{View, text};
 
 /// Look at grants.

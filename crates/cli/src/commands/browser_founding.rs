@@ -15,8 +15,8 @@ use althing::values::slug::Slug;
 use althing::{Genesis, Timestamp};
 use althing_server::ServerConfig;
 use althing_server::founding::{PendingGroup, VALID_FOR, await_founders};
-use althing_views::board::names::PersonName;
 use althing_views::text;
+use althing_views::wording::names::PersonName;
 
 #[derive(Serialize)]
 struct FounderLink {

@@ -8,11 +8,11 @@ use clap::Args;
 use serde::Serialize;
 
 use super::receipt::{self, trust::TrustView};
-use crate::args::{each_pair, parse_ledger};
 use crate::artifact;
 use crate::enforcement::server::{server_url, token_without_server};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
+use crate::options::{each_pair, parse_ledger};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, PastArgs};
 use crate::style::{bad, bold, dim, escaped, fields, good};

@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use clap::Args;
 
-use crate::args::GlobalArgs;
 use crate::error::CliError;
 use crate::exit::ExitReason;
+use crate::options::GlobalArgs;
 use crate::session::CliSession;
 use althing::authorization::{Installation, Role};
 use althing::side_files::NODE_KEYS;

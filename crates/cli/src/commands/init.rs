@@ -27,7 +27,7 @@ use althing::values::label::{Label, Name};
 use althing::values::slug::Slug;
 use althing::values::weight::Weight;
 use althing_hosting::internal::{EnforcementPoints, check_address};
-use althing_views::board::names::PersonName;
+use althing_views::wording::names::PersonName;
 
 /// Arguments of `init`.
 #[derive(Debug, Args)]

@@ -15,12 +15,12 @@ use crate::session::CliSession;
 use crate::style::{TextGrid, escaped};
 use althing::{Command, Subject, Timestamp};
 use althing_logs::Workbook;
-use althing_views::board::columns::{Field, Mapping, Register};
-use althing_views::board::facts::{FactChange, SystemFacts};
-use althing_views::board::import::{Change, ImportPlan, ImportTerms};
-use althing_views::board::names::spelled_out;
-use althing_views::board::words::shortened;
+use althing_views::model::columns::{Field, Mapping, Register};
+use althing_views::model::facts::{FactChange, SystemFacts};
+use althing_views::model::import::{Change, ImportPlan, ImportTerms};
 use althing_views::uses::date;
+use althing_views::wording::names::spelled_out;
+use althing_views::wording::words::shortened;
 
 /// The rows that text output lists of each sort. JSON has all of them.
 const LISTED: usize = 10;

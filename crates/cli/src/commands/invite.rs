@@ -15,7 +15,7 @@ use althing::values::time::Seconds;
 use althing::{Command, Timestamp, Weight};
 use althing_server::PublicUrl;
 use althing_server::invitations::{InvitationError, Invitations};
-use althing_views::board::names::PersonName;
+use althing_views::wording::names::PersonName;
 use althing_views::{input, text};
 
 #[derive(Debug, Args)]

@@ -8,9 +8,9 @@ use clap::Args;
 use serde::Serialize;
 use zeroize::Zeroizing;
 
-use crate::args::parse_ledger;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
+use crate::options::parse_ledger;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{bold, escaped, fields, plural};

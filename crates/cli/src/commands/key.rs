@@ -9,9 +9,9 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 use zeroize::Zeroizing;
 
-use crate::args::parse_ledger;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
+use crate::options::parse_ledger;
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};

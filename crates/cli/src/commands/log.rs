@@ -16,10 +16,10 @@ use althing::chain::line::Line;
 use althing::rules::event::OPERATIONS;
 use althing::rules::{Constitution, Event, State};
 use althing::values::time::Timestamp;
-use althing_views::board::names::spelled_out;
 use althing_views::filter::EntryFilter;
 use althing_views::summary::EventSummary;
 use althing_views::text;
+use althing_views::wording::names::spelled_out;
 
 /// Arguments of `log`.
 #[derive(Debug, Args)]

@@ -9,8 +9,9 @@ use althing::rules::kind::GrantKind;
 use althing::rules::preview::PreviewedChange;
 use althing::rules::state::ProposalState;
 use althing_hosting::internal::ClusterRole;
-use althing_views::board::names::spelled_out;
-use althing_views::board::{consequences, progress};
+use althing_views::wording::consequences;
+use althing_views::wording::names::spelled_out;
+use althing_views::wording::progress;
 
 /// The action in a sentence, and a table of what changes, below a heading.
 pub fn text(heading: &str, action: &Action, state: &State) -> String {

@@ -12,12 +12,12 @@ use crate::session::{CliSession, PastArgs};
 use crate::style::{TextGrid, bold, dim, escaped, escaped_lines, fields};
 use althing::rules::kind::Decision;
 use althing::rules::state::ProposalStatus;
-use althing_views::board::consequences;
-use althing_views::board::facts::{Citation, SystemFacts, member_name};
-use althing_views::board::names::spelled_out;
-use althing_views::board::outcome::Outcome;
+use althing_views::model::facts::{Citation, SystemFacts, member_name};
+use althing_views::model::outcome::Outcome;
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::{ProposalEnd, ProposalList, ProposalView};
+use althing_views::wording::consequences;
+use althing_views::wording::names::spelled_out;
 use althing_views::{View, text};
 
 /// Look at proposals.

@@ -15,9 +15,9 @@ use althing::Timestamp;
 use althing::records::UseCounts;
 use althing_hosting::internal::EnforcementPoints;
 use althing_server::invitations::Invitations;
-use althing_views::board::integrity::Integrity;
-use althing_views::board::report::{Period, Report};
 use althing_views::input;
+use althing_views::model::integrity::Integrity;
+use althing_views::pages::report::{Period, Report};
 
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(

@@ -28,8 +28,8 @@ use althing_hosting::internal::{
 use althing_hosting::{Node, SentStatement};
 use althing_hosting::{NodeReport, StopState};
 use althing_server::invitations::Invitations;
-use althing_views::board::notices::Notice;
-use althing_views::board::timeline::Timeline;
+use althing_views::model::notices::Notice;
+use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusSubject, StatusView};
 use althing_views::stops::StopReport;

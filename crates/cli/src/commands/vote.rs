@@ -19,9 +19,9 @@ use althing::values::label::Prose;
 use althing::values::time::Timestamp;
 use althing::{Action, ProposalId, State};
 use althing_server::invitations::Invitations;
-use althing_views::board::card::earlier_objections;
-use althing_views::board::names::Names;
-use althing_views::board::progress::{OUTGROWN, again, can_be_proposed_again, is_outgrown};
+use althing_views::pages::card::earlier_objections;
+use althing_views::wording::names::Names;
+use althing_views::wording::progress::{OUTGROWN, again, can_be_proposed_again, is_outgrown};
 
 /// Arguments of `vote`.
 #[derive(Debug, Args)]

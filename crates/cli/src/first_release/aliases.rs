@@ -8,11 +8,11 @@ use clap::{Args, Parser, Subcommand};
 use serde_json::json;
 
 use super::{cell, intercept, json_report, predict};
-use crate::args::{GlobalArgs, parse_ledger};
 use crate::commands::founding::FoundingFile;
 use crate::commands::{check, receipt};
 use crate::error::CliError;
 use crate::exit::ExitReason;
+use crate::options::{GlobalArgs, parse_ledger};
 use crate::output::{CliOutput, CommandReport as _};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};

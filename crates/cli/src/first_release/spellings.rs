@@ -4,8 +4,8 @@ use std::ffi::{OsStr, OsString};
 
 use clap::Args as _;
 
-use crate::args::GlobalArgs;
 use crate::error::CliError;
+use crate::options::GlobalArgs;
 
 /// Flags that no longer change anything, after their commands.
 const IGNORED: &[&str] = &[

@@ -8,12 +8,12 @@ use std::{fmt, slice};
 use zeroize::Zeroizing;
 
 use super::relay;
-use crate::connection::{Connection, HostError};
 use crate::error::CopyError;
 use crate::node::{Node, NodeBuilder, NodeError};
-use crate::place::followed_host;
+use crate::store::place::followed_host;
 use crate::store::statements::dropped_statements;
 use crate::threads::{StopSignal, Threads};
+use crate::transport::connection::{Connection, HostError};
 use althing::authorization::{Installation, Role};
 use althing::values::time::Seconds;
 use althing::{Command, Entry, KeyStore, Ledger, LedgerId};

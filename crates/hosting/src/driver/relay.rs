@@ -8,17 +8,17 @@ use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, Instant};
 
-use crate::connection::{Connection, HostError};
 use crate::error::CopyError;
 use crate::node::{Node, NodeError};
 use crate::peers::SyncMessage;
-use crate::place::Lock;
 use crate::protocol::exchange::Summary;
 use crate::protocol::links::{Effect, Input, Links, Peer, Reply, Urgency};
 use crate::protocol::timers::Timer;
+use crate::store::place::Lock;
 use crate::store::queue;
 use crate::threads::{StopSignal, Threads};
 use crate::time::{self, Stamp};
+use crate::transport::connection::{Connection, HostError};
 use althing::side_files::{CONFIRMATIONS, HOST, PEERS, PEERS_LOCK, PENDING_STOPS};
 use althing::{Digest, Head, NodeId};
 

@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::follower::Follower;
-use crate::leases::RENEWAL;
 use crate::node::cosigning::CheckpointKeeper;
 use crate::node::{EnforcementPoints, Node, NodeError, SyncOptions};
+use crate::store::leases::RENEWAL;
 use crate::threads::{StopSignal, Threads};
 use crate::time::{age, stamp, touch};
 use althing::Seconds;

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use super::snapshot::LastUpdate;
 use super::{Node, NodeError, SyncReport};
-use crate::connection::Connector;
 use crate::heads::SignedHeads;
-use crate::installation::pins::Pins;
 use crate::lock;
 use crate::machine_key::MachineKey;
-use crate::place::followed_host;
 use crate::replica::{Replica, Settings};
+use crate::store::installation::pins::Pins;
+use crate::store::place::followed_host;
 use crate::threads::Executor;
+use crate::transport::connection::Connector;
 use althing::authorization::{Installation, PinnedHeads};
 use althing::ledger::{LedgerObserver, LedgerOptions, LedgerView, LedgerWriter, OnProgress};
 use althing::storage::{FileStore, Upstream};

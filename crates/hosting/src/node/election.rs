@@ -5,16 +5,16 @@ use std::sync::Arc;
 use super::parts::{Elections, Replication};
 use super::{Node, NodeError, SyncReport};
 use crate::candidacy::Candidacy;
-use crate::connection::HostError;
 use crate::error::CopyError;
-use crate::installation::restored;
 use crate::machine_key::MachineKey;
-use crate::place::change_role;
 use crate::protocol::election::{Response, respond};
 use crate::protocol::facts::Facts;
 use crate::protocol::queue::Queue;
 use crate::protocol::restore::Awaited;
 use crate::protocol::role::Reason;
+use crate::store::installation::restored;
+use crate::store::place::change_role;
+use crate::transport::connection::HostError;
 use crate::{lock, transport};
 use althing::authorization::Role;
 use althing::ledger::signing::JournaledKey;
@@ -107,7 +107,7 @@ impl Elections<'_> {
                 self.node.settings.connect(signed)?.candidacy()?.statement == election.statement,
             )
         };
-        if !crate::place::is_same_url(signed, url) && !answers_there().unwrap_or(false) {
+        if !crate::store::place::is_same_url(signed, url) && !answers_there().unwrap_or(false) {
             let problem = "the election names this address, but the candidate doesn't answer there; it should run \
                            `althing host stand` again with the right one";
             return Err(HostError::Address {

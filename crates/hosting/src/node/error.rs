@@ -3,10 +3,10 @@
 use std::io;
 use std::sync::Arc;
 
-use crate::connection::HostError;
 use crate::error::CopyError;
 use crate::protocol::queue::Objection;
 use crate::protocol::role::Reason;
+use crate::transport::connection::HostError;
 use althing::authorization::{HeadError, Unavailable};
 use althing::guards::Hazard;
 use althing::ledger::past::NoSuchPoint;

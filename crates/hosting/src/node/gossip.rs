@@ -9,18 +9,18 @@ use serde_json::value::to_raw_value;
 
 use super::exchange::summary;
 use super::{Node, NodeError};
-use crate::connection::{Connection, HostError};
 use crate::error::CopyError;
 use crate::peers::{
     self, AddressBook, Announcement, CachedBook, CachedStops, PeerRequest, RequestHeader, StopFeed,
     SyncMessage,
 };
-use crate::place::{followed_host, is_same_url};
 use crate::protocol::exchange::{SharedStops, Summary};
 use crate::protocol::links::Peer;
 use crate::protocol::role::Reason;
 use crate::protocol::statements::proposal_of;
+use crate::store::place::{followed_host, is_same_url};
 use crate::time::difference;
+use crate::transport::connection::{Connection, HostError};
 use crate::{keyring, lock, transport};
 use althing::authorization::Role;
 use althing::ledger::LedgerView;

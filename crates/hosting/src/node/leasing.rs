@@ -9,8 +9,8 @@ use serde::Serialize;
 use super::NodeError;
 use super::parts::EnforcementPoints;
 use crate::changes::Changes;
-use crate::leases::{self, MAX_LEASES};
 use crate::protocol::leases::{Lease, Point, Stop, Stored};
+use crate::store::leases::{self, MAX_LEASES};
 use crate::time::{difference, shifted};
 use althing::{GrantId, Subject, Timestamp};
 

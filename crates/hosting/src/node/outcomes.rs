@@ -6,10 +6,10 @@ use super::gossip::TIMEOUT;
 use super::parts::{EnforcementPoints, Replication};
 use super::report::remaining_grants;
 use super::{Node, NodeError};
-use crate::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid};
 use crate::lock;
 use crate::protocol::exchange::Budget;
 use crate::protocol::leases::Stop;
+use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid};
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::{
     Confirmation, Confirmer, DecidedStop, GroupOutcome, Outcome,
@@ -189,7 +189,7 @@ impl Node {
     /// Changes whenever the [holdings](Self::holdings) do.
     pub(super) fn confirmations_tag(&self) -> Option<althing::Digest> {
         let store = Some(ConfirmationStore::open(self.dir())).filter(|store| !store.is_empty())?;
-        crate::confirmations::tag_of(&store.holdings(self.compared_stops().into_iter()))
+        crate::store::confirmations::tag_of(&store.holdings(self.compared_stops().into_iter()))
     }
 
     pub(super) fn compared_stops(&self) -> Vec<ProposalId> {

@@ -5,7 +5,7 @@
 
 use super::{Node, NodeError, SyncOptions, SyncReport};
 use crate::history::RestoredEntries;
-use crate::installation::roster::ReplicaId;
+use crate::store::installation::roster::ReplicaId;
 use althing::State;
 
 /// What a server answers to replicas and peers.

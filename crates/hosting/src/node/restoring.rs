@@ -6,11 +6,11 @@ use std::io;
 use super::parts::Replication;
 use super::{Node, NodeError};
 use crate::history::Seen;
-use crate::installation::restored::{self, Wait, is_peer};
-use crate::installation::roster::ReplicaId;
 use crate::lock;
 use crate::protocol::restore::{Heard, Report};
 use crate::protocol::role::Reason;
+use crate::store::installation::restored::{self, Wait, is_peer};
+use crate::store::installation::roster::ReplicaId;
 use althing::NodeId;
 use althing::ledger::LedgerView;
 

@@ -2,10 +2,10 @@
 
 use super::submit::BRIEF;
 use super::{Node, NodeError};
-use crate::copy::check_offset;
-use crate::place;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason};
+use crate::replica::copy::check_offset;
+use crate::store::place;
 use crate::store::queue;
 use crate::time::{from_seconds, seconds};
 use althing::authorization::Fault;

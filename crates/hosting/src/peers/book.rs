@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::message::Announcement;
 use crate::history;
-use crate::place::{Lock, is_same_url};
+use crate::store::place::{Lock, is_same_url};
 use althing::chain::line::Line;
 use althing::ledger::LedgerView;
 use althing::rules::statements::HostElection;

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::confirmations::Holdings;
 use crate::history::{RestoredEntries, Seen};
 use crate::protocol::exchange::Summary;
+use crate::store::confirmations::Holdings;
 use althing::receipts::confirmation::Confirmation;
 use althing::rules::statement::StatementContent;
 use althing::rules::statements::HostElection;

@@ -8,14 +8,14 @@ use std::sync::Arc;
 
 use super::Replica;
 use crate::candidacy::{Candidacy, Endorsed};
-use crate::copy::{LedgerCopy, Synced, check_offset};
 use crate::error::CopyError;
 use crate::history::{REPLY_BYTES, contains, read_batches};
-use crate::installation::{guards, restored};
-use crate::place::{self, change_role, followed_host};
 use crate::protocol::election::{Standing, standing};
 use crate::protocol::restore::Awaited;
 use crate::protocol::role::BEHIND_HINT;
+use crate::replica::copy::{LedgerCopy, Synced, check_offset};
+use crate::store::installation::{guards, restored};
+use crate::store::place::{self, change_role, followed_host};
 use althing::authorization::Fault;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::JournaledKey;

@@ -11,11 +11,11 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
 use super::statements::{StatementFiles, dropped_statements, sent};
 use crate::lock;
-use crate::place::Lock;
 use crate::protocol::facts::Facts;
 use crate::protocol::queue::Queue;
 use crate::protocol::statements::open_stops;
 use crate::protocol::stops::Pool;
+use crate::store::place::Lock;
 use althing::State;
 use althing::authorization::Installation;
 use althing::guards::overtaken_revocations;

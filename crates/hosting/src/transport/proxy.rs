@@ -6,7 +6,7 @@ use ureq::http::Uri;
 use ureq::{Proxy, ProxyProtocol};
 
 use super::resolver::literal_address;
-use crate::connection::HostError;
+use crate::transport::connection::HostError;
 
 /// In the order of precedence. `http_proxy` never applies, because plain HTTP stays on loopback.
 const PROXY_VARIABLES: [&str; 4] = ["https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"];

@@ -3,16 +3,14 @@
 use maud::html;
 
 use super::{Content, PageContent, PageSource, drafts, hosting, members, stop, system};
+use crate::api::group::find_evidence;
+use crate::api::history::{HistoryCursor, HistoryQuery};
 use crate::error::HttpError;
-use crate::group::find_evidence;
-use crate::history::{HistoryCursor, HistoryQuery};
-use crate::parameters::{Parameters, bad};
+use crate::http::parameters::{Parameters, bad};
 use althing::{Digest, ProposalStatus};
-use althing_views::board::names::Names;
-use althing_views::board::today::Today;
-use althing_views::board::words;
 use althing_views::evidence::EvidenceView;
 use althing_views::nodes::NodeName;
+use althing_views::pages::agenda::Today;
 use althing_views::pages::lists::ListPage;
 use althing_views::pages::timeline::TimelinePart;
 use althing_views::pages::verify::{LineSource, VerifyPage};
@@ -23,6 +21,8 @@ use althing_views::summary::{EventSummary, SummaryPart};
 use althing_views::text::escaped;
 use althing_views::timeline::TimelineRow;
 use althing_views::uses::UnauthorizedUse;
+use althing_views::wording::names::Names;
+use althing_views::wording::words;
 
 const LINKS: LinkStyle = LinkStyle::Paths;
 

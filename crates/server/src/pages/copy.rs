@@ -52,7 +52,7 @@ pub(super) async fn download(asker: Asker) -> Result<Response, HttpError> {
 /// A ledger directory with exactly the entries that the checkpoint covers.
 fn archive(files: &LedgerFiles, checkpoint: &Checkpoint) -> Result<Vec<u8>, HttpError> {
     let head = checkpoint.head();
-    let segments = crate::files::segments(files, head.tree.size)?;
+    let segments = crate::api::files::segments(files, head.tree.size)?;
     if segments.iter().map(|(_, bytes)| bytes).sum::<u64>() > MAX_BYTES {
         return Err(
             HttpError::conflict("ledger.too-large", "the ledger exceeds 128 MiB")

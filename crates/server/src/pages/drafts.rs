@@ -7,25 +7,25 @@ use maud::{Markup, html};
 use serde_json::json;
 
 use super::{Content, PageContent, PageSource, login, proposing};
-use crate::drafts::{Draft, Drafts};
+use crate::api::group::Answer;
+use crate::api::submit::VoteRequest;
+use crate::board::drafts::{Draft, Drafts};
+use crate::board::invitations::Invitations;
 use crate::error::HttpError;
-use crate::group::Answer;
-use crate::invitations::Invitations;
-use crate::parameters::{Parameters, Posted, bad};
+use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
-use crate::submit::VoteRequest;
 use althing::NodeId;
 use althing::ledger::signing::ProposalDraft;
 use althing_hosting::internal::ClusterRole;
 use althing_views::SettledState;
-use althing_views::board::facts::SystemFacts;
-use althing_views::board::import::daily_allowance;
-use althing_views::board::progress::offered_key;
-use althing_views::board::words::shortened;
 use althing_views::forms::ProposalForm;
+use althing_views::model::facts::SystemFacts;
+use althing_views::model::import::daily_allowance;
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{NavItem, parts, propose};
 use althing_views::text::{escaped, plural};
+use althing_views::wording::progress::offered_key;
+use althing_views::wording::words::shortened;
 
 /// The proposals of one draft that are shown with their whole case. More would exceed the page budget.
 const IN_FULL: usize = 5;

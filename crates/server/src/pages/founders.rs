@@ -13,11 +13,11 @@ use serde_json::json;
 use tokio::task::block_in_place;
 
 use super::{account, bare, for_people, key_login, with_assets};
+use crate::api::group::Answer;
+use crate::auth::passkeys::{Assertion, Credential, Passkeys};
+use crate::board::founding::{FoundingDesk, PendingGroup, Seat};
+use crate::board::invitations::{InvitationError, spoken};
 use crate::error::HttpError;
-use crate::founding::{FoundingDesk, PendingGroup, Seat};
-use crate::group::Answer;
-use crate::invitations::{InvitationError, spoken};
-use crate::passkeys::{Assertion, Credential, Passkeys};
 use althing::ledger::clock::system_time;
 use althing::values::key::Signature;
 use althing::{Digest, PublicKey};

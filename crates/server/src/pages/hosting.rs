@@ -7,9 +7,9 @@ use serde_json::json;
 use tokio::task::block_in_place;
 
 use super::{Content, PageContent, PageSource, account, key_login, members};
-use crate::group::Answer;
-use crate::handover::{Handover, Round};
-use crate::parameters::{Parameters, RequestBody};
+use crate::api::group::Answer;
+use crate::board::handover::{Handover, Round};
+use crate::http::parameters::{Parameters, RequestBody};
 use crate::service::Asker;
 use althing::rules::statements::HostChange;
 use althing::values::key::Signature;

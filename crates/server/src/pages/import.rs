@@ -6,22 +6,22 @@ use maud::{Markup, html};
 use serde_json::json;
 
 use super::{Content, PageContent, PageSource, drafts, login, proposing, uploads};
+use crate::api::group::Answer;
+use crate::api::submit::VoteRequest;
 use crate::error::HttpError;
-use crate::group::Answer;
-use crate::parameters::{Parameters, Posted, bad};
+use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
-use crate::submit::VoteRequest;
 use althing::authorization::Authorizer;
 use althing::ledger::signing::ProposalDraft;
 use althing::{Digest, NodeId, Timestamp};
 use althing_views::SettledState;
-use althing_views::board::columns::{Field, Mapping, Register};
-use althing_views::board::import::{Change, ImportPlan, ImportTerms, PlannedRow};
-use althing_views::board::words::shortened;
+use althing_views::model::columns::{Field, Mapping, Register};
+use althing_views::model::import::{Change, ImportPlan, ImportTerms, PlannedRow};
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{NavItem, links, parts};
 use althing_views::text::{escaped, plural};
 use althing_views::uses::date;
+use althing_views::wording::words::shortened;
 
 /// The value that chooses no column.
 const NO_COLUMN: &str = "-";

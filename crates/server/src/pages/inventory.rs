@@ -6,9 +6,9 @@ use maud::{Markup, html};
 
 use super::content::{ROWS, part};
 use super::{Content, PageContent, PageSource, system};
-use crate::parameters::Parameters;
-use althing_views::board::inventory::{System, system_kind, systems};
-use althing_views::board::table::{self, COLUMNS};
+use crate::http::parameters::Parameters;
+use althing_views::model::inventory::{System, system_kind, systems};
+use althing_views::pages::table::{self, COLUMNS};
 use althing_views::pages::{NavItem, links};
 use althing_views::text::{escaped, plural};
 

@@ -11,11 +11,11 @@ use serde_json::json;
 use tokio::task::block_in_place;
 
 use super::{account, bare, login};
-use crate::access::KeySession;
+use crate::api::group::Answer;
+use crate::auth::access::KeySession;
+use crate::auth::passkeys::{Credential, Passkeys};
+use crate::board::invitations::{Invitation, InvitationError, Invitations};
 use crate::error::HttpError;
-use crate::group::Answer;
-use crate::invitations::{Invitation, InvitationError, Invitations};
-use crate::passkeys::{Credential, Passkeys};
 use crate::service::Service;
 use althing::rules::statements::MemberKeys;
 use althing_views::pages;

@@ -14,12 +14,12 @@ use tokio::task::block_in_place;
 
 use super::LoginCookies;
 use crate::PublicUrl;
-use crate::access::KeySession;
+use crate::api::group::Answer;
+use crate::auth::access::KeySession;
+use crate::auth::passkeys::{Assertion, Passkeys, SALT_PREFIX};
+use crate::board::invitations::{Invitation, Invitations};
 use crate::error::HttpError;
-use crate::group::Answer;
-use crate::invitations::{Invitation, Invitations};
-use crate::parameters::RequestBody;
-use crate::passkeys::{Assertion, Passkeys, SALT_PREFIX};
+use crate::http::parameters::RequestBody;
 use crate::service::{Asker, Service};
 use althing::chain::line::Line;
 use althing::ledger::clock::system_time;

@@ -16,10 +16,10 @@ use serde::Deserialize;
 
 use super::bare;
 use super::key_login::UsedChallenges;
-use crate::access::{TokenScope, require, token_of};
+use crate::auth::access::{TokenScope, require, token_of};
+use crate::auth::tokens::ApiToken;
 use crate::error::HttpError;
 use crate::service::Service;
-use crate::tokens::ApiToken;
 use althing::ledger::clock::system_time;
 use althing::values::time::Seconds;
 use althing::{Digest, Timestamp};

@@ -3,18 +3,18 @@
 use maud::{Markup, html};
 
 use super::{Content, PageContent, PageSource, account, proposing};
+use crate::board::invitations::{Invitation, InvitationError, Invitations};
 use crate::error::HttpError;
-use crate::invitations::{Invitation, InvitationError, Invitations};
-use crate::mail::{MailAddress, Subscribers};
-use crate::parameters::{Parameters, bad};
+use crate::http::parameters::{Parameters, bad};
+use crate::tasks::mail::{MailAddress, Subscribers};
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
 use althing::{Action, NodeId, State};
 use althing_hosting::internal::ClusterRole;
-use althing_views::board::names::PersonName;
-use althing_views::board::progress::{OUTGROWN, can_be_proposed_again};
 use althing_views::nodes::NodeList;
 use althing_views::pages::{self, LinkStyle, NavItem, parts};
+use althing_views::wording::names::PersonName;
+use althing_views::wording::progress::{OUTGROWN, can_be_proposed_again};
 
 fn invitations<'a>(source: &'a PageSource<'_>) -> Invitations<'a> {
     Invitations::new(&source.asker.service.dir, &source.state, source.state.at)

@@ -32,11 +32,11 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use maud::Markup;
 
-use crate::access::TokenScope;
+use crate::auth::access::TokenScope;
+use crate::board::invitations::Invitations;
 use crate::error::HttpError;
-use crate::invitations::Invitations;
-use crate::parameters::{Parameters, Posted};
-use crate::routes::gated;
+use crate::http::parameters::{Parameters, Posted};
+use crate::http::routes::gated;
 use crate::service::{Asker, Service};
 use althing::authorization::Authorizer;
 use althing::ledger::LedgerView;
@@ -44,11 +44,11 @@ use althing::storage::LedgerFiles;
 use althing::{Digest, NodeId, ProposalId};
 use althing_hosting::StopProgress;
 use althing_views::SettledState;
-use althing_views::board::names::Names;
 use althing_views::pages::signing::{ServerSigner, Signing};
 use althing_views::pages::{
     self, ICON, LedgerHeading, NavItem, PageShell, Reader, SERVED_SCRIPT, STYLE,
 };
+use althing_views::wording::names::Names;
 
 pub(crate) use login::LoginCookies;
 

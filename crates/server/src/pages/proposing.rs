@@ -6,24 +6,24 @@ use axum::response::Response;
 use maud::html;
 
 use super::{Content, PageContent, PageSource, login};
+use crate::api::group::find_proposal;
+use crate::api::submit::{self, VoteRequest};
 use crate::error::HttpError;
-use crate::group::find_proposal;
-use crate::parameters::{Parameters, Posted};
+use crate::http::parameters::{Parameters, Posted};
 use crate::service::Asker;
-use crate::submit::{self, VoteRequest};
 use althing::GrantId;
 use althing::ledger::signing::ProposalDraft;
 use althing::values::label::Title;
 use althing_hosting::internal::ClusterRole;
 use althing_views::SettledState;
-use althing_views::board::progress::again;
-use althing_views::board::register::approved_facts;
-use althing_views::board::review::{self, Conclusion};
-use althing_views::board::words::{self, shortened};
 use althing_views::forms::{ProposalForm, invitation};
+use althing_views::model::register::approved_facts;
 use althing_views::pages::propose::{self, ProposalDesk};
+use althing_views::pages::review::{self, Conclusion};
 use althing_views::pages::{LinkStyle, NavItem, decision};
 use althing_views::text::escaped;
+use althing_views::wording::progress::again;
+use althing_views::wording::words::{self, shortened};
 
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     if let Some(grant) = parameters.take("facts")? {

@@ -5,16 +5,16 @@ use axum::response::{IntoResponse as _, Response};
 use maud::html;
 
 use super::{Content, PageContent, PageSource};
+use crate::board::invitations::Invitations;
 use crate::error::HttpError;
-use crate::invitations::Invitations;
-use crate::parameters::{Parameters, bad};
+use crate::http::parameters::{Parameters, bad};
 use crate::service::{Asker, Service};
 use althing::authorization::Authorizer;
 use althing::records::{UseCounts, day_before};
 use althing_hosting::internal::EnforcementPoints;
-use althing_views::board::integrity::Integrity;
-use althing_views::board::report::{Period, Report};
 use althing_views::input;
+use althing_views::model::integrity::Integrity;
+use althing_views::pages::report::{Period, Report};
 use althing_views::pages::{NavItem, links};
 use althing_views::uses::date;
 

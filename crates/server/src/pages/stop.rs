@@ -8,12 +8,12 @@ use serde_json::json;
 use tokio::task::block_in_place;
 
 use super::{Content, PageContent, PageSource, login, wants_html};
-use crate::blocks;
+use crate::api::blocks;
+use crate::api::group::Answer;
+use crate::api::submit::{self, VoteRequest};
 use crate::error::HttpError;
-use crate::group::Answer;
-use crate::parameters::{Parameters, Posted, bad};
+use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
-use crate::submit::{self, VoteRequest};
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, NodeId, ProposalKind, State, Subject};
@@ -21,14 +21,14 @@ use althing_hosting::Node;
 use althing_hosting::internal::{StopSigning, open_stop};
 use althing_hosting::{StopProgress, StopState};
 use althing_views::SettledState;
-use althing_views::board::card::Card;
-use althing_views::board::inventory::systems;
-use althing_views::board::progress;
 use althing_views::forms::ProposalForm;
+use althing_views::model::inventory::systems;
+use althing_views::pages::card::Card;
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{LinkStyle, NavItem, ballot, links, parts};
 use althing_views::proposals::ProposalView;
 use althing_views::text::escaped;
+use althing_views::wording::progress;
 
 /// Beyond this many systems, searching is quicker than choosing from a list.
 const CHOICES: usize = 100;

@@ -3,26 +3,29 @@
 use maud::{Markup, html};
 
 use super::{Content, PageContent, PageSource, stop};
+use crate::api::group::take_context;
 use crate::error::HttpError;
-use crate::group::take_context;
-use crate::parameters::{Parameters, bad};
+use crate::http::parameters::{Parameters, bad};
 use althing::authorization::Question;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::{GrantId, GrantKind, ProposalKind, State, Subject, SubjectName, Timestamp};
 use althing_hosting::internal::EnforcementPoints;
 use althing_views::answer::AnswerView;
-use althing_views::board::inventory::{Status, System, short_name, system_kind, systems};
-use althing_views::board::notices::Notice;
-use althing_views::board::register::current_grant;
-use althing_views::board::story::Story;
-use althing_views::board::timeline::Timeline;
-use althing_views::board::{review, table, today, words};
+use althing_views::model::inventory::{Status, System, short_name, system_kind, systems};
+use althing_views::model::notices::Notice;
+use althing_views::model::register::current_grant;
+use althing_views::model::timeline::Timeline;
+use althing_views::pages::agenda;
+use althing_views::pages::review;
+use althing_views::pages::story::Story;
+use althing_views::pages::table;
 use althing_views::pages::{LinkStyle, NavItem, authorizations, decision, links, parts};
 use althing_views::stops::StopReport;
 use althing_views::text::escaped;
 use althing_views::uses::date;
 use althing_views::why::WhyView;
+use althing_views::wording::words;
 use althing_views::{SettledState, input};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
@@ -114,7 +117,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
             @if source.names.system(subject.as_str()) != name { " " code.hash { (short_name(subject.as_str())) } } }
         p #standing { (table::status(status)) " " (story.lead()) }
         (still_running(source, Some(&subject)))
-        @for notice in &alarms { (today::alarm(state, &names, notice)) }
+        @for notice in &alarms { (agenda::alarm(state, &names, notice)) }
         @if let Some(report) = uses.as_ref().and_then(|uses| StopReport::of(state, uses, &subject)).filter(|report| report.is_current(source.authorizer)) { p.notice #stopped { "On this server: " (report) "." } }
         (stop::notices(source, &subject))
         (stop::block_notice(source, &subject))

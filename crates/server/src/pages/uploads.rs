@@ -11,9 +11,9 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::Deserialize;
 use serde_json::json;
 
+use crate::api::group::Answer;
 use crate::error::HttpError;
-use crate::group::Answer;
-use crate::parameters::{RequestBody, bad};
+use crate::http::parameters::{RequestBody, bad};
 use crate::service::Asker;
 use althing_logs::Workbook;
 

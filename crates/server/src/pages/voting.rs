@@ -9,28 +9,29 @@ use maud::{Markup, html};
 use serde_json::json;
 
 use super::{Content, PageContent, PageSource, login, stop};
+use crate::api::group::{Answer, find_proposal};
+use crate::api::submit::{VoteRequest, cast};
+use crate::auth::signing_log;
+use crate::board::invitations::Invitations;
 use crate::error::HttpError;
-use crate::group::{Answer, find_proposal};
-use crate::invitations::Invitations;
-use crate::parameters::{Parameters, Posted};
+use crate::http::parameters::{Parameters, Posted};
 use crate::service::Asker;
-use crate::signing_log;
-use crate::submit::{VoteRequest, cast};
 use althing::chain::line::Line;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, Ballot, Entry, Event, ProposalId};
 use althing_hosting::internal::ClusterRole;
 use althing_views::authorizations::FreezeView;
-use althing_views::board::card::{self, Card};
-use althing_views::board::notices::Topic;
-use althing_views::board::timeline::{Timeline, system_of};
-use althing_views::board::{progress, review};
+use althing_views::model::notices::Topic;
+use althing_views::model::timeline::{Timeline, system_of};
 use althing_views::pages::ballot::{self, BallotForm};
+use althing_views::pages::card::{self, Card};
 use althing_views::pages::decision::{self, Extras};
+use althing_views::pages::review;
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{LinkStyle, NavItem, links, parts};
 use althing_views::text::escaped;
+use althing_views::wording::progress;
 
 /// Entries that are searched for replaced ballots. The timeline has any beyond them.
 const SEARCHED: u64 = 10_000;

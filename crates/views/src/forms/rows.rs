@@ -5,8 +5,8 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 use super::{FormProblem, ProposalForm, lines, read_scope};
-use crate::board::facts::Citation;
 use crate::input;
+use crate::model::facts::Citation;
 use althing::rules::preview::duration;
 use althing::values::share::Share;
 use althing::values::slug::Slug;

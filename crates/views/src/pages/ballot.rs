@@ -8,9 +8,9 @@ use serde_json::json;
 use super::parts;
 use super::signing::{ServerSigner, Signing};
 use crate::SettledState;
-use crate::board::consequences;
-use crate::board::names::Names;
 use crate::proposals::ProposalView;
+use crate::wording::consequences;
+use crate::wording::names::Names;
 use althing::{Decision, NodeId, ProposalStatus, Timestamp};
 
 /// Everything that a ballot on one proposal is made of.
@@ -113,7 +113,7 @@ pub fn choice(proposal: &ProposalView, if_rejected: &str, is_one_of_several: boo
             label.field {
                 "Reason (optional, stays in the ledger)"
                 textarea name={ "rationale" (id) } rows=(if is_one_of_several { 1 } else { 3 }) maxlength="4000" {}
-                small { (crate::board::card::NOT_ENFORCED) }
+                small { (crate::pages::card::NOT_ENFORCED) }
             }
         }
     }

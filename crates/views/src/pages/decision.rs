@@ -6,12 +6,12 @@ use serde_json::{Map, Value};
 use super::links::{LinkStyle, NavItem, proposal_anchor, query};
 use super::markdown::{address, markdown};
 use super::parts;
-use crate::board::card::{NOT_ENFORCED, objections_first};
-use crate::board::facts::{Citation, FactChange, SystemFacts};
-use crate::board::outcome::Outcome;
-use crate::board::words;
+use crate::model::facts::{Citation, FactChange, SystemFacts};
+use crate::model::outcome::Outcome;
+use crate::pages::card::{NOT_ENFORCED, objections_first};
 use crate::proposals::{MemberVote, ProposalEnd, ProposalSummary, ProposalView};
 use crate::text::escaped_lines;
+use crate::wording::words;
 use althing::Ballot;
 
 /// What a server knows about a proposal beyond its view.
@@ -27,7 +27,7 @@ pub struct Extras {
     pub effect: Markup,
     /// The approving weight that it needs.
     pub needed: Option<u64>,
-    /// See [`outlook`](crate::board::progress::outlook).
+    /// See [`outlook`](crate::wording::progress::outlook).
     pub outlook: Option<String>,
     /// Every ballot on the proposal, including replaced ones, the oldest first.
     pub ballots: Vec<Ballot>,

@@ -6,10 +6,10 @@ use maud::{Markup, html};
 
 use crate::SettledState;
 use crate::authorizations::FreezeView;
-use crate::board::names::Names;
 use crate::forms::rows::{FILE, HAS_RULES, RULE, RULE_KINDS, Row};
 use crate::forms::{FieldInput, FormField, NARROWS, ProposalForm, fields, invitation};
 use crate::text::escaped;
+use crate::wording::names::Names;
 
 /// The whole form, filled in. It is posted, because a draft can be longer than a proxy's limit for URLs.
 pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalForm) -> Markup {

@@ -11,12 +11,17 @@
 //! Text from the ledger is never markup here, whatever stands in it: `maud` escapes it, and what would be
 //! invisible or turn the direction of writing is written as its number.
 
+#[doc(hidden)]
+pub mod agenda;
 pub mod authorizations;
 pub mod ballot;
+#[doc(hidden)]
+pub mod card;
 #[doc(hidden)]
 pub mod decision;
 mod document;
 pub mod evidence;
+mod figure;
 mod frame;
 mod inputs;
 pub mod links;
@@ -27,9 +32,17 @@ pub mod nodes;
 pub mod parts;
 pub mod proposals;
 pub mod propose;
+#[doc(hidden)]
+pub mod report;
+#[doc(hidden)]
+pub mod review;
 pub mod search;
 mod served;
 pub mod signing;
+#[doc(hidden)]
+pub mod story;
+#[doc(hidden)]
+pub mod table;
 pub mod timeline;
 pub mod today;
 pub mod uses;

@@ -8,7 +8,7 @@ use super::links::{LinkStyle, NavItem, proposal_anchor};
 use super::lists::ListPage;
 
 use super::parts;
-use crate::board::outcome::Outcome;
+use crate::model::outcome::Outcome;
 use crate::proposals::{ProposalSummary, ProposalView};
 
 use althing::ProposalStatus;

@@ -5,11 +5,11 @@ use maud::{Markup, html};
 use super::links::LinkStyle;
 use super::parts::said;
 use crate::SettledState;
-use crate::board::words::with_approval;
 use crate::uses::{
     ChartDay, DayStanding, UnauthorizedUse, chart_of, chart_of_denied, date, denied_of, in_words,
     plural_uses, sum,
 };
+use crate::wording::words::with_approval;
 use althing::records::{DailyUses, UseCounts, UsedName};
 use althing::{GrantKind, Subject, Timestamp};
 

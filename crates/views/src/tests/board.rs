@@ -5,10 +5,10 @@ use althing::{Action, GrantKind, Policy, ProposalKind};
 use serde_json::json;
 
 use super::approve;
-use crate::board::facts::SystemFacts;
-use crate::board::inventory::{Status, System, csv};
-use crate::board::progress::{freeze_status, thresholds, warning};
 use crate::forms::ProposalForm;
+use crate::model::facts::SystemFacts;
+use crate::model::inventory::{Status, System, csv};
+use crate::wording::progress::{freeze_status, thresholds, warning};
 
 fn form(kind: ProposalKind, fields: &[(&str, &str)]) -> ProposalForm {
     let fields = fields.iter().chain(&[("title", "A title")]);

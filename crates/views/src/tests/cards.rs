@@ -9,16 +9,16 @@ use althing::{Action, Command, Decision, Event, GrantTerms, Policy, ProposalId, 
 use serde_json::{Map, Value, json};
 
 use super::{approve, settled};
-use crate::board::card::Card;
-use crate::board::names::{Names, PersonName, spelled_out};
-use crate::board::progress::can_be_proposed_again;
-use crate::board::register::same_again;
-use crate::board::today::Today;
 use crate::feeds;
 use crate::forms::ProposalForm;
+use crate::model::register::same_again;
 use crate::pages::LinkStyle;
+use crate::pages::agenda::Today;
+use crate::pages::card::Card;
 use crate::search::search;
 use crate::status::StatusView;
+use crate::wording::names::{Names, PersonName, spelled_out};
+use crate::wording::progress::can_be_proposed_again;
 use althing::guards::Hazard;
 
 pub(super) fn propose(group: &mut TestGroup, action: Action, parameters: Value) -> ProposalId {
@@ -270,7 +270,7 @@ fn the_needed_approvals_grow_with_the_rejections() {
         assert!(text.contains(expected), "{text}");
     }
     let is_close = |group: &TestGroup| {
-        crate::board::progress::has_enough_approvals(&group.state, group.proposal(vote))
+        crate::wording::progress::has_enough_approvals(&group.state, group.proposal(vote))
     };
     assert!(!is_close(&group));
     approve(&mut group, &[4], vote);

@@ -10,13 +10,13 @@ use althing::values::time::Seconds;
 use althing::{Action, GrantKind, GrantTerms};
 
 use super::{approve, contradict, propose_as, settled};
-use crate::board::names::Names;
 use crate::feeds::{atom, calendar};
 use crate::nodes::NodeList;
 use crate::pages::{LinkStyle, today};
 use crate::search::search;
 use crate::status::StatusView;
 use crate::uses::UnauthorizedUse;
+use crate::wording::names::Names;
 
 #[test]
 fn a_member_sees_what_waits_for_its_vote() {

@@ -17,16 +17,16 @@ use serde_json::json;
 
 use super::cards::{card, propose, today, vote};
 use super::{approve, settled};
-use crate::board::consequences;
-use crate::board::names::Names;
-use crate::board::notices::{Notice, Topic, known, unsent};
-use crate::board::outcome::Outcome;
-use crate::board::register::same_again;
-use crate::board::review::Conclusion;
-use crate::board::story::Story;
-use crate::board::timeline::{Standing, Timeline};
+use crate::model::notices::{Notice, Topic, known, unsent};
+use crate::model::outcome::Outcome;
+use crate::model::register::same_again;
+use crate::model::timeline::{Standing, Timeline};
+use crate::pages::review::Conclusion;
+use crate::pages::story::Story;
 use crate::status::StatusView;
 use crate::uses::date;
+use crate::wording::consequences;
+use crate::wording::names::Names;
 
 const HOUR: u64 = 3_600;
 

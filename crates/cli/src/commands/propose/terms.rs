@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 
-use crate::args::each_pair;
 use crate::artifact;
 use crate::error::CliError;
+use crate::options::each_pair;
 use crate::resolve;
 use althing::artifact::Artifact;
 use althing::names::NameError;

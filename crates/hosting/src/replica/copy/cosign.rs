@@ -1,0 +1,190 @@
+//! Storing the host's checkpoint, and adding this member's signature where that is safe.
+
+use super::{CopyStatus, LedgerCopy, Synced};
+use crate::error::CopyError;
+use crate::heads::{merge, sign_head};
+use crate::store::installation::restored;
+use crate::store::place::{self, Lock};
+use crate::time::{TOLERANCE, from_seconds, seconds};
+use crate::transport::connection::HostConnection;
+use crate::{candidacy, keyring};
+use althing::authorization::host_signature;
+use althing::authorization::quorum::{is_attested, quorum_time};
+use althing::chain::line::Line;
+use althing::keys::JournalError;
+use althing::ledger::LedgerView;
+use althing::side_files::{CHECKPOINT, SETTLED};
+use althing::{Checkpoint, MlDsaVerifier, State, Timestamp};
+
+/// The greatest age of a host signature that is still cosigned, in seconds.
+const MAX_AGE: u64 = 600;
+
+pub(crate) const SKEWED: &str = "clock.skewed";
+
+impl LedgerCopy {
+    pub(super) fn pull_and_cosign(
+        &mut self,
+        host: &dyn HostConnection,
+        now: Timestamp,
+    ) -> Result<Synced, CopyError> {
+        let start = std::time::Instant::now();
+        let before = place::checkpoint(&self.dir, CHECKPOINT);
+        let (view, mut checkpoint) = self.pull(host, now)?;
+        // A long download must not make the host's signature look as if it came from the future.
+        let now = from_seconds(seconds(now) + start.elapsed().as_secs());
+        let cosigned = self.cosign(host, &mut checkpoint, before.as_ref(), &view, now);
+        Ok(Synced {
+            status: CopyStatus {
+                view,
+                checkpoint,
+                missing: Vec::new(),
+            },
+            warning: cosigned.err(),
+        })
+    }
+
+    fn cosign(
+        &mut self,
+        host: &dyn HostConnection,
+        shown: &mut Checkpoint,
+        before: Option<&Checkpoint>,
+        view: &LedgerView,
+        now: Timestamp,
+    ) -> Result<(), CopyError> {
+        let state = &*view.state;
+        let signed_at = host_time(shown, state).ok_or(CopyError::Unsigned)?;
+        check_not_future(signed_at, now)?;
+        let at_host = shown.clone();
+        *shown = self.keep_checkpoint(vec![shown.clone()], shown, state, now)?;
+        check_not_future(seconds(state.now), now)?;
+        if signed_at + MAX_AGE < seconds(now) {
+            return Err(CopyError::Silent(from_seconds(signed_at)));
+        }
+        restored::hear_from_host(&self.dir, view, signed_at)?;
+        check_offset(host.clock_offset())?;
+        if let Some(before) = before.filter(|before| before.head().origin == shown.head().origin) {
+            self.check_dates(before, state)?;
+        }
+        keyring::refresh(&mut self.key, self.keys.as_ref(), state)?;
+        let Some(key) = &mut self.key else {
+            return Ok(());
+        };
+        // A replica that holds the host's key must not sign: it would vouch for its own freshness.
+        let Some(node) = key
+            .head_signer(state)
+            .ok()
+            .filter(|node| *node != state.host.node)
+        else {
+            return Ok(());
+        };
+        if let Some(term) = candidacy::promised_term(&self.dir)?.filter(|term| *term > state.term) {
+            return Err(CopyError::Sign(JournalError::Promised { term }.into()));
+        }
+        let own = shown.cosignature_of(node, key.key.public_key());
+        let is_recent = own
+            .as_ref()
+            .is_some_and(|own| own.posix_seconds.abs_diff(seconds(now)) < TOLERANCE);
+        if is_recent && at_host.cosignature_of(node, key.key.public_key()) == own {
+            return Ok(());
+        }
+        let own = sign_head(key, shown.head(), view, &self.dir, now);
+        if own.is_err() && self.keys.is_some() {
+            // Its journal may have been replaced: open it again next time.
+            self.key = None;
+        }
+        let own = own?;
+        let all = vec![host.cosign(&own)?, own, at_host];
+        *shown = self.keep_checkpoint(all, shown, state, now)?;
+        Ok(())
+    }
+
+    /// Merges signatures of the head of `shown` and stores them, unless a later head is stored already.
+    pub(crate) fn keep_checkpoint(
+        &mut self,
+        mut all: Vec<Checkpoint>,
+        shown: &Checkpoint,
+        state: &State,
+        now: Timestamp,
+    ) -> Result<Checkpoint, CopyError> {
+        let _lock = Lock::side_files(&self.dir)?;
+        let known = place::checkpoint(&self.dir, CHECKPOINT);
+        all.extend(known.clone());
+        let all = merge(shown.head(), self.verified.as_ref(), &all, state, now)?;
+        let rank =
+            |checkpoint: &Checkpoint| (checkpoint.head().origin.term, checkpoint.head().tree.size);
+        if known.is_none_or(|known| known != all && rank(&known) <= rank(&all)) {
+            let text = all.to_string();
+            let is_new = || {
+                place::checkpoint(&self.dir, SETTLED)
+                    .is_none_or(|settled| settled.head() != all.head())
+            };
+            if has_majority(&all, state) && is_new() {
+                SETTLED.write(&self.dir, &text)?;
+            }
+            CHECKPOINT.write(&self.dir, &text)?;
+        }
+        Ok(self.verified.insert(all).clone())
+    }
+
+    /// Refuses proposals and ballots that are dated before a checkpoint which the host signed without them.
+    fn check_dates(&self, before: &Checkpoint, state: &State) -> Result<(), CopyError> {
+        let size = before.head().tree.size;
+        // A cluster may decide a value long after it was proposed.
+        let is_bound =
+            size < state.entries && !self.discards_history && !is_attested(before, state);
+        let signed = is_bound.then(|| host_signature(before, state));
+        let Some(signed) = signed.flatten() else {
+            return Ok(());
+        };
+        for raw in self.files().range(size + 1, state.entries)? {
+            // An entry is dated before it is durable, so an honest host can be slightly early.
+            if let Ok(line) = Line::decode(&raw?)
+                && ["proposal_created", "vote_cast"].contains(&line.operation)
+                && seconds(line.timestamp) + TOLERANCE < signed.posix_seconds
+            {
+                return Err(CopyError::Backdated(line.seq));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// When the host or a cluster's quorum signed a checkpoint that has been verified already.
+pub(super) fn host_time(verified: &Checkpoint, state: &State) -> Option<u64> {
+    if is_attested(verified, state) {
+        return quorum_time(verified, state, &MlDsaVerifier);
+    }
+    let key = state.members.get(state.host.node)?.head_key()?;
+    Some(verified.cosignature_of(state.host.node, key)?.posix_seconds)
+}
+
+fn has_majority(verified: &Checkpoint, state: &State) -> bool {
+    let endorsement =
+        verified.endorsement(&state.head_signers(), &althing::replay::UncheckedSignatures);
+    endorsement.is_ok_and(|endorsement| endorsement.is_settled())
+}
+
+pub(crate) const fn check_not_future(time: u64, now: Timestamp) -> Result<(), CopyError> {
+    let seconds = time.saturating_sub(seconds(now));
+    if seconds > TOLERANCE {
+        return Err(CopyError::FromTheFuture { seconds });
+    }
+    Ok(())
+}
+
+/// Refuses to sign with a clock that differs too much from the host's.
+pub(crate) fn check_offset(offset: Option<i64>) -> Result<(), CopyError> {
+    let Some(offset) = offset.filter(|offset| offset.unsigned_abs() > TOLERANCE) else {
+        return Ok(());
+    };
+    let side = if offset < 0 { "ahead of" } else { "behind" };
+    let detail = format!(
+        "this machine is {} s {side} the host: one clock is wrong, so nothing but `althing stop` signs",
+        offset.unsigned_abs()
+    );
+    Err(CopyError::coded(
+        SKEWED,
+        detail,
+        "correct this machine's clock, or ask the host's operator to correct theirs",
+    ))
+}

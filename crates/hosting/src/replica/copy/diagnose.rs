@@ -1,0 +1,141 @@
+//! Deciding what it means that entries could not be stored.
+//!
+//! Anyone on the path can send bad lines. They make a replica unavailable, or count against the host, only if the
+//! host's signature covers them. That is checked in memory, because the disk may be the problem.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::LedgerCopy;
+use super::fetch::split_lines;
+use crate::error::CopyError;
+use crate::history::{replay_after, tip};
+use crate::store::place::lacks_attestations;
+use crate::transport::connection::HostConnection;
+use althing::authorization::Fault;
+use althing::authorization::quorum::vouched_at;
+use althing::chain::verify::ChainVerifier;
+use althing::keys::MlDsaVerifier;
+use althing::ledger::{LedgerError, LedgerView};
+use althing::replay::{Replay, ReplayError};
+use althing::rules::tree_head::TreeHead;
+use althing::values::merkle::MerkleAccumulator;
+use althing::{Checkpoint, State};
+
+/// A history that its host has signed.
+struct SignedHistory {
+    head: TreeHead,
+    /// The state before the first refused entry.
+    state: Arc<State>,
+    refused: Option<ReplayError>,
+}
+
+impl LedgerCopy {
+    /// Reports the fault behind `error`, if a signature proves one, and returns the error to show.
+    pub(super) fn diagnose(&mut self, host: &dyn HostConnection, error: LedgerError) -> CopyError {
+        let Ok(view) = self.existing() else {
+            return error.into();
+        };
+        let counts = |shown: &Checkpoint| {
+            (view.as_ref()).is_none_or(|view| !lacks_attestations(&self.dir, shown, &view.state))
+        };
+        let signed = host.checkpoint().ok().filter(counts).and_then(|shown| {
+            let continued = view
+                .as_ref()
+                .and_then(|view| read_signed(host, &shown, Some(view)));
+            continued.or_else(|| read_signed(host, &shown, None))
+        });
+        let is_news =
+            |signed: &SignedHistory| view.as_ref().is_none_or(|view| signed.supersedes(view));
+        let Some(SignedHistory { head, refused, .. }) = signed.filter(is_news) else {
+            return unproven(error);
+        };
+        let (fault, error) = match (refused, error) {
+            (Some(refused), _) if refused.problem.is_of_a_newer_version() => {
+                let detail = format!("upgrade required: the host runs a newer version ({refused})");
+                let hint = "upgrade Althing on this machine; replication then resumes by itself";
+                (
+                    Fault::UpgradeRequired,
+                    CopyError::coded("replica.upgrade-required", detail, hint),
+                )
+            }
+            (Some(refused), _) => (Fault::IllegalEntry, CopyError::Illegal(refused.into())),
+            (None, error @ LedgerError::Replay(_)) => return unproven(error),
+            (None, error) => (Fault::CannotStore, error.into()),
+        };
+        if view.is_some() {
+            self.local().report(fault, &head, &error.to_string());
+        }
+        error
+    }
+}
+
+fn unproven(error: LedgerError) -> CopyError {
+    match error {
+        LedgerError::Replay(error) => CopyError::unverified(format!("unsigned {error}")),
+        error => error.into(),
+    }
+}
+
+impl SignedHistory {
+    fn supersedes(&self, view: &LedgerView) -> bool {
+        self.head.origin.ledger == view.state.ledger
+            && self.head.origin.term == self.state.term
+            && may_succeed(&self.state, &view.state)
+            && (self.state.term, self.head.tree.size) > (view.state.term, view.head.seq)
+    }
+}
+
+/// Returns whether the host of `theirs` speaks for the group that `ours` describes. It does not if its history branches
+/// off before the host's last key change, because a thief of the retired key could have written that history.
+pub(super) fn may_succeed(theirs: &State, ours: &State) -> bool {
+    let host = ours.members.get(ours.host.node);
+    let key = host.and_then(|host| host.head_key());
+    let is_same_host = theirs.term == ours.term
+        && theirs.host.node == ours.host.node
+        && key.is_some_and(|key| theirs.members.knows_key(key));
+    theirs.ledger == ours.ledger && (theirs.term > ours.term || is_same_host)
+}
+
+/// Reads the host's lines from `start` up to `shown`. `None` unless the host's signature covers exactly those.
+fn read_signed(
+    host: &dyn HostConnection,
+    shown: &Checkpoint,
+    start: Option<&LedgerView>,
+) -> Option<SignedHistory> {
+    let head = *shown.head();
+    let (mut replay, mut chain, mut merkle) = match start {
+        None => (
+            Replay::new(&MlDsaVerifier),
+            ChainVerifier::new(),
+            MerkleAccumulator::new(),
+        ),
+        Some(view) => (
+            replay_after(view),
+            ChainVerifier::resume(tip(view)),
+            view.merkle.clone(),
+        ),
+    };
+    let mut refused = None;
+    while merkle.size() < head.tree.size {
+        let lines = host.entries(merkle.size(), Duration::ZERO).ok()?;
+        let wanted = usize::try_from(head.tree.size - merkle.size()).ok()?;
+        let mut lines = split_lines(&lines).take(wanted).peekable();
+        lines.peek()?;
+        for raw in lines {
+            merkle.push(&chain.read(raw).ok()?.entry_hash);
+            refused = refused.or_else(|| replay.entry(raw).err());
+        }
+        if refused.is_some() {
+            // The state can't change any more, so an impostor's endless history ends here.
+            vouched_at(shown, replay.state()?, &MlDsaVerifier)?;
+        }
+    }
+    let state = Arc::clone(replay.state()?);
+    vouched_at(shown, &state, &MlDsaVerifier)?;
+    (merkle.tree_root() == head.tree).then_some(SignedHistory {
+        head,
+        state,
+        refused,
+    })
+}

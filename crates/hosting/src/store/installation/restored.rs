@@ -1,0 +1,299 @@
+//! The stored state of the wait after a restore. [`awaited`] decides when it ends.
+//!
+//! The fault [`Restored`](Fault::Restored) makes grants unavailable, and the file [`RESTORED`] holds what the rule
+//! needs. The file is looked at first, so an installation that was not restored never lists its directory for this.
+
+use std::io;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::guards;
+use super::roster::Roster;
+use crate::error::CopyError;
+use crate::history::{Seen, SeenHash, contains};
+use crate::keyring;
+use crate::protocol::restore::{Awaited, HINT, Heard, WaitFacts, awaited, failover_advice};
+use crate::protocol::role::Reason;
+use crate::store::place::Lock;
+use crate::time::seconds;
+use althing::authorization::{Fault, Installation, PinnedHead, PinnedHeads, Role};
+use althing::ledger::LedgerView;
+use althing::ledger::signing::SignError;
+use althing::side_files::{CONFIRMING_LOCK, RESTORED};
+use althing::storage::LedgerFiles;
+use althing::{KeyStore, NodeId, State, Timestamp};
+
+/// A wait that has not ended.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Wait {
+    /// The backup's term.
+    term: u64,
+    /// The furthest point beyond the backup that a journal or a pinned head showed.
+    seen: Option<Seen>,
+    /// The replicas that the backup knows, by their keys in the roster. The roster itself forgets silent ones.
+    pub(crate) replicas: Vec<(String, Option<NodeId>)>,
+    /// On a replica: the date of the host's signature in the last sync.
+    host_signed_at: Option<u64>,
+    /// What the fault says.
+    description: String,
+}
+
+impl Wait {
+    pub(crate) fn load(dir: &Path) -> io::Result<Option<Self>> {
+        if is_waiting(dir) {
+            return RESTORED.load(dir);
+        }
+        Ok(None)
+    }
+
+    /// Returns whether a host has been elected since the backup.
+    pub(crate) fn spans_election(&self, state: &State) -> bool {
+        state.term != self.term
+    }
+
+    /// What the installation has seen and `view` lacks.
+    pub(crate) fn missing(&self, view: &LedgerView, dir: &Path) -> Option<Seen> {
+        self.seen.filter(|seen| !seen.is_in(view, dir))
+    }
+
+    pub(crate) fn awaited(&self, heard: Heard, view: &LedgerView, dir: &Path) -> Vec<Awaited> {
+        let missing = self.missing(view, dir).map(|seen| seen.entries);
+        awaited(WaitFacts { missing, heard })
+    }
+
+    /// Has the fault say what is awaited.
+    pub(crate) fn describe(
+        &self,
+        awaited: &[Awaited],
+        view: &LedgerView,
+        dir: &Path,
+    ) -> io::Result<()> {
+        let mut description = description(awaited);
+        if self.spans_election(&view.state)
+            && let Some(advice) = failover_advice(awaited)
+        {
+            description = format!("{description}; {advice}");
+        }
+        if description == self.description {
+            return Ok(());
+        }
+        Self::update(dir, |wait| {
+            Installation::at(dir).report(Fault::Restored, &view.tree_head(), &description);
+            wait.description = description;
+        })
+    }
+
+    /// The lock keeps this from bringing back a wait that another process has just ended.
+    fn update(dir: &Path, change: impl FnOnce(&mut Self)) -> io::Result<()> {
+        let _lock = Lock::side_files(dir)?;
+        let Some(mut wait) = Self::load(dir)? else {
+            return Ok(());
+        };
+        change(&mut wait);
+        RESTORED.store(dir, &wait)
+    }
+}
+
+/// Returns whether the installation in `dir` was restored and is still waiting.
+pub(crate) fn is_waiting(dir: &Path) -> bool {
+    // The file alone has no effect: a cluster node that has caught up clears only the fault.
+    RESTORED.exists(dir) && Installation::at(dir).has(Fault::Restored)
+}
+
+/// What a waiting installation has seen and `view` lacks.
+pub(crate) fn missing(dir: &Path, view: &LedgerView) -> io::Result<Option<Seen>> {
+    Ok(Wait::load(dir)?.and_then(|wait| wait.missing(view, dir)))
+}
+
+/// Applies the rule on a replica that has synced up to a checkpoint dated `signed_at`. Fails while the wait goes on.
+pub(crate) fn hear_from_host(
+    dir: &Path,
+    view: &LedgerView,
+    signed_at: u64,
+) -> Result<(), CopyError> {
+    let Some(wait) = Wait::load(dir)? else {
+        return Ok(());
+    };
+    let heard = Heard::Host {
+        previous: wait.host_signed_at,
+        latest: signed_at,
+    };
+    let awaited = wait.awaited(heard, view, dir);
+    if awaited.is_empty() {
+        return Ok(end(dir)?);
+    }
+    if wait.host_signed_at != Some(signed_at) {
+        Wait::update(dir, |wait| wait.host_signed_at = Some(signed_at))?;
+    }
+    wait.describe(&awaited, view, dir)?;
+    Err(still_waiting(&awaited))
+}
+
+/// For a replica that turns to another server, whose later signature may be an old one too.
+pub(crate) fn forget_signature(dir: &Path) -> io::Result<()> {
+    if !is_waiting(dir) {
+        return Ok(());
+    }
+    Wait::update(dir, |wait| wait.host_signed_at = None)
+}
+
+pub(crate) fn end(dir: &Path) -> io::Result<()> {
+    let _lock = Lock::side_files(dir)?;
+    Installation::at(dir).clear(Fault::Restored);
+    RESTORED.remove(dir)
+}
+
+pub(crate) fn still_waiting(awaited: &[Awaited]) -> CopyError {
+    let detail = format!(
+        "this installation was restored from a backup, and is {}",
+        description(awaited)
+    );
+    CopyError::coded(Reason::Restored.code(), detail, HINT)
+}
+
+fn description(awaited: &[Awaited]) -> String {
+    let all: Vec<_> = awaited.iter().map(ToString::to_string).collect();
+    format!("waiting for {}", all.join("; "))
+}
+
+/// What a restored installation has to catch up on.
+#[derive(Debug, Default)]
+pub struct Restoration {
+    /// The names of those who have to report. A host without replicas has nobody.
+    pub peers: Vec<String>,
+    /// The number of entries that this machine has signed or seen, if the backup lacks some of them.
+    pub seen: Option<u64>,
+}
+
+/// Tells the installation in `dir` that it was restored. `pinned` is a head that this machine saw and `view` lacks.
+pub fn mark_restored(
+    dir: &Path,
+    view: &LedgerView,
+    keys: &KeyStore,
+    pinned: Option<&PinnedHead>,
+) -> Result<Restoration, CopyError> {
+    // This makes it a new installation, which can't vouch for the leases that the backup lacks.
+    CONFIRMING_LOCK.remove(dir)?;
+    let local = Installation::at(dir);
+    let role = local.role();
+    let signed = match role {
+        Role::Host | Role::Replica => guards::signed_beyond(keys, view),
+        _ => None,
+    };
+    let signed = signed.map(|(head, _)| Seen {
+        term: head.origin.term,
+        entries: head.tree.size,
+        hash: SeenHash::MerkleRoot(head.tree.root),
+    });
+    let pinned = pinned.map(|pinned| Seen {
+        term: pinned.term,
+        entries: pinned.seq,
+        hash: SeenHash::LastEntry(pinned.hash),
+    });
+    // The backup may have been made during an earlier wait.
+    let earlier = Wait::load(dir)?;
+    let carried = earlier.as_ref().and_then(|wait| wait.missing(view, dir));
+    let all = [signed, pinned, carried].into_iter().flatten();
+    let seen = all.max_by_key(|seen| (seen.term, seen.entries));
+    let restoration = Restoration {
+        peers: peers(dir, &view.state),
+        seen: seen.map(|seen| seen.entries),
+    };
+    let is_alone = restoration.peers.is_empty() && seen.is_none();
+    // A copy follows nobody, so nothing could end its wait.
+    if is_alone || role == Role::Copy {
+        return Ok(restoration);
+    }
+
+    let mut awaited = Vec::from_iter(restoration.seen.map(Awaited::Entries));
+    awaited.extend(restoration.peers.iter().cloned().map(Awaited::SilentPeer));
+    let roster = Roster::load(dir);
+    let replicas = roster.current(&view.state);
+    let wait = Wait {
+        term: earlier.map_or(view.state.term, |wait| wait.term),
+        seen,
+        replicas: replicas.map(|(key, node)| (key.clone(), node)).collect(),
+        host_signed_at: None,
+        description: description(&awaited),
+    };
+    let _lock = Lock::side_files(dir)?;
+    RESTORED.store(dir, &wait)?;
+    local.report(Fault::Restored, &view.tree_head(), &wait.description);
+    Ok(restoration)
+}
+
+/// Ends the wait on the operator's word, and lets the installation go on from `view` although it has signed or seen
+/// other entries. A host without replicas may do so even if it does not know that it was restored.
+pub fn discard_history(
+    dir: &Path,
+    view: &LedgerView,
+    keys: Option<&KeyStore>,
+    heads: Option<&PinnedHeads>,
+    now: Timestamp,
+) -> Result<(), CopyError> {
+    let local = Installation::at(dir);
+    let peers = peers(dir, &view.state);
+    if !peers.is_empty() && !local.has(Fault::Restored) {
+        let detail = format!(
+            "this installation is not waiting after a restore, and later entries may still come from {}",
+            peers.join(", ")
+        );
+        let hint = "nothing needs to be given up, unless its files were put back from a snapshot; then run `althing \
+                    restore --in-place` first";
+        return Err(CopyError::coded("restore.has-peers", detail, hint));
+    }
+    // A cluster decides nothing twice, so its node gets the same entries back.
+    if let Some(keys) = keys
+        && local.role() != Role::ClusterNode
+    {
+        discard_signed(dir, view, keys, now)?;
+    }
+    if let Some(heads) = heads {
+        heads.forget(dir, Some(view.state.ledger))?;
+    }
+    local.clear(Fault::HostBehind);
+    Ok(end(dir)?)
+}
+
+/// Has the journals forget the checkpoints that `view` does not continue.
+fn discard_signed(
+    dir: &Path,
+    view: &LedgerView,
+    keys: &KeyStore,
+    now: Timestamp,
+) -> Result<(), CopyError> {
+    let ledger = view.state.ledger;
+    for key in keyring::public_keys(keys) {
+        let mut journal = keys.open_journal(&key).map_err(SignError::from)?;
+        let signed = journal.last_signed_tree(ledger).map_err(SignError::from)?;
+        if let Some((_, tree)) = signed
+            && !contains(view, &LedgerFiles::of_dir(dir), tree)?
+        {
+            let name = format!("discarded-{}.jsonl", seconds(now));
+            let aside = keys.journal_path(&key).with_extension(name);
+            let discarded = journal.discard_tree_heads(ledger, &aside);
+            discarded.map_err(SignError::from)?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether a replica of the roster is one that a host waits for: a token's, or another current member's.
+pub(crate) fn is_peer(member: Option<NodeId>, state: &State) -> bool {
+    member.is_none_or(|member| member != state.host.node && state.members.present(member).is_some())
+}
+
+fn peers(dir: &Path, state: &State) -> Vec<String> {
+    match Installation::at(dir).role() {
+        Role::Host => {
+            let roster = Roster::load(dir);
+            let others = roster.current(state);
+            let others = others.filter(|(_, member)| is_peer(*member, state));
+            others.map(|(key, _)| roster.name_of(key, state)).collect()
+        }
+        Role::Replica => vec!["the host".to_owned()],
+        Role::ClusterNode => vec!["a quorum of the cluster".to_owned()],
+        _ => Vec::new(),
+    }
+}

@@ -1,0 +1,106 @@
+//! The socket of the cluster node that runs in a ledger directory: one JSON request per line, and one response to each.
+
+use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::transport::connection::{ClusterStart, HostError};
+use althing::Command;
+use althing::ledger::cluster::{QuorumCount, RunningNodes};
+use althing::side_files::NODE_SOCKET;
+
+/// The request to record the state. That is no signed statement, so it has no JSON of its own.
+pub const RECORD_STATE: &str = "\"record-state\"";
+
+/// How long a node may take to decide. Without a quorum it says so much sooner.
+const DECISION: Duration = Duration::from_secs(30);
+
+/// How long a node may take to report its status.
+const STATUS: Duration = Duration::from_secs(3);
+
+/// The status of a running node.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ClusterStatus {
+    /// The last decided height.
+    pub height: u64,
+    /// The round of the next height.
+    pub round: u32,
+    /// The number of connected peers, whether they are members or not.
+    pub peers: usize,
+    /// The validators that it hears from.
+    pub quorum: QuorumCount,
+    /// Their keys.
+    pub nodes: RunningNodes,
+    /// Where the cluster began.
+    pub start: ClusterStart,
+}
+
+/// What became of a command.
+#[derive(Deserialize)]
+#[serde(tag = "outcome", rename_all = "kebab-case")]
+pub(crate) enum Ordered {
+    Recorded { entries: Vec<Numbered> },
+    Unchanged {},
+    Refused { code: String, message: String },
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Numbered {
+    pub(crate) seq: u64,
+}
+
+#[derive(Deserialize)]
+struct Problem {
+    code: String,
+    message: String,
+}
+
+pub(crate) fn status(dir: &Path) -> Result<ClusterStatus, HostError> {
+    ask(dir, "\"status\"", STATUS)
+}
+
+pub(crate) fn submit(dir: &Path, command: &Command) -> Result<Ordered, HostError> {
+    // Only `RecordState` can't be serialized.
+    let request = serde_json::to_string(command).map_or_else(
+        |_| RECORD_STATE.to_owned(),
+        |json| format!("{{\"submit\":{json}}}"),
+    );
+    ask(dir, &request, DECISION)
+}
+
+fn ask<T: DeserializeOwned>(dir: &Path, request: &str, timeout: Duration) -> Result<T, HostError> {
+    let failed = |code: &str, detail: String, hint: &str| HostError::Refused {
+        url: String::new(),
+        code: code.to_owned(),
+        detail,
+        hint: Some(hint.to_owned()),
+    };
+    let mut stream = UnixStream::connect(NODE_SOCKET.path(dir)).map_err(|error| {
+        let detail = format!("this member's cluster node is not running: {error}");
+        failed("cluster.not-running", detail, "`althing serve` starts it")
+    })?;
+    let mut exchange = || -> io::Result<Result<T, Problem>> {
+        stream.set_read_timeout(Some(timeout))?;
+        stream.set_write_timeout(Some(timeout))?;
+        stream.write_all(format!("{request}\n").as_bytes())?;
+        let mut answer = String::new();
+        BufReader::new(&stream).read_line(&mut answer)?;
+        Ok(serde_json::from_str(&answer)?)
+    };
+    let hint = "see `althing cluster status`, and the node's log";
+    match exchange() {
+        Ok(answer) => answer.map_err(|Problem { code, message }| failed(&code, message, hint)),
+        Err(error) => {
+            let cause = match error.kind() {
+                io::ErrorKind::WouldBlock => format!("timed out after {} s", timeout.as_secs()),
+                _ => error.to_string(),
+            };
+            let detail = format!("this member's cluster node did not answer: {cause}");
+            Err(failed("cluster.no-answer", detail, hint))
+        }
+    }
+}

@@ -1,0 +1,235 @@
+//! The requests that members send to the host.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::history::RestoredEntries;
+use crate::peers::{PeerRequest, StopFeed, SyncMessage};
+use crate::protocol::exchange::Summary;
+use crate::protocol::leases::Lease;
+use crate::protocol::role::Reason;
+use crate::store::confirmations::Holdings;
+use althing::receipts::confirmation::Confirmation;
+use althing::rules::statements::HostElection;
+use althing::values::merkle::ConsistencyProof;
+use althing::{Checkpoint, Command, Digest, NodeId, Signed, Timestamp};
+
+/// A connection that threads can share.
+pub type Connection = Arc<dyn HostConnection + Send + Sync>;
+
+/// Connects to an address by other means than HTTP.
+pub type Connector = Arc<dyn Fn(&str) -> Connection + Send + Sync>;
+
+/// What all nodes of a cluster begin with.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterStart {
+    /// The number of entries.
+    pub entries: u64,
+    /// The first height; `None` for a cluster that began with the first protocol.
+    pub first_height: Option<u64>,
+}
+
+/// A connection to a host. Its responses are untrusted, and callers verify them.
+pub trait HostConnection {
+    /// The lines after an entry, in whole batches; empty if nothing is recorded within `wait`.
+    ///
+    /// # Errors
+    /// [`HostError`], as for every method of this trait.
+    fn entries(&self, after: u64, wait: Duration) -> Result<Vec<u8>, HostError>;
+
+    /// The host's last signed head, with its cosignatures.
+    fn checkpoint(&self) -> Result<Checkpoint, HostError>;
+
+    /// Adds signatures to the host's head, and returns it with all of them.
+    fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError>;
+
+    /// Submits a statement, and returns the numbers of the entries that it produced.
+    fn submit(&self, command: &Command) -> Result<Vec<u64>, HostError>;
+
+    /// Asks the host to record the state, for receipts.
+    fn record_state(&self) -> Result<(), HostError>;
+
+    /// A consistency proof that the host's first `to` entries extend its first `from`.
+    fn consistency(&self, from: u64, to: u64) -> Result<ConsistencyProof, HostError>;
+
+    /// The failover for which this member is collecting signatures.
+    fn candidacy(&self) -> Result<HostElection, HostError>;
+
+    /// Submits signatures for that candidacy. The failover happens once there are enough.
+    fn elect(&self, election: &HostElection) -> Result<HostElection, HostError>;
+
+    /// Returns entries to a host that lost them, and learns how many it has now. `None` if it doesn't support that.
+    fn restore(&self, _entries: &RestoredEntries) -> Result<Option<u64>, HostError> {
+        Ok(None)
+    }
+
+    /// The random id of the server process that answers, if it states one.
+    fn instance(&self) -> Option<String> {
+        None
+    }
+
+    /// How many seconds the server's clock was ahead of this machine's in its last reply, if known.
+    fn clock_offset(&self) -> Option<i64> {
+        None
+    }
+
+    /// The checkpoints that the server has kept after changes of members, for receipts.
+    fn kept_checkpoints(&self) -> Result<Vec<Checkpoint>, HostError> {
+        Ok(Vec::new())
+    }
+
+    /// Makes the requests that are under way fail, and all later ones.
+    #[doc(hidden)]
+    fn shut_down(&self) {}
+
+    /// Trades pending stops, entries, elections and addresses with a member's server.
+    #[doc(hidden)]
+    fn exchange(&self, _request: &PeerRequest) -> Result<SyncMessage, HostError> {
+        Err(unsupported())
+    }
+
+    /// Waits until the peer's summary no longer has the tag `seen`. `ticket` is from the last exchange.
+    #[doc(hidden)]
+    fn news(&self, _member: NodeId, _ticket: Digest, _seen: Digest) -> Result<Summary, HostError> {
+        Err(unsupported())
+    }
+
+    /// The complete pending stops. With `seen`, it waits until they no longer have that tag. `now` is the caller's time.
+    #[doc(hidden)]
+    fn stops(&self, _seen: Option<Digest>, _now: Timestamp) -> Result<StopFeed, HostError> {
+        Err(unsupported())
+    }
+
+    /// The confirmations that `has` lacks, of the stops that it names.
+    #[doc(hidden)]
+    fn confirmations(&self, _has: &Holdings) -> Result<Vec<Signed<Confirmation>>, HostError> {
+        Err(unsupported())
+    }
+
+    /// Where the cluster of this server's node began.
+    #[doc(hidden)]
+    fn cluster_start(&self) -> Result<ClusterStart, HostError> {
+        Err(unsupported())
+    }
+
+    /// Reports a fleet's leases. `now` is the caller's time.
+    #[doc(hidden)]
+    fn hold(&self, _leases: &[Lease], _now: Timestamp) -> Result<(), HostError> {
+        Err(unsupported())
+    }
+}
+
+fn unsupported() -> HostError {
+    HostError::Malformed {
+        url: "the server".to_owned(),
+        problem: "it does not exchange stops".to_owned(),
+    }
+}
+
+/// Why a request to a host failed.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum HostError {
+    /// The host can't be reached.
+    #[error("{url} can't be reached: {problem}")]
+    Unreachable {
+        /// The address.
+        url: String,
+        /// The problem.
+        problem: String,
+    },
+    /// The host refused the request.
+    #[error("{url}{}{detail} [{code}]", if url.is_empty() { "" } else { " says: " })]
+    Refused {
+        /// The address.
+        url: String,
+        /// The stable error code in its response.
+        code: String,
+        /// The reason.
+        detail: String,
+        /// The host's hint.
+        hint: Option<String>,
+    },
+    /// The host returned an invalid response.
+    #[error("{url} returned an invalid response: {problem}")]
+    Malformed {
+        /// The address.
+        url: String,
+        /// The problem.
+        problem: String,
+    },
+    /// The address can't be used.
+    #[error("{url}: {problem}")]
+    Address {
+        /// The address.
+        url: String,
+        /// What was expected instead.
+        problem: &'static str,
+    },
+}
+
+impl HostError {
+    /// The stable code.
+    #[must_use]
+    pub fn code(&self) -> &str {
+        match self {
+            Self::Unreachable { .. } => "host.unreachable",
+            Self::Refused { code, .. } => code,
+            Self::Malformed { .. } => "host.malformed",
+            Self::Address { .. } => "host.address",
+        }
+    }
+
+    /// Returns whether the same request may succeed later: the host was down, busy or misconfigured, and the rules
+    /// refused nothing.
+    #[must_use]
+    #[deprecated(
+        since = "0.1.1",
+        note = "`Node::submit` keeps a statement unless the rules refuse it"
+    )]
+    pub fn is_transient(&self) -> bool {
+        const TRANSIENT: [&str; 13] = [
+            "access.token-",
+            "clock.",
+            "file.",
+            "host.behind",
+            "host.kept",
+            "host.standing",
+            "host.starting",
+            "host.trouble",
+            "ledger.",
+            "limit.",
+            "server.",
+            "session.",
+            "statement.future",
+        ];
+        match self {
+            Self::Refused { code, .. } => TRANSIENT.iter().any(|start| code.starts_with(start)),
+            _ => true,
+        }
+    }
+
+    /// Returns whether the server read the request and turned it down, as opposed to being out of reach.
+    pub(crate) const fn is_refusal(&self) -> bool {
+        matches!(self, Self::Refused { .. })
+    }
+
+    /// Returns whether the server is of a release that doesn't have the route.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_unknown_route(&self) -> bool {
+        self.code() == "request.unknown-path"
+    }
+
+    /// Returns whether the server answered that it is waiting after a restore. That is a 503, so the code is only in
+    /// the text.
+    pub(crate) fn is_waiting_after_restore(&self) -> bool {
+        let code = format!("[{}]", Reason::Restored.code());
+        matches!(self, Self::Unreachable { problem, .. } if problem.contains(&code))
+    }
+
+    pub(crate) fn is_login_refused(&self) -> bool {
+        matches!(self.code().split_once('.'), Some(("session" | "access", _)))
+    }
+}

@@ -1,0 +1,476 @@
+//! The HTTPS connection to a host.
+
+use std::sync::Mutex;
+use std::time::{Duration, UNIX_EPOCH};
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use ureq::{Agent, RequestBuilder};
+use zeroize::Zeroizing;
+
+use crate::history::RestoredEntries;
+use crate::login::{self, HostLogin};
+use crate::peers::{self, PeerRequest, StopFeed, SyncMessage};
+use crate::protocol::exchange::{self, Summary};
+use crate::protocol::leases::Lease;
+use crate::store::confirmations::Holdings;
+use crate::time::seconds;
+use crate::transport::cluster::ClusterStatus;
+use crate::transport::connection::{ClusterStart, HostConnection, HostError};
+use crate::transport::{self, CONNECT, REQUEST_TIMEOUT, connect};
+use crate::{keyring, lock};
+use althing::keys::{KeyStore, SigningKey};
+use althing::ledger::clock::system_time;
+use althing::receipts::confirmation::Confirmation;
+use althing::rules::statement::{Signed, Statement};
+use althing::rules::statements::HostElection;
+use althing::values::digest::Digest;
+use althing::values::merkle::ConsistencyProof;
+use althing::{Checkpoint, Command, NodeId, Timestamp};
+
+/// The most bytes of an answer: the longest batch, and more.
+const MAX_BYTES: u64 = 80 << 20;
+
+/// A host at an address.
+pub struct HttpHost {
+    agent: Agent,
+    url: String,
+    audience: String,
+    keys: Vec<SigningKey>,
+    /// Read again at every login, so that a rotated key is found.
+    pub(crate) key_store: Option<KeyStore>,
+    /// Used while no member is logged in.
+    pub(crate) read_token: Option<Zeroizing<String>>,
+    /// The longest silence. A transfer that makes progress may take any time.
+    pub(crate) timeout: Duration,
+    /// True for a peer, whose replies are limited in size and in total time.
+    is_peer: bool,
+    session: Mutex<Option<Zeroizing<String>>>,
+    clock_offset: Mutex<Option<i64>>,
+}
+
+impl std::fmt::Debug for HttpHost {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("HttpHost")
+            .field("url", &self.url)
+            .finish_non_exhaustive()
+    }
+}
+
+/// An answer that was no error of the connection.
+pub(crate) struct Answer {
+    pub(crate) status: u16,
+    pub(crate) body: Vec<u8>,
+}
+
+impl HttpHost {
+    /// Creates a connection to the host at an address. If it requires a login, the first of `keys` that signs heads for
+    /// a member is used.
+    ///
+    /// # Errors
+    /// [`HostError::Address`] for anything but HTTPS, or HTTP on loopback.
+    pub fn new(url: &str, keys: Vec<SigningKey>) -> Result<Self, HostError> {
+        let (agent, uri) = connect(url)?;
+        Ok(Self::with_agent(url, agent, &uri, keys))
+    }
+
+    /// A connection to an address that a member announced. It carries no token and never logs in.
+    pub(crate) fn peer(
+        url: &str,
+        allows_private: bool,
+        timeout: Duration,
+    ) -> Result<Self, HostError> {
+        let (agent, uri) = transport::connect_to_peer(url, allows_private)?;
+        Ok(Self {
+            is_peer: true,
+            timeout,
+            ..Self::with_agent(url, agent, &uri, Vec::new())
+        })
+    }
+
+    fn with_agent(url: &str, agent: Agent, uri: &ureq::http::Uri, keys: Vec<SigningKey>) -> Self {
+        let authority = uri.authority().map(|it| it.as_str().to_owned());
+        Self {
+            agent,
+            is_peer: false,
+            url: url.trim_end_matches('/').to_owned(),
+            audience: authority.unwrap_or_default(),
+            keys,
+            key_store: None,
+            read_token: None,
+            timeout: REQUEST_TIMEOUT,
+            session: Mutex::default(),
+            clock_offset: Mutex::default(),
+        }
+    }
+
+    fn ask(&self, path: &str, body: Option<&str>, wait: Duration) -> Result<Vec<u8>, HostError> {
+        #[derive(Deserialize)]
+        struct Session {
+            token: String,
+        }
+        let mut answer = self.send(path, body, wait)?;
+        if matches!(answer.status, 401 | 403) {
+            *lock(&self.session) = None;
+            match self.send_login("/v1/session")? {
+                Some(login) if login.status == 200 => {
+                    let Session { token } = self.read(&Zeroizing::new(login.body))?;
+                    *lock(&self.session) = Some(Zeroizing::new(token));
+                    answer = self.send(path, body, wait)?;
+                }
+                Some(refused) if self.read_token.is_none() => answer = refused,
+                _ => {}
+            }
+        }
+        if answer.status == 200 {
+            return Ok(answer.body);
+        }
+        Err(self.refusal(&answer))
+    }
+
+    fn refusal(&self, answer: &Answer) -> HostError {
+        #[derive(Deserialize)]
+        struct Problem {
+            code: String,
+            detail: String,
+            hint: Option<String>,
+        }
+        let url = self.url.clone();
+        match serde_json::from_slice(&answer.body) {
+            // Overload and failures say nothing about the request, so it must not count as refused.
+            Ok(Problem { code, detail, hint }) if matches!(answer.status, 408 | 429 | 500..) => {
+                let hint = hint.map_or_else(String::new, |hint| format!("; {hint}"));
+                let problem = format!("{detail} [{code}]{hint}");
+                HostError::Unreachable { url, problem }
+            }
+            Ok(Problem { code, detail, hint }) => HostError::Refused {
+                url,
+                code,
+                detail,
+                hint,
+            },
+            Err(_) => HostError::Malformed {
+                url,
+                problem: format!("status {}", answer.status),
+            },
+        }
+    }
+
+    pub(crate) fn send(
+        &self,
+        path: &str,
+        body: Option<&str>,
+        wait: Duration,
+    ) -> Result<Answer, HostError> {
+        let url = format!("{}{path}", self.url);
+        let attempt = || match body {
+            None => self.prepare(self.agent.get(&url), wait).call(),
+            Some(body) => self
+                .prepare(self.agent.post(&url), wait)
+                .header("content-type", "application/json")
+                .send(body),
+        };
+        // A server or proxy may close an idle connection just as it is used again. No request here does harm twice.
+        let sent = match attempt() {
+            Err(error) if transport::was_closed(&error) => attempt(),
+            sent => sent,
+        };
+        let failed = |error: ureq::Error| HostError::Unreachable {
+            url: self.url.clone(),
+            problem: error.to_string(),
+        };
+        let mut response = sent.map_err(failed)?;
+        let status = response.status().as_u16();
+        let date = response.headers().get("date").filter(|_| status == 200);
+        *lock(&self.clock_offset) = date.and_then(|date| offset_of(date.to_str().ok()?));
+        let body = response
+            .body_mut()
+            .with_config()
+            .limit(if self.is_peer {
+                exchange::MAX_BYTES as u64
+            } else {
+                MAX_BYTES
+            })
+            .read_to_vec();
+        Ok(Answer {
+            status,
+            body: body.map_err(failed)?,
+        })
+    }
+
+    fn prepare<B>(&self, mut request: RequestBuilder<B>, wait: Duration) -> RequestBuilder<B> {
+        if let Some(token) = lock(&self.session).as_ref().or(self.read_token.as_ref()) {
+            request = request.header("authorization", format!("Bearer {}", token.as_str()));
+        }
+        let connect = Some(self.timeout.min(CONNECT));
+        request
+            .config()
+            .timeout_global(self.is_peer.then(|| wait.saturating_add(self.timeout)))
+            .timeout_resolve(connect)
+            .timeout_connect(connect)
+            .timeout_per_write(Some(self.timeout))
+            .timeout_per_read(Some(wait.saturating_add(self.timeout)))
+            .build()
+    }
+
+    /// Posts a login with one key after another until the host knows one. `None` if there is no key.
+    fn send_login(&self, path: &str) -> Result<Option<Answer>, HostError> {
+        let stored: Vec<_> = self
+            .key_store
+            .iter()
+            .flat_map(keyring::login_keys)
+            .collect();
+        let mut last = None;
+        for key in self.keys.iter().chain(&stored) {
+            let mut answer = self.send_login_at(path, key, login::own_time(system_time()))?;
+            if let Some(at) = login::stated_time(&self.refusal(&answer)) {
+                answer = self.send_login_at(path, key, at)?;
+            }
+            if answer.status != 401 {
+                return Ok(Some(answer));
+            }
+            last = Some(answer);
+        }
+        Ok(last)
+    }
+
+    fn send_login_at(
+        &self,
+        path: &str,
+        key: &SigningKey,
+        at: Timestamp,
+    ) -> Result<Answer, HostError> {
+        let login = Statement::new(HostLogin {
+            at,
+            audience: self.audience.clone(),
+            key: key.public_key().clone(),
+        });
+        let signed = login.ok().and_then(|login| key.sign(login).ok());
+        self.send(path, Some(&self.text(&signed)?), Duration::ZERO)
+    }
+
+    pub(crate) fn malformed(&self, problem: &dyn ToString) -> HostError {
+        HostError::Malformed {
+            url: self.url.clone(),
+            problem: problem.to_string(),
+        }
+    }
+
+    /// The text of a body: statements stay as they were signed.
+    fn text(&self, body: &impl Serialize) -> Result<String, HostError> {
+        serde_json::to_string(body).map_err(|error| self.malformed(&error))
+    }
+
+    fn read<T: DeserializeOwned>(&self, body: &[u8]) -> Result<T, HostError> {
+        serde_json::from_slice(body).map_err(|error| self.malformed(&error))
+    }
+
+    pub(crate) fn note(&self, body: &[u8]) -> Result<Checkpoint, HostError> {
+        Checkpoint::parse(body).map_err(|error| self.malformed(&error))
+    }
+}
+
+impl HttpHost {
+    /// Fetches the latest head that the member at this address publishes.
+    ///
+    /// # Errors
+    /// [`HostError`].
+    pub fn published(&self) -> Result<Checkpoint, HostError> {
+        self.note(&self.ask("/.well-known/althing", None, Duration::ZERO)?)
+    }
+}
+
+impl HostConnection for HttpHost {
+    fn entries(&self, after: u64, wait: Duration) -> Result<Vec<u8>, HostError> {
+        let path = format!("/v1/entries?after={after}&wait={}", wait.as_secs());
+        match self.ask(&path, None, wait) {
+            // A removed member may still read up to its removal. Old hosts don't have this route.
+            Err(error) if error.code() == login::NO_MEMBER => {
+                match self.send_login(&format!("/v1/removal?after={after}"))? {
+                    Some(Answer { status: 200, body }) if !body.is_empty() => Ok(body),
+                    _ => Err(error),
+                }
+            }
+            lines => lines,
+        }
+    }
+
+    fn checkpoint(&self) -> Result<Checkpoint, HostError> {
+        self.note(&self.ask("/v1/checkpoint", None, Duration::ZERO)?)
+    }
+
+    fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
+        let body = json!({"checkpoint": checkpoint.to_string()}).to_string();
+        self.note(&self.ask("/v1/checkpoint", Some(&body), Duration::ZERO)?)
+    }
+
+    fn submit(&self, command: &Command) -> Result<Vec<u64>, HostError> {
+        #[derive(Deserialize)]
+        struct Submitted {
+            recorded: Vec<Recorded>,
+        }
+        #[derive(Deserialize)]
+        struct Recorded {
+            seq: u64,
+        }
+        let body = self.text(command)?;
+        let answer = self.ask("/v1/statements", Some(&body), Duration::ZERO)?;
+        let Submitted { recorded } = self.read(&answer)?;
+        Ok(recorded.into_iter().map(|it| it.seq).collect())
+    }
+
+    fn record_state(&self) -> Result<(), HostError> {
+        let recorded = self.ask("/v1/state-records", Some("{}"), Duration::ZERO);
+        recorded.map(drop)
+    }
+
+    fn consistency(&self, from: u64, to: u64) -> Result<ConsistencyProof, HostError> {
+        #[derive(Deserialize)]
+        struct Proof {
+            path: Vec<Digest>,
+        }
+        let path = format!("/v1/proofs/consistency?from={from}&size={to}");
+        let Proof { path } = self.read(&self.ask(&path, None, Duration::ZERO)?)?;
+        ConsistencyProof::new(from, to, path).map_err(|error| self.malformed(&error))
+    }
+
+    fn candidacy(&self) -> Result<HostElection, HostError> {
+        self.read(&self.ask("/v1/candidacy", None, Duration::ZERO)?)
+    }
+
+    fn elect(&self, election: &HostElection) -> Result<HostElection, HostError> {
+        let body = self.text(election)?;
+        self.read(&self.ask("/v1/candidacy", Some(&body), Duration::ZERO)?)
+    }
+
+    fn restore(&self, entries: &RestoredEntries) -> Result<Option<u64>, HostError> {
+        #[derive(Deserialize)]
+        struct Restored {
+            entries: u64,
+        }
+        let answer = self.ask("/v1/restore", Some(&self.text(entries)?), Duration::ZERO)?;
+        Ok(Some(self.read::<Restored>(&answer)?.entries))
+    }
+
+    fn instance(&self) -> Option<String> {
+        #[derive(Deserialize)]
+        struct Instance {
+            instance: String,
+        }
+        let answer = self.ask("/v1/instance", None, Duration::ZERO).ok()?;
+        Some(self.read::<Instance>(&answer).ok()?.instance)
+    }
+
+    fn kept_checkpoints(&self) -> Result<Vec<Checkpoint>, HostError> {
+        #[derive(Deserialize)]
+        struct Kept {
+            checkpoints: Vec<String>,
+        }
+        let Kept { checkpoints } =
+            self.read(&self.ask("/v1/checkpoints", None, Duration::ZERO)?)?;
+        let notes = checkpoints.iter();
+        notes.map(|note| self.note(note.as_bytes())).collect()
+    }
+
+    fn shut_down(&self) {
+        self.agent.clone().shutdown();
+    }
+
+    fn clock_offset(&self) -> Option<i64> {
+        *lock(&self.clock_offset)
+    }
+
+    fn exchange(&self, request: &PeerRequest) -> Result<SyncMessage, HostError> {
+        self.read(&self.ask(
+            "/v1/peers/exchange",
+            Some(&self.text(request)?),
+            Duration::ZERO,
+        )?)
+    }
+
+    fn news(&self, member: NodeId, ticket: Digest, seen: Digest) -> Result<Summary, HostError> {
+        let wait = peers::LONG_POLL;
+        let path = format!(
+            "/v1/peers/news?member={member}&ticket={ticket}&seen={seen}&wait={}",
+            wait.as_secs()
+        );
+        self.read(&self.ask(&path, None, wait)?)
+    }
+
+    fn confirmations(&self, has: &Holdings) -> Result<Vec<Signed<Confirmation>>, HostError> {
+        #[derive(Deserialize)]
+        struct Missing {
+            confirmations: Vec<Signed<Confirmation>>,
+        }
+        let body = json!({"has": has}).to_string();
+        let answer = self.ask("/v1/confirmations", Some(&body), Duration::ZERO)?;
+        Ok(self.read::<Missing>(&answer)?.confirmations)
+    }
+
+    fn cluster_start(&self) -> Result<ClusterStart, HostError> {
+        let answer = self.ask("/v1/cluster", None, Duration::ZERO)?;
+        Ok(self.read::<ClusterStatus>(&answer)?.start)
+    }
+
+    fn hold(&self, leases: &[Lease], now: Timestamp) -> Result<(), HostError> {
+        let (path, body) = (format!("/v1/leases?clock={now}"), json!({"leases": leases}));
+        self.ask(&path, Some(&body.to_string()), Duration::ZERO)
+            .map(drop)
+    }
+
+    fn stops(&self, seen: Option<Digest>, now: Timestamp) -> Result<StopFeed, HostError> {
+        let wait = seen.map_or(Duration::ZERO, |_| peers::FEED_POLL);
+        let poll = seen.map(|seen| format!("&seen={seen}&wait={}", wait.as_secs()));
+        let path = format!(
+            "/v1/stops?version={}&clock={now}{}",
+            peers::VERSION,
+            poll.unwrap_or_default()
+        );
+        self.read(&self.ask(&path, None, wait)?)
+    }
+}
+
+/// How many seconds a `Date` header is ahead of this machine's clock.
+fn offset_of(date: &str) -> Option<i64> {
+    let stated = httpdate::parse_http_date(date).ok()?;
+    let stated = i64::try_from(stated.duration_since(UNIX_EPOCH).ok()?.as_secs()).ok()?;
+    stated.checked_sub_unsigned(seconds(system_time()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::net::{TcpListener, TcpStream};
+
+    use super::*;
+
+    fn read_request(client: &TcpStream) {
+        let mut lines = BufReader::new(client).lines();
+        while !lines.next().unwrap().unwrap().is_empty() {}
+    }
+
+    fn answer(mut client: &TcpStream) {
+        read_request(client);
+        let response = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
+        client.write_all(response).unwrap();
+    }
+
+    #[test]
+    fn a_request_is_repeated_if_the_server_closes_the_connection_under_it() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let server = std::thread::spawn(move || {
+            let (first, _) = listener.accept().unwrap();
+            answer(&first);
+            read_request(&first);
+            drop(first);
+            answer(&listener.accept().unwrap().0);
+        });
+        let host = HttpHost::new(&url, Vec::new()).unwrap();
+        for _ in 0..2 {
+            assert_eq!(host.entries(0, Duration::ZERO).unwrap(), b"ok");
+        }
+        server.join().unwrap();
+    }
+}

@@ -1,0 +1,113 @@
+//! The operator's blocks.
+
+use std::sync::Arc;
+
+use axum::Json;
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::api::description::{Endpoint, get, post};
+use crate::api::group::Answer;
+use crate::auth::access::TokenScope::{Check, Read};
+use crate::error::HttpError;
+use crate::http::parameters::RequestBody;
+use crate::service::{Asker, Service};
+use althing::authorization::Installation;
+use althing::ledger::clock::system_time;
+use althing::records::{EventKind, RecordEvent};
+use althing::storage::LockTimeout;
+use althing::{LedgerError, Subject, SubjectName};
+
+const CHANGE: &str = "althing.block/1";
+const LIST: &str = "althing.blocks/1";
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    let change = |endpoint: Endpoint| {
+        endpoint.reads("subject:string reason:string?").gives(
+            CHANGE,
+            "subject:string blocked:boolean changed:boolean recorded:boolean",
+        )
+    };
+    vec![
+        get("listBlocks", "/v1/blocks", list, Read)
+            .says("The subjects that the operator has blocked on this installation")
+            .gives(LIST, "blocks:array"),
+        change(post("blockSubject", "/v1/blocks", block, Check)).says(
+            "Denies a subject on this installation, without a vote. Requires an operator token",
+        ),
+        change(post("unblockSubject", "/v1/blocks/remove", unblock, Check))
+            .says("Removes a block. Requires an operator token"),
+    ]
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct BlockRequest {
+    subject: SubjectName,
+    reason: Option<String>,
+}
+
+async fn list(asker: Asker) -> Answer {
+    let authorizer = asker.service.authorizer_or_last().await?;
+    Ok(Json(
+        json!({"schema": LIST, "blocks": asker.visible_blocks(&authorizer)}),
+    ))
+}
+
+async fn block(asker: Asker, body: RequestBody) -> Answer {
+    set(&asker, &body, true).await
+}
+
+async fn unblock(asker: Asker, body: RequestBody) -> Answer {
+    set(&asker, &body, false).await
+}
+
+async fn set(asker: &Asker, body: &RequestBody, blocked: bool) -> Answer {
+    let by = format!("token {}", asker.require_operator()?.name);
+    let BlockRequest { subject, reason } = body.parse()?;
+    let service = Arc::clone(&asker.service);
+    // A block has to work while the ledger can't be read.
+    let view = service
+        .view()
+        .await
+        .ok()
+        .or_else(|| service.ledger.last_view());
+    let view = view.ok_or_else(|| HttpError::from(&LedgerError::Starting))?;
+    let resolved = subject.resolve(&view.state);
+    let (_, subject) = resolved.map_err(|error| HttpError::bad_request(error.code(), error))?;
+    let reason = reason.unwrap_or_default();
+    asker
+        .read(move || change(&service, &subject, blocked, &by, &reason))
+        .await
+}
+
+/// Sets or removes a block and records that. It waits for the disk.
+pub(crate) fn change(
+    service: &Service,
+    subject: &Subject,
+    blocked: bool,
+    by: &str,
+    reason: &str,
+) -> Answer {
+    let (local, now) = (Installation::at(&service.dir), system_time());
+    let (changed, kind) = if blocked {
+        (local.block(subject, by, reason, now)?, EventKind::Blocked)
+    } else {
+        (local.unblock(subject)?, EventKind::Unblocked)
+    };
+    tracing::warn!(%subject, blocked, changed, by, "an operator set or removed a block");
+    let event = RecordEvent::new(kind, now)
+        .with_subject(subject.clone())
+        .with_detail(format!("{by}: {reason}"));
+    let recorded = changed
+        && event
+            .record(&service.dir, LockTimeout::default(), now)
+            .is_ok();
+    Ok(Json(json!({
+        "schema": CHANGE,
+        "subject": subject,
+        "blocked": blocked,
+        "changed": changed,
+        "recorded": recorded,
+    })))
+}

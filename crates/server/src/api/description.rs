@@ -1,0 +1,426 @@
+//! Route descriptions, from which the OpenAPI 3.1 document is generated.
+
+use std::sync::Arc;
+
+use axum::handler::Handler;
+use axum::routing::{self, MethodRouter};
+use schemars::{JsonSchema, SchemaGenerator};
+use serde_json::{Map, Value, json};
+
+use crate::api::schemas::{self, Derive};
+use crate::auth::access::TokenScope;
+use crate::service::Service;
+use althing_views::View;
+
+/// A route, and everything that is said of it.
+pub(crate) struct Endpoint {
+    pub(crate) path: &'static str,
+    pub(crate) handler: MethodRouter<Arc<Service>>,
+    /// The scope that it needs; none where it is open to everybody.
+    pub(crate) scope: Option<TokenScope>,
+    method: &'static str,
+    /// Its name in clients that are made of the description.
+    name: &'static str,
+    summary: &'static str,
+    /// Names of [`PARAMETERS`], with `!` where there is no answer without one, and `*` where there may be several.
+    parameters: Vec<&'static str>,
+    body: Option<Value>,
+    kind: &'static str,
+    answer: Value,
+    body_type: Derive,
+    answer_type: Derive,
+    /// The response for every status but 200.
+    pub(crate) errors: Value,
+}
+
+const ZEROS: &str = "0000000000000000000000000000000000000000000000000000000000000000";
+
+/// Parameters by their names, which mean the same everywhere: an example, and what each is for.
+const PARAMETERS: [(&str, &str, &str); 49] = [
+    (
+        "about",
+        "about",
+        "The field with the request that a follow-up is about",
+    ),
+    (
+        "actor",
+        "clinic",
+        "Only what a member did or what happened to it: its name, its id, or the start of that",
+    ),
+    ("after", "1", "Only what comes after this entry"),
+    (
+        "as_known_at",
+        "1",
+        "Use only the entries up to this one; `at` must then be a time",
+    ),
+    (
+        "at",
+        "2026-05-04T09:30:00Z",
+        "As of an entry's number, or of a time (RFC 3339); now by default",
+    ),
+    (
+        "before",
+        "9",
+        "Only entries before this one, the newest first; instead of `after`",
+    ),
+    (
+        "context",
+        "environment=prod",
+        "One item of context, as KEY=VALUE",
+    ),
+    (
+        "input",
+        "input",
+        "The field with the input, of which the hash is kept",
+    ),
+    ("drop", "client_ip", "A field to leave out"),
+    (
+        "keep",
+        "risk",
+        "A field to keep in the output; all others are left out",
+    ),
+    (
+        "where",
+        "event=prediction",
+        "Record only rows in which a field has this value, as FIELD=VALUE",
+    ),
+    (
+        "subjects",
+        "credit-lgbm=credit",
+        "The subject of a name in the log, as NAME=SUBJECT",
+    ),
+    (
+        "context_field",
+        "amount=order.total",
+        "A context key and the field that holds its value",
+    ),
+    (
+        "format",
+        "auto",
+        "`auto`, `jsonl`, `json`, `csv`, `tsv` or `lines`",
+    ),
+    (
+        "preset",
+        "auto",
+        "The platform that wrote the log, `auto` or `none`",
+    ),
+    (
+        "timezone",
+        "Europe/Berlin",
+        "The zone of times without an offset",
+    ),
+    (
+        "time_format",
+        "day-first",
+        "`day-first`, `month-first` or a strftime pattern",
+    ),
+    (
+        "erasable",
+        "true",
+        "Encrypt each person's content so that it can be erased",
+    ),
+    (
+        "lapsed",
+        "true",
+        "Say `lapsed` in place of `rejected` for a vote that ran out",
+    ),
+    (
+        "lenient",
+        "true",
+        "Mark doubtful rows of CSV or JSON instead of refusing the body",
+    ),
+    (
+        "mapping",
+        "gateway",
+        "The mapping in `mappings/NAME.toml` of the server's ledger directory",
+    ),
+    ("model", "model", "The field with the name in the log"),
+    (
+        "model_version",
+        "model_version",
+        "The field with the version",
+    ),
+    (
+        "person",
+        "patient_id",
+        "The field with the person, of whom a pseudonym is kept",
+    ),
+    ("request", "request_id", "The field with the request"),
+    ("time", "timestamp", "The field with the time"),
+    ("tool", "tool", "The field with the tool"),
+    (
+        "what",
+        "prediction",
+        "`prediction`, `action`, `follow-up` or `event`",
+    ),
+    ("entry", "1", "The entry's number, from 1"),
+    ("from", "1", "The number of entries of the older tree"),
+    (
+        "id",
+        "clinic",
+        "The proposal's id, or the member's name or id",
+    ),
+    (
+        "kind",
+        "model",
+        "The kind of grant: `model`, `agent` or `delegation`. Without it, an agent's delegations count too",
+    ),
+    (
+        "limit",
+        "10",
+        "The maximum number of entries, up to 1000; the default is 100",
+    ),
+    ("name", "00000000000000000001.jsonl", "The file's name"),
+    (
+        "node",
+        "clinic",
+        "The member's name or id; everybody by default",
+    ),
+    ("operation", "vote_cast", "Only entries of this operation"),
+    (
+        "proposal",
+        "3f2a",
+        "Only entries about the proposal with this id or id prefix",
+    ),
+    ("seq", "1", "The entry's number, from 1"),
+    ("since", "2026-05-04T09:30:00Z", "Only from this time on"),
+    (
+        "size",
+        "1",
+        "The number of entries of the tree; all by default",
+    ),
+    ("status", "open", "Only proposals of this status"),
+    (
+        "subject",
+        "urn:model:triage",
+        "The model or agent that wants to act",
+    ),
+    ("wait", "0", "Seconds to wait for something new, up to 30"),
+    (
+        "member",
+        "3f2a91c0-0000-8000-8000-000000000000",
+        "The id of the member that asks",
+    ),
+    (
+        "ticket",
+        ZEROS,
+        "The ticket from that member's last exchange",
+    ),
+    ("seen", ZEROS, "The tag of the last answer"),
+    (
+        "clock",
+        "2026-03-02T09:00:00.000000Z",
+        "The time at the client that asks",
+    ),
+    ("version", "0.1.1", "The version of the replica that asks"),
+    ("until", "2027-05-04T09:30:00Z", "Only before this time"),
+];
+
+/// A route that reads. Without a scope it is open to everybody.
+pub(crate) fn get<H: Handler<T, Arc<Service>>, T: 'static>(
+    name: &'static str,
+    path: &'static str,
+    handler: H,
+    scope: impl Into<Option<TokenScope>>,
+) -> Endpoint {
+    Endpoint::new((name, path), "get", routing::get(handler), scope.into())
+}
+
+/// A route that takes a body, or changes something.
+pub(crate) fn post<H: Handler<T, Arc<Service>>, T: 'static>(
+    name: &'static str,
+    path: &'static str,
+    handler: H,
+    scope: impl Into<Option<TokenScope>>,
+) -> Endpoint {
+    let endpoint = Endpoint::new((name, path), "post", routing::post(handler), scope.into());
+    Endpoint {
+        body: Some(json!({})),
+        ..endpoint
+    }
+}
+
+impl Endpoint {
+    fn new(
+        (name, path): (&'static str, &'static str),
+        method: &'static str,
+        handler: MethodRouter<Arc<Service>>,
+        scope: Option<TokenScope>,
+    ) -> Self {
+        Self {
+            path,
+            handler,
+            scope,
+            method,
+            name,
+            summary: "",
+            parameters: Vec::new(),
+            body: None,
+            kind: "application/json",
+            answer: json!({}),
+            body_type: schemas::as_listed,
+            answer_type: schemas::as_listed,
+            errors: json!({"$ref": "#/components/responses/Problem"}),
+        }
+    }
+
+    pub(crate) fn says(mut self, summary: &'static str) -> Self {
+        self.summary = summary;
+        self
+    }
+
+    /// Adds parameters.
+    pub(crate) fn takes(mut self, parameters: &'static str) -> Self {
+        self.parameters.extend(parameters.split_whitespace());
+        self
+    }
+
+    /// Says what members a body has.
+    pub(crate) fn reads(mut self, members: &str) -> Self {
+        self.body = Some(object(members));
+        self
+    }
+
+    /// Names the form of the answer, if it has a name, and the members that it has besides.
+    pub(crate) fn gives(mut self, schema: &str, members: &str) -> Self {
+        self.answer = object(members);
+        if !schema.is_empty() {
+            self.answer["properties"]["schema"] = json!({"type": "string", "const": schema});
+        }
+        self
+    }
+
+    /// Derives the response from a view. `added` lists the fields that the handler adds to it.
+    pub(crate) fn shows<V: View + JsonSchema>(self, added: &str) -> Self {
+        self.gives(V::SCHEMA, added).returns(schemas::response::<V>)
+    }
+
+    pub(crate) fn returns(self, answer_type: Derive) -> Self {
+        Self {
+            answer_type,
+            ..self
+        }
+    }
+
+    pub(crate) fn accepts(self, body_type: Derive) -> Self {
+        Self { body_type, ..self }
+    }
+
+    /// Says that the answer is no JSON.
+    pub(crate) fn gives_text(mut self, kind: &'static str) -> Self {
+        self.kind = kind;
+        self.answer = json!({"type": "string"});
+        self
+    }
+
+    fn describe(&self, generator: &mut SchemaGenerator) -> Value {
+        let scope = self
+            .scope
+            .map(|scope| format!(" Requires the token scope `{scope}`."));
+        let parameters = self.parameters.iter().filter_map(|it| self.parameter(it));
+        let mut operation = json!({
+            "operationId": self.name,
+            "summary": self.summary,
+            "description": format!("{}.{}", self.summary, scope.unwrap_or_default()),
+            "parameters": parameters.collect::<Vec<_>>(),
+            "responses": {
+                "200": {"description": "The answer", "content": {self.kind: {"schema": (self.answer_type)(generator, &self.answer)}}},
+                "default": self.errors,
+            },
+            "security": match self.scope {
+                None => json!([]),
+                Some(TokenScope::Sign) => json!([{"bearer": []}]),
+                // The operator decides whether these routes need a token.
+                Some(_) => json!([{"bearer": []}, {}]),
+            },
+        });
+        if let Some(body) = &self.body {
+            let content =
+                json!({"application/json": {"schema": (self.body_type)(generator, body)}});
+            operation["requestBody"] = json!({"required": true, "content": content});
+        }
+        operation
+    }
+
+    fn parameter(&self, text: &str) -> Option<Value> {
+        let name = text.trim_end_matches(['!', '*']);
+        let (_, example, description) = PARAMETERS.iter().find(|(it, ..)| *it == name)?;
+        let is_in_path = self.path.contains(&format!("{{{name}}}"));
+        let example = serde_json::from_str(example).unwrap_or(json!(example));
+        let kind = if example.is_u64() {
+            "integer"
+        } else {
+            "string"
+        };
+        let schema = json!({"type": kind, "examples": [example]});
+        Some(json!({
+            "name": name,
+            "in": if is_in_path { "path" } else { "query" },
+            "required": is_in_path || text.ends_with('!'),
+            "description": description,
+            "schema": if text.ends_with('*') { json!({"type": "array", "items": schema}) } else { schema },
+        }))
+    }
+}
+
+/// An object with members that are written `name:type`, with `?` where there may be none. An `array` is one of objects.
+pub(crate) fn object(members: &str) -> Value {
+    let mut properties = Map::new();
+    let mut required = Vec::new();
+    for (name, kind) in members
+        .split_whitespace()
+        .filter_map(|it| it.split_once(':'))
+    {
+        let (kind, is_optional) = kind
+            .strip_suffix('?')
+            .map_or((kind, false), |kind| (kind, true));
+        let (kind, items) = match kind {
+            "array" => ("array", Some("object")),
+            "strings" => ("array", Some("string")),
+            "integers" => ("array", Some("integer")),
+            kind => (kind, None),
+        };
+        let mut schema = json!({"type": kind});
+        if is_optional {
+            schema["type"] = json!([kind, "null"]);
+        } else {
+            required.push(name);
+        }
+        if let Some(items) = items {
+            schema["items"] = json!({"type": items});
+        }
+        properties.insert(name.to_owned(), schema);
+    }
+    json!({"type": "object", "properties": properties, "required": required})
+}
+
+/// The description of all routes.
+pub(crate) fn describe(endpoints: &[Endpoint]) -> Value {
+    let mut paths = json!({});
+    let mut generator = schemas::generator();
+    for endpoint in endpoints {
+        paths[endpoint.path][endpoint.method] = endpoint.describe(&mut generator);
+    }
+    let problem =
+        object("type:string title:string? status:integer code:string detail:string hint:string?");
+    json!({
+        "openapi": "3.1.0",
+        "info": {
+            "title": "Althing",
+            "version": env!("CARGO_PKG_VERSION"),
+            "description": "A ledger of signed, weighted decisions about which AI models may run and which agents may act. \
+                            Responses have the same JSON as the command line; the `schema` field names the format.",
+        },
+        // Wherever this document is.
+        "servers": [{"url": "."}],
+        "paths": paths,
+        "components": {
+            "schemas": generator.take_definitions(true),
+            "securitySchemes": {"bearer": {"type": "http", "scheme": "bearer"}},
+            "responses": {"Problem": {
+                "description": "An error (RFC 9457), with a stable code",
+                "content": {"application/problem+json": {"schema": problem}},
+            }},
+        },
+    })
+}

@@ -1,0 +1,99 @@
+//! Open votes, expiries and decisions, for feed readers and calendars.
+
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+
+use crate::api::group::take_moment;
+use crate::board::invitations::Invitations;
+use crate::error::HttpError;
+use crate::http::parameters::Parameters;
+use crate::service::Asker;
+use althing_views::model::inventory;
+use althing_views::model::timeline::Timeline;
+use althing_views::moment::MomentViews as _;
+use althing_views::status::StatusView;
+use althing_views::{SettledState, authorizations, feeds, uses};
+
+/// The type of a feed.
+pub(crate) const ATOM: &str = "application/atom+xml; charset=utf-8";
+
+/// The type of a calendar.
+pub(crate) const CALENDAR: &str = "text/calendar; charset=utf-8";
+
+/// Answers with the status as a feed.
+pub(crate) async fn feed(asker: Asker) -> Result<Response, HttpError> {
+    written(asker, ATOM, |it, state| {
+        let names = Invitations::new(&it.service.dir, state, state.at).names();
+        feeds::atom_of(&status(it, state), state, &names)
+    })
+    .await
+}
+
+/// Answers with everything that ends as a calendar.
+pub(crate) async fn calendar(asker: Asker) -> Result<Response, HttpError> {
+    written(asker, CALENDAR, |it, state| {
+        let names = Invitations::new(&it.service.dir, state, state.at).names();
+        feeds::calendar_of(&Timeline::of(state, state.at), &names)
+    })
+    .await
+}
+
+/// The status of the member that the service signs for, or of everybody.
+fn status(asker: &Asker, state: &SettledState<'_>) -> StatusView {
+    asker.status(state, asker.service.signs_for(state.recorded), None)
+}
+
+/// Answers with a text of some type, made of the group as of now.
+async fn written(
+    asker: Asker,
+    kind: &'static str,
+    write: fn(&Asker, &SettledState<'_>) -> String,
+) -> Result<Response, HttpError> {
+    let now = asker.service.now().await?;
+    let it = asker.clone();
+    let text = asker.read(move || Ok(write(&it, &now.settled())));
+    Ok(([(header::CONTENT_TYPE, kind)], text.await?).into_response())
+}
+
+/// The type of a table.
+pub(crate) const CSV: &str = "text/csv; charset=utf-8";
+
+/// Answers with all grants, as a table.
+pub(crate) async fn grants(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Response, HttpError> {
+    let moment = take_moment(&asker, &mut parameters).await?;
+    let table = asker.read(move || Ok(authorizations::table(&moment.settled())));
+    Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())
+}
+
+/// Returns the inventory as CSV.
+pub(crate) async fn inventory(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Response, HttpError> {
+    let tells_lapsed = parameters.take("lapsed")?.unwrap_or(false);
+    parameters.end()?;
+    let (authorizer, reader) = (asker.service.authorizer().await?, asker.clone());
+    let table = asker.read(move || {
+        let uses = reader.uses().transpose()?;
+        let systems = inventory::systems(&authorizer, uses.as_deref(), authorizer.now(), None);
+        Ok(inventory::csv(authorizer.state(), &systems, tells_lapsed))
+    });
+    Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())
+}
+
+/// Answers with everything that the member used, as a table.
+pub(crate) async fn uses(asker: Asker) -> Result<Response, HttpError> {
+    let it = asker.clone();
+    let table = asker.read(move || {
+        let foreign = || {
+            let message = "this server's records are visible only to its own users";
+            HttpError::new(StatusCode::FORBIDDEN, "records.foreign", message)
+        };
+        let uses = it.uses().ok_or_else(foreign)??;
+        Ok(uses::table(&uses))
+    });
+    Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())
+}

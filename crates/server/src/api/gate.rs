@@ -1,0 +1,126 @@
+//! `/v1/gate`: a decision as an HTTP status, for the forward authentication of reverse proxies.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Request, State};
+use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::any;
+use serde_json::json;
+
+use crate::api::description::{Endpoint, get, object};
+use crate::api::group::CheckRequest;
+use crate::auth::access::{self, Client, TokenScope};
+use crate::error::HttpError;
+use crate::http::parameters::Parameters;
+use crate::service::Service;
+use althing_views::answer::AnswerView;
+
+pub(crate) fn endpoint() -> Endpoint {
+    // No scope here: the handler authenticates, from its own header.
+    let mut endpoint = get("gate", "/v1/gate", gate, None)
+        .says("Forward authentication, for any method: 200 if allowed, 403 if denied, otherwise 503. \
+               A token with the scope `check` goes in `X-Althing-Token`. Errors have OpenAI's shape")
+        .takes("subject! kind context*")
+        .gives("", "allowed:boolean");
+    endpoint.handler = any(gate);
+    let mut schema = object("error:object");
+    schema["properties"]["error"] = object("message:string type:string param:string? code:string");
+    endpoint.errors = json!({
+        "description": "A denial (403) or no decision (503), as an OpenAI error",
+        "headers": {"X-Althing-Reason": {"description": "The error's code", "schema": {"type": "string"}}},
+        "content": {"application/json": {"schema": schema}},
+    });
+    endpoint
+}
+
+async fn gate(
+    State(service): State<Arc<Service>>,
+    parameters: Result<Parameters, HttpError>,
+    request: Request,
+) -> Response {
+    let client = authenticate(&service, request);
+    let decided = async { decide(&service, &client?, parameters?).await };
+    // A wrong token or query is the proxy's fault. A 401 or 400 would make its client blame itself.
+    decided.await.unwrap_or_else(|error| {
+        refusal(HttpError {
+            status: StatusCode::SERVICE_UNAVAILABLE,
+            ..error
+        })
+    })
+}
+
+/// The method, `Authorization` and cookies are those of the application's request, and mean nothing here.
+fn authenticate(service: &Service, mut request: Request) -> Result<Client, HttpError> {
+    *request.method_mut() = Method::GET;
+    let headers = request.headers_mut();
+    headers.remove(header::COOKIE);
+    headers.remove(header::AUTHORIZATION);
+    if let Some(token) = headers.remove("x-althing-token")
+        && let Ok(bearer) = HeaderValue::from_bytes(&[b"Bearer ", token.as_bytes()].concat())
+    {
+        headers.insert(header::AUTHORIZATION, bearer);
+    }
+    access::client(service, TokenScope::Check, &request).map_err(|error| HttpError {
+        detail: format!(
+            "Althing rejected the proxy's X-Althing-Token: {}",
+            error.detail
+        ),
+        ..error
+    })
+}
+
+async fn decide(
+    service: &Service,
+    client: &Client,
+    mut parameters: Parameters,
+) -> Result<Response, HttpError> {
+    let asked = CheckRequest::take(&mut parameters)?;
+    parameters.end()?;
+    let authorizer = service.authorizer_or_last().await?;
+    let query = asked.resolve(authorizer.state())?;
+    let question = query.question();
+    let answer = authorizer.authorize(question)?;
+    if answer.is_allowed() {
+        if client.is_own {
+            service.gates.passed(client, question, &answer);
+        }
+        let headers = [
+            (
+                header::CONTENT_TYPE,
+                HeaderValue::from_static("application/json"),
+            ),
+            (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),
+        ];
+        return Ok((headers, r#"{"allowed":true}"#).into_response());
+    }
+    // Strangers may ask an open server, but must not add to the member's records.
+    if client.is_own {
+        service
+            .denials
+            .count(&query.subject, answer.reason(), answer.at());
+    }
+    let view = AnswerView::check(&authorizer, question, &answer);
+    Ok(refusal(HttpError::new(
+        StatusCode::FORBIDDEN,
+        answer.reason(),
+        &view.sentence,
+    )))
+}
+
+fn refusal(error: HttpError) -> Response {
+    let kind = match error.status {
+        StatusCode::FORBIDDEN => "permission_error",
+        _ => "server_error",
+    };
+    let body = json!({"error": {"message": error.detail, "type": kind, "param": null, "code": error.code}});
+    // nginx discards the body of an `auth_request`, but can read its headers.
+    let headers = [
+        ("x-althing-reason", error.code),
+        ("cache-control", "no-store"),
+    ];
+    let mut response = (error.status, headers, Json(body)).into_response();
+    response.extensions_mut().insert(error);
+    response
+}

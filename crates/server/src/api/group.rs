@@ -1,0 +1,353 @@
+//! Views of the group, now or at a point in its history.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use axum::Json;
+use axum::extract::Path;
+use serde_json::Value;
+
+use crate::api::history::entry;
+use crate::board::invitations::Invitations;
+use crate::error::HttpError;
+use crate::http::parameters::{Parameters, bad};
+use crate::service::Asker;
+use althing::SubjectName;
+use althing::authorization::Question;
+use althing::ledger::Moment;
+use althing::ledger::past::AsOf;
+use althing::rules::state::ProposalState;
+use althing::storage::LedgerFiles;
+use althing::{Context, Digest, Event, GrantKind, NodeId, ProposalId, State, Subject};
+use althing_hosting::internal::EnforcementPoints;
+use althing_legacy::with_old_fields;
+use althing_views::authorizations::GrantList;
+use althing_views::evidence::{EvidenceList, EvidenceView};
+use althing_views::model::timeline::Timeline;
+use althing_views::moment::MomentViews as _;
+use althing_views::nodes::{NodeList, NodeView};
+use althing_views::overview::StateView;
+use althing_views::proposals::{ProposalList, ProposalView};
+use althing_views::{SettledState, View, json};
+
+pub(crate) type Answer = Result<Json<Value>, HttpError>;
+
+/// Returns the hash of the recorded state. Computing it serializes the whole history, so the last one is kept.
+fn state_hash(moment: &Moment) -> Digest {
+    // A head determines its state, even among several ledgers in one process.
+    static LAST: Mutex<Option<(Digest, Digest)>> = Mutex::new(None);
+    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    last.take_if(|(head, _)| *head != moment.head.hash);
+    last.get_or_insert_with(|| (moment.head.hash, moment.state.hash()))
+        .1
+}
+
+/// Takes `at` and `as_known_at` from the parameters: now unless given.
+pub(crate) async fn take_moment(
+    asker: &Asker,
+    parameters: &mut Parameters,
+) -> Result<Moment, HttpError> {
+    match take_past(asker, parameters).await? {
+        Some(past) => Ok(past),
+        None => asker.service.now().await,
+    }
+}
+
+/// As [`take_moment`], for answers that still have something to say while the ledger can't be read.
+async fn take_moment_or_last(
+    asker: &Asker,
+    parameters: &mut Parameters,
+) -> Result<Moment, HttpError> {
+    match take_past(asker, parameters).await? {
+        Some(past) => Ok(past),
+        None => Ok(Moment::of(asker.service.authorizer_or_last().await?)),
+    }
+}
+
+async fn take_past(
+    asker: &Asker,
+    parameters: &mut Parameters,
+) -> Result<Option<Moment>, HttpError> {
+    let asked = AsOf::new(parameters.number("as_known_at")?, parameters.take("at")?)?;
+    if asked.judged.is_none() && asked.known.is_none() {
+        return Ok(None);
+    }
+    let now = asker.service.view().await?.time();
+    if let Some(at) = asked.judged.filter(|at| *at > now) {
+        return Err(bad(
+            "at",
+            format!("expected a time in the past, found {at}"),
+        ));
+    }
+    let node = Arc::clone(&asker.service.node);
+    asker
+        .read_through(move || Ok(Some(node.state_at(asked)?)))
+        .await
+}
+
+/// Answers with a view. A long one is work.
+async fn shown<V: View>(
+    asker: &Asker,
+    mut parameters: Parameters,
+    view: impl FnOnce(&SettledState<'_>) -> Result<V, HttpError> + Send + 'static,
+) -> Answer {
+    let moment = take_moment(asker, &mut parameters).await?;
+    parameters.end()?;
+    asker
+        .read(move || Ok(Json(with_old_fields(view(&moment.settled())?.to_json()))))
+        .await
+}
+
+/// A subject that wants to act, and the circumstances.
+pub(crate) struct CheckQuery {
+    pub(crate) subject: Subject,
+    pub(crate) kind: GrantKind,
+    pub(crate) context: Context,
+    /// True if no kind was given, so that delegations count too.
+    is_shared: bool,
+}
+
+impl CheckQuery {
+    pub(crate) const fn question(&self) -> Question<'_> {
+        let question = Question::new(self.kind, &self.subject, &self.context);
+        if self.is_shared {
+            question.with_delegations()
+        } else {
+            question
+        }
+    }
+}
+
+/// The parameters of a check, before the name is looked up.
+pub(crate) struct CheckRequest {
+    name: SubjectName,
+    kind: Option<GrantKind>,
+    context: Context,
+}
+
+impl CheckRequest {
+    pub(crate) fn take(parameters: &mut Parameters) -> Result<Self, HttpError> {
+        Ok(Self {
+            kind: parameters.take("kind")?,
+            name: parameters.require("subject")?,
+            context: take_context(parameters)?.0,
+        })
+    }
+
+    pub(crate) fn resolve(self, state: &State) -> Result<CheckQuery, HttpError> {
+        let (kind, subject) = match self.kind {
+            Some(kind) => (kind, self.name.subject(kind)),
+            None => self
+                .name
+                .actor(state)
+                .map_err(|error| HttpError::bad_request(error.code(), error))?,
+        };
+        Ok(CheckQuery {
+            subject,
+            kind,
+            context: self.context,
+            is_shared: self.kind.is_none(),
+        })
+    }
+}
+
+/// Takes the circumstances from the parameters, also as they were given.
+pub(crate) fn take_context(
+    parameters: &mut Parameters,
+) -> Result<(Context, Vec<String>), HttpError> {
+    let (mut context, given) = (Context::default(), parameters.all("context"));
+    for pair in &given {
+        let pair = pair.split_once('=');
+        let (key, value) = pair.ok_or_else(|| bad("context", "expected KEY=VALUE"))?;
+        let set = context.set(&key.to_ascii_lowercase(), value);
+        set.map_err(|error| bad("context", error))?;
+    }
+    Ok((context, given))
+}
+
+/// Answers whether a subject may act. Nobody is waited for, unless it is about the past.
+pub(crate) async fn check(asker: Asker, mut parameters: Parameters) -> Answer {
+    let asked = CheckRequest::take(&mut parameters)?;
+    let moment = take_moment_or_last(&asker, &mut parameters).await?;
+    parameters.end()?;
+    let query = asked.resolve(&moment.current)?;
+    Ok(Json(moment.authorize(query.question())?.to_json()))
+}
+
+/// Answers with everything that the answer to a check comes from.
+pub(crate) async fn why(asker: Asker, mut parameters: Parameters) -> Answer {
+    let asked = CheckRequest::take(&mut parameters)?;
+    let moment = take_moment_or_last(&asker, &mut parameters).await?;
+    parameters.end()?;
+    let query = asked.resolve(&moment.current)?;
+    let answer = moment.authorize(query.question())?;
+    asker
+        .read(move || Ok(Json(answer.why(&moment.settled()).to_json())))
+        .await
+}
+
+/// Answers with what waits for a member, or for everybody, and what was decided since an entry.
+pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
+    let node = parameters.take::<String>("node")?;
+    let after = parameters.number("after")?;
+    let moment = take_moment_or_last(&asker, &mut parameters).await?;
+    parameters.end()?;
+    let reader = asker.clone();
+    let view = move || {
+        let state = moment.settled();
+        let node = node.map(|node| member(&state, &node)).transpose()?;
+        let mut status = with_old_fields(reader.status(&state, node, after).to_json());
+        let names = Invitations::new(&reader.service.dir, &state, state.at).names();
+        let notices = Timeline::of(&state, state.at).worded_notices(&names);
+        status["notices"] = serde_json::json!(notices);
+        if let (Some(status), Value::Object(local)) = (
+            status.as_object_mut(),
+            serde_json::json!(reader.service.node.report()?),
+        ) {
+            status.extend(local);
+        }
+        status["unjudged"] = serde_json::json!(crate::api::records::unjudged(&reader, state.at));
+        Ok(status)
+    };
+    let mut status = asker.read(view).await?;
+    let authorizer = asker.service.authorizer_or_last().await?;
+    let (reader, now) = (asker.clone(), authorizer.clone());
+    let enforcement = move || {
+        Ok((
+            EnforcementPoints::of(&reader.service.node).recent_stops(&now),
+            reader.leases()?,
+        ))
+    };
+    let (confirmations, leases) = asker.read(enforcement).await?;
+    status["confirmations"] = serde_json::json!(confirmations);
+    status["leases"] = serde_json::json!(leases);
+    status["health"] = serde_json::json!(authorizer.health());
+    status["blocks"] = serde_json::json!(asker.visible_blocks(&authorizer));
+    status["dropped"] = serde_json::json!(authorizer.dropped());
+    Ok(Json(status))
+}
+
+/// The member with an id or a name. Where nobody has the name any more, it is the one who left with it.
+fn member(state: &State, wanted: &str) -> Result<NodeId, HttpError> {
+    let has_id = |id: &NodeId| state.members.get(*id).is_some();
+    let left = || {
+        state
+            .members
+            .ever()
+            .find(|(_, member)| member.name.as_str() == wanted)
+    };
+    let named = || state.members.named(wanted).or_else(left);
+    let found = wanted.parse().ok().filter(has_id);
+    found.or_else(|| named().map(|(id, _)| id)).ok_or_else(|| {
+        HttpError::not_found("member.unknown", "there is no such member")
+            .hint("GET /v1/nodes lists them")
+    })
+}
+
+/// Answers with the whole state.
+pub(crate) async fn ledger(asker: Asker, mut parameters: Parameters) -> Answer {
+    let moment = take_moment(&asker, &mut parameters).await?;
+    parameters.end()?;
+    let view = move || {
+        Ok(StateView::with_hash(
+            &moment.settled(),
+            moment.head.hash,
+            true,
+            state_hash(&moment),
+        )
+        .to_json())
+    };
+    Ok(Json(asker.read(view).await?))
+}
+
+/// Answers with the policy in force.
+pub(crate) async fn policy(asker: Asker, mut parameters: Parameters) -> Answer {
+    let moment = take_moment(&asker, &mut parameters).await?;
+    parameters.end()?;
+    Ok(Json(json("althing.policy/1", &moment.settled().policy)))
+}
+
+/// Answers with the proposals.
+pub(crate) async fn proposals(asker: Asker, mut parameters: Parameters) -> Answer {
+    let status = parameters.proposal_status()?;
+    shown(&asker, parameters, move |state| {
+        Ok(ProposalList::of(state, status))
+    })
+    .await
+}
+
+/// A proposal, by the text of its id.
+pub(crate) fn find_proposal<'a>(
+    state: &'a SettledState<'_>,
+    id: &str,
+) -> Result<&'a ProposalState, HttpError> {
+    let found = id
+        .parse::<ProposalId>()
+        .ok()
+        .and_then(|id| state.proposals.get(id));
+    found.ok_or_else(|| HttpError::not_found("proposal.unknown", "there is no such proposal"))
+}
+
+/// Answers with one proposal.
+pub(crate) async fn proposal(
+    asker: Asker,
+    Path(id): Path<String>,
+    parameters: Parameters,
+) -> Answer {
+    let view = move |state: &SettledState<'_>| {
+        let proposal = find_proposal(state, &id)?;
+        Ok(ProposalView::of(state, proposal))
+    };
+    shown(&asker, parameters, view).await
+}
+
+/// Answers with the members.
+pub(crate) async fn nodes(asker: Asker, parameters: Parameters) -> Answer {
+    shown(&asker, parameters, |state| Ok(NodeList::of(state))).await
+}
+
+/// Answers with one member.
+pub(crate) async fn node(asker: Asker, Path(id): Path<String>, parameters: Parameters) -> Answer {
+    let view = move |state: &SettledState<'_>| {
+        let found = NodeView::of(state, member(state, &id)?);
+        found.ok_or_else(|| HttpError::not_found("member.unknown", "there is no such member"))
+    };
+    shown(&asker, parameters, view).await
+}
+
+/// Answers with the grants.
+pub(crate) async fn authorizations(asker: Asker, parameters: Parameters) -> Answer {
+    shown(&asker, parameters, |state| Ok(GrantList::of(state))).await
+}
+
+/// Answers with all evidence.
+pub(crate) async fn evidence_list(asker: Asker, parameters: Parameters) -> Answer {
+    shown(&asker, parameters, |state| Ok(EvidenceList::of(state))).await
+}
+
+/// The evidence that an entry keeps.
+pub(crate) fn find_evidence(
+    state: &SettledState<'_>,
+    files: &LedgerFiles,
+    seq: u64,
+) -> Result<EvidenceView, HttpError> {
+    let is_kept = state.evidence.iter().any(|found| found.entry == seq);
+    let found = match is_kept
+        .then(|| entry(files, seq))
+        .transpose()?
+        .map(|it| it.event)
+    {
+        Some(Event::ByzantineDetected(found)) => EvidenceView::of(state, *found),
+        _ => None,
+    };
+    let message = format!("entry {seq} holds no evidence");
+    found.ok_or_else(|| HttpError::not_found("evidence.unknown", message))
+}
+
+/// Answers with one piece of evidence, both statements included.
+pub(crate) async fn evidence(asker: Asker, Path(seq): Path<u64>, parameters: Parameters) -> Answer {
+    let service = Arc::clone(&asker.service);
+    shown(&asker, parameters, move |state| {
+        find_evidence(state, &service.files, seq)
+    })
+    .await
+}

@@ -1,0 +1,253 @@
+//! Requests from replicas of this ledger.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Json;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode, Uri, header};
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use crate::error::HttpError;
+use crate::http::parameters::{Parameters, RequestBody};
+use crate::service::{Asker, Service};
+use althing::Checkpoint;
+use althing::ledger::clock::system_time;
+use althing::rules::statement::Signed;
+use althing::rules::statements::HostElection;
+use althing::values::time::Seconds;
+use althing_hosting::internal::{ClusterRole, Elections, Replication};
+use althing_hosting::{HostLogin, RestoredEntries};
+
+/// The longest time that somebody waits for entries.
+pub(crate) const MAX_WAIT: u64 = 30;
+
+/// Answers with the lines behind an entry, in whole batches. Where there are none, it waits a while for the next ones.
+pub(crate) async fn entries(
+    asker: Asker,
+    headers: HeaderMap,
+    mut parameters: Parameters,
+) -> Result<Response, HttpError> {
+    let after = parameters.number("after")?.unwrap_or(0);
+    let wait = parameters.number("wait")?.unwrap_or(0).min(MAX_WAIT);
+    parameters.end()?;
+    let head = asker.service.view().await?.head.seq;
+    // A client that only downloads the ledger is no replica to wait for.
+    if let Some(replica) = asker.replica().filter(|_| after > 0) {
+        let node = Arc::clone(&asker.service.node);
+        // Releases before 0.1.1 go by the name of their HTTP library.
+        let agent = headers.get(header::USER_AGENT);
+        let is_unversioned = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"ureq/"));
+        asker
+            .read(move || {
+                Replication::of(&node).note_replica(&replica, None, Some(after));
+                if is_unversioned {
+                    Replication::of(&node).note_unversioned(&replica);
+                }
+                Ok(())
+            })
+            .await?;
+    }
+    if after == head && wait > 0 {
+        let _place = asker.stream().await?;
+        let mut news = asker.service.news.head.subscribe();
+        let mut ending = asker.service.ending.subscribe();
+        let more = news.wait_for(|seq| *seq != after);
+        let more = async {
+            tokio::select! {
+                _ = more => {}
+                _ = ending.wait_for(|is_ending| *is_ending) => {}
+            }
+        };
+        let _ = timeout(Duration::from_secs(wait), more).await;
+    }
+    let node = Arc::clone(&asker.service.node);
+    Ok(lines(
+        asker
+            .read(move || Ok(Replication::of(&node).entries(after)?))
+            .await?,
+    ))
+}
+
+/// Answers a removed member with the lines up to its removal, so that it learns of it.
+pub(crate) async fn removal(
+    State(service): State<Arc<Service>>,
+    mut parameters: Parameters,
+    headers: HeaderMap,
+    body: String,
+) -> Result<Response, HttpError> {
+    let after = parameters.number("after")?.unwrap_or(0);
+    parameters.end()?;
+    let login = login_for(&service, &headers, &body).await?;
+    Ok(lines(
+        service
+            .on_node(move |node| Replication::of(node).entries_until_removal(&login, after))
+            .await?,
+    ))
+}
+
+/// Takes back entries that this host signed and lost.
+pub(crate) async fn restore(asker: Asker, body: RequestBody) -> Result<Json<Value>, HttpError> {
+    let (offered, node): (RestoredEntries, _) = (body.parse()?, Arc::clone(&asker.service.node));
+    let entries = asker
+        .read_through(move || Ok(Replication::of(&node).restore(&offered)?))
+        .await?;
+    Ok(Json(
+        json!({"schema": "althing.restore/1", "entries": entries}),
+    ))
+}
+
+/// Answers with the id by which this process recognizes itself behind an address.
+pub(crate) async fn instance(asker: Asker) -> Json<Value> {
+    Json(
+        json!({"schema": "althing.instance/1", "instance": Replication::of(&asker.service.node).instance()}),
+    )
+}
+
+/// Answers with the status of this server's cluster node.
+pub(crate) async fn cluster(asker: Asker) -> Result<Json<Value>, HttpError> {
+    let status = (asker.service).on_node(|node| ClusterRole::of(node).cluster_status().transpose());
+    let none = || HttpError::not_found("cluster.none", "this server has no cluster node");
+    let mut status = json!(status.await?.ok_or_else(none)?);
+    status["schema"] = "althing.cluster/1".into();
+    Ok(Json(status))
+}
+
+fn lines(lines: Vec<u8>) -> Response {
+    ([(header::CONTENT_TYPE, "application/jsonl")], lines).into_response()
+}
+
+fn note(checkpoint: &Checkpoint) -> Response {
+    let kind = [(header::CONTENT_TYPE, "text/plain; charset=utf-8")];
+    (kind, checkpoint.to_string()).into_response()
+}
+
+/// Answers with the ledger's head as the host signed it within the last minute, and with the signatures of others.
+pub(crate) async fn checkpoint(State(service): State<Arc<Service>>) -> Result<Response, HttpError> {
+    Ok(note(&service.on_node(|node| node.checkpoint(None)).await?))
+}
+
+/// A checkpoint with signatures of members.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct CosignRequest {
+    checkpoint: String,
+}
+
+/// Adds signatures to the head.
+pub(crate) async fn cosign(asker: Asker, body: RequestBody) -> Result<Response, HttpError> {
+    let CosignRequest { checkpoint } = body.parse()?;
+    let given = Checkpoint::parse(checkpoint.as_bytes());
+    let given = given.map_err(|error| HttpError::bad_request(error.code(), error))?;
+    Ok(note(
+        &asker
+            .service
+            .on_node(|node| node.checkpoint(Some(given)))
+            .await?,
+    ))
+}
+
+/// Time that a machine of a member stays logged in.
+const SESSION: Seconds = Seconds::HOUR;
+
+/// Parses a login that is addressed to this server. A proxy may rewrite the `Host` header, so the public address and
+/// the host's address in the ledger count too.
+async fn login_for(
+    service: &Service,
+    headers: &HeaderMap,
+    body: &str,
+) -> Result<Signed<HostLogin>, HttpError> {
+    let signed: Signed<HostLogin> = serde_json::from_str(body)
+        .map_err(|error| HttpError::bad_request("body.malformed", error))?;
+    let audience = signed.content().audience.as_str();
+    let header = headers
+        .get(header::HOST)
+        .and_then(|value| value.to_str().ok());
+    let hosted = service
+        .view()
+        .await?
+        .state
+        .host
+        .url
+        .as_ref()
+        .map(ToString::to_string);
+    let urls = [
+        service.url.of(""),
+        hosted.filter(|_| service.node.is_host()),
+    ];
+    let mut urls = urls
+        .iter()
+        .flatten()
+        .filter_map(|url| url.parse::<Uri>().ok());
+    if header == Some(audience)
+        || urls.any(|url| url.authority().is_some_and(|own| own == audience))
+    {
+        return Ok(signed);
+    }
+    let message = format!(
+        "the login is for {audience}, but this server is {}",
+        header.unwrap_or_default()
+    );
+    Err(
+        HttpError::new(StatusCode::UNAUTHORIZED, "session.audience", message)
+            .hint("behind a proxy, start the server with --url and its public address"),
+    )
+}
+
+/// Lets a machine of a member in, which signs with the key that is registered for it.
+pub(crate) async fn log_in(
+    State(service): State<Arc<Service>>,
+    headers: HeaderMap,
+    body: String,
+) -> Result<Json<Value>, HttpError> {
+    let login = login_for(&service, &headers, &body).await?;
+    let member = service
+        .on_node(move |node| Replication::of(node).log_in(&login))
+        .await?;
+    let end = system_time().saturating_add(SESSION);
+    let token = service.cookies.sign(&member.to_string(), end);
+    Ok(Json(
+        json!({"schema": "althing.session/1", "token": token, "expires_at": end}),
+    ))
+}
+
+/// Answers with the change of host that this member asks signatures for.
+pub(crate) async fn candidacy(asker: Asker) -> Result<Json<Value>, HttpError> {
+    let election = asker
+        .service
+        .on_node(|node| Elections::of(node).candidacy())
+        .await?;
+    let election = election.ok_or_else(|| {
+        HttpError::not_found("host.no-candidate", "this member is not standing for host")
+    })?;
+    shown(&election)
+}
+
+fn shown(election: &HostElection) -> Result<Json<Value>, HttpError> {
+    let election = serde_json::to_value(election);
+    Ok(Json(election.map_err(|error| {
+        HttpError::internal("server.answer", error)
+    })?))
+}
+
+/// Takes signatures for it. With more than half of the weight, the ledger is written here from then on. A host that is shown
+/// such signatures for another member writes no more.
+pub(crate) async fn elect(asker: Asker, body: RequestBody) -> Result<Json<Value>, HttpError> {
+    let given: HostElection = body.parse()?;
+    let was_host = asker.service.node.is_host();
+    let election = asker
+        .service
+        .on_node(move |node| Elections::of(node).elect(&given))
+        .await?;
+    match (was_host, asker.service.node.is_host()) {
+        (false, true) => tracing::info!("this member is now the host"),
+        (true, false) => {
+            tracing::warn!("another member was elected host; this server now follows it")
+        }
+        _ => {}
+    }
+    shown(&election)
+}

@@ -1,0 +1,239 @@
+//! Leases of enforcement points on other machines and of gates, and the members' confirmations of stops.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use axum::Json;
+use axum::http::StatusCode;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+use uuid::Uuid;
+
+use crate::api::description::{Endpoint, post};
+use crate::api::hosting::MAX_WAIT;
+use crate::auth::access::{self, Client, TokenScope};
+use crate::error::HttpError;
+use crate::http::parameters::{Parameters, RequestBody};
+use crate::service::{Asker, Service};
+use althing::authorization::{Answer, Authorizer, Question};
+use althing::ledger::clock::system_time;
+use althing::receipts::confirmation::Confirmation;
+use althing::{GrantId, Signed, Timestamp};
+use althing_hosting::Node;
+use althing_hosting::internal::{
+    BackgroundWorker, EnforcementPoints, Holdings, Lease, Point, RENEWAL, Replication,
+};
+
+pub(crate) const ROUTE: &str = "/v1/leases";
+
+/// Expiry and staleness change no file, so answers are worked out again this often.
+const TICK: Duration = Duration::from_secs(1);
+
+/// How long after its last allowed request a gate counts as working.
+const GATE_IDLE: Duration = Duration::from_secs(60);
+
+/// The most leases in one request.
+const MAX_BATCH: usize = 100;
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    vec![
+        post("holdLeases", ROUTE, hold, TokenScope::Check)
+            .says("Starts, renews or ends leases. With `wait`, it answers as soon as one is no longer allowed")
+            .takes("clock wait")
+            .reads("leases:array")
+            .gives("althing.leases/1", "allowed:boolean unchanged:boolean warning:string?"),
+        post("fetchConfirmations", "/v1/confirmations", confirmations, TokenScope::Read)
+            .says("The members' signed confirmations of the stops in `has`, except those that it lists")
+            .reads("has:object")
+            .gives("", "confirmations:array"),
+    ]
+}
+
+#[derive(Deserialize)]
+struct Leases {
+    leases: Vec<Lease>,
+}
+
+async fn hold(
+    asker: Asker,
+    mut parameters: Parameters,
+    body: RequestBody,
+) -> crate::api::group::Answer {
+    let arrived_at = system_time();
+    let clocks = parameters.take::<Timestamp>("clock")?;
+    let wait = Duration::from_secs(parameters.number("wait")?.unwrap_or(0).min(MAX_WAIT));
+    parameters.end()?;
+    // Leases become the member's signed word, so strangers and other members must not add to them.
+    if !asker.client.is_own {
+        let (status, message) = (StatusCode::UNAUTHORIZED, "a lease needs a token");
+        return Err(HttpError::new(status, "access.token-missing", message)
+            .hint("the operator can create one with `althing token create NAME --scope record`"));
+    }
+    let Leases { mut leases } = body.parse()?;
+    drop(body);
+    let is_long = |lease: &Lease| lease.machine.len() > 255 || lease.context.len() > 128;
+    if leases.len() > MAX_BATCH || leases.iter().any(is_long) {
+        let message = "expected at most 100 leases, each with up to 128 context keys and a machine name of 255 bytes";
+        return Err(HttpError::bad_request("body.malformed", message));
+    }
+    let token = asker.token()?;
+    let may_record = token.is_none_or(|token| access::require(&token, TokenScope::Record).is_ok());
+    for lease in &mut leases {
+        lease.is_recorded &= may_record;
+    }
+    let (service, stored) = (&asker.service, leases.clone());
+    let clocks = clocks.map(|theirs| (theirs, arrived_at));
+    service
+        .on_node(move |node| {
+            (stored.into_iter())
+                .try_for_each(|lease| EnforcementPoints::of(node).hold(lease, clocks))
+        })
+        .await?;
+
+    leases.retain(|lease| lease.end.is_none());
+    let holds = |now: &Authorizer| leases.iter().all(|lease| is_allowed(lease, now));
+    // Waiting clients must leave connections for everybody else. The others ask again after a pause.
+    if let Ok(_place) = service.waiting_leases.try_acquire() {
+        let (mut answers, mut ending) = (service.answers.subscribe(), service.ending.subscribe());
+        let denied = answers.wait_for(|now| now.as_ref().is_some_and(|now| !holds(now)));
+        tokio::select! {
+            _ = timeout(wait, denied) => {}
+            _ = ending.wait_for(|is_ending| *is_ending) => {}
+        }
+    }
+    let now = service.authorizer_or_last().await.ok();
+    let keeps_grants = |now: &Authorizer| leases.iter().all(|lease| lease.is_unchanged(now));
+    let is_unchanged = now.as_ref().is_some_and(keeps_grants);
+    Ok(Json(json!({
+        "schema": "althing.leases/1",
+        "allowed": is_unchanged || now.as_ref().is_some_and(holds),
+        "unchanged": is_unchanged,
+        "warning": now.and_then(|now| now.health().warning()),
+    })))
+}
+
+fn is_allowed(lease: &Lease, now: &Authorizer) -> bool {
+    lease.ask(|question| {
+        now.authorize(question)
+            .is_ok_and(|answer| answer.is_allowed())
+    })
+}
+
+#[derive(Deserialize)]
+struct Wanted {
+    has: Holdings,
+}
+
+#[derive(Serialize)]
+struct Missing {
+    confirmations: Vec<Signed<Confirmation>>,
+}
+
+async fn confirmations(asker: Asker, body: RequestBody) -> Result<Json<Missing>, HttpError> {
+    let (Wanted { has }, node) = (body.parse()?, Arc::clone(&asker.service.node));
+    let confirmations = asker
+        .read(move || Ok(Replication::of(&node).confirmations_for(&has)))
+        .await?;
+    Ok(Json(Missing { confirmations }))
+}
+
+/// Tells waiting requests of every change in the directory, and keeps the stops recorded and confirmed, until the
+/// service ends.
+pub(crate) fn watch(service: Arc<Service>) -> std::io::Result<thread::JoinHandle<()>> {
+    let mut worker = BackgroundWorker::start(&service.node, |error| {
+        tracing::warn!(%error, "stops could not be recorded or confirmed");
+    });
+    let run = move || {
+        let mut changes = EnforcementPoints::of(&service.node).changes();
+        while !*service.ending.borrow() {
+            // Reading the entries of other processes also wakes the replicas' polls.
+            service.answers.send_replace(service.node.authorizer().ok());
+            worker.tick();
+            changes.wait(TICK);
+        }
+    };
+    let thread = thread::Builder::new().name("changes".into());
+    thread.spawn(run)
+}
+
+/// The leases that the server holds for proxies, which keep no state: one for each grant and client.
+#[derive(Default)]
+pub(crate) struct Gates(Mutex<OpenGates>);
+
+type OpenGates = BTreeMap<(Option<GrantId>, Arc<str>), Gate>;
+
+struct Gate {
+    lease: Lease,
+    used: Instant,
+    stored: Option<Instant>,
+}
+
+impl Gates {
+    fn lock(&self) -> MutexGuard<'_, OpenGates> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Notes an allowed request, without waiting for the disk.
+    pub(crate) fn passed(&self, client: &Client, question: Question<'_>, answer: &Answer) {
+        let (grant, used) = (answer.verdict().grant, Instant::now());
+        let open = || Gate {
+            lease: Lease {
+                id: Uuid::new_v4(),
+                point: Point::Gate,
+                kind: question.kind,
+                subject: question.subject.clone(),
+                context: Lease::pairs(question.context),
+                grant,
+                entry: answer.entry(),
+                machine: client.id.to_string(),
+                started_at: answer.at(),
+                is_recorded: true,
+                end: None,
+            },
+            used,
+            stored: None,
+        };
+        let key = (grant, Arc::clone(&client.id));
+        self.lock().entry(key).or_insert_with(open).used = used;
+    }
+
+    /// Stores the leases that are new, due for renewal, denied or idle.
+    fn store(&self, node: &Node, now: &Authorizer) {
+        let mut due = Vec::new();
+        self.lock().retain(|_, gate| {
+            let answer = gate.lease.ask(|question| now.authorize(question));
+            let denial = answer.ok().filter(|answer| !answer.is_allowed());
+            let cause = (denial.as_ref().map(Answer::reason))
+                .or((gate.used.elapsed() > GATE_IDLE).then_some("idle"));
+            if let Some(cause) = cause {
+                let lease = gate.lease.clone();
+                due.push(lease.ended(system_time(), cause, denial.is_some()));
+            } else if gate.stored.is_none_or(|stored| stored.elapsed() >= RENEWAL) {
+                gate.stored = Some(Instant::now());
+                due.push(gate.lease.clone());
+            }
+            cause.is_none()
+        });
+        let failures = due
+            .into_iter()
+            .filter_map(|lease| EnforcementPoints::of(node).hold(lease, None).err());
+        if let Some(error) = failures.reduce(|first, _| first) {
+            tracing::warn!(%error, "the lease of a gate could not be stored");
+        }
+    }
+}
+
+pub(crate) async fn keep_gates(service: Arc<Service>) {
+    let mut answers = service.answers.subscribe();
+    while answers.changed().await.is_ok() {
+        let now = answers.borrow_and_update().clone();
+        if let Some(now) = now.filter(|_| !service.gates.lock().is_empty()) {
+            let service = Arc::clone(&service);
+            let _ = spawn_blocking(move || service.gates.store(&service.node, &now)).await;
+        }
+    }
+}

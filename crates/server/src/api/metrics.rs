@@ -1,0 +1,342 @@
+//! Metrics in the Prometheus text format.
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Display, Write as _};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use crate::tasks::resources::Resources;
+use althing::authorization::{Authorizer, Health};
+use althing::receipts::confirmation::Outcome;
+use althing::values::time::Seconds;
+use althing_hosting::internal::{ClusterStatus, ConfirmedStop, OpenLease};
+use althing_views::status::StatusView;
+
+/// Upper ends of the buckets, in microseconds: a quarter of a millisecond to four seconds.
+const BUCKETS: [u64; 8] = [
+    250, 1_000, 4_000, 16_000, 64_000, 256_000, 1_000_000, 4_000_000,
+];
+
+/// A count of how often something took how long.
+#[derive(Debug, Default)]
+struct Durations {
+    /// One count for each bucket.
+    within: [u64; BUCKETS.len()],
+    count: u64,
+    total: Duration,
+}
+
+/// A request by what is told of it: never a path, which clients make up.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct RequestLabels {
+    pub(crate) method: &'static str,
+    /// The pattern of the path.
+    pub(crate) route: String,
+    pub(crate) status: u16,
+    /// The code of a problem, or nothing.
+    pub(crate) code: &'static str,
+}
+
+/// The counts of one service.
+#[derive(Debug, Default)]
+pub(crate) struct Metrics {
+    requests: Mutex<BTreeMap<RequestLabels, Durations>>,
+    writes: Mutex<Durations>,
+    connections: Arc<AtomicUsize>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    // Nothing that can panic happens under these locks.
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Durations {
+    fn add(&mut self, took: Duration) {
+        let counts = self.within.iter_mut().zip(BUCKETS);
+        for (count, _) in counts.filter(|(_, end)| took.as_micros() <= u128::from(*end)) {
+            *count += 1;
+        }
+        self.count += 1;
+        self.total += took;
+    }
+
+    fn write(&self, out: &mut String, name: &str, labels: &dyn Display) -> fmt::Result {
+        let separator = if labels.to_string().is_empty() {
+            ""
+        } else {
+            ","
+        };
+        for (count, end) in self.within.iter().zip(BUCKETS) {
+            let end = Duration::from_micros(end).as_secs_f64();
+            writeln!(
+                out,
+                "{name}_bucket{{{labels}{separator}le=\"{end}\"}} {count}"
+            )?;
+        }
+        writeln!(
+            out,
+            "{name}_bucket{{{labels}{separator}le=\"+Inf\"}} {}",
+            self.count
+        )?;
+        writeln!(out, "{name}_sum{{{labels}}} {}", self.total.as_secs_f64())?;
+        writeln!(out, "{name}_count{{{labels}}} {}", self.count)
+    }
+}
+
+impl Display for RequestLabels {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            method,
+            route,
+            status,
+            code,
+        } = self;
+        write!(
+            f,
+            "method=\"{method}\",route=\"{route}\",status=\"{status}\",code=\"{code}\""
+        )
+    }
+}
+
+impl Metrics {
+    pub(crate) fn answered(&self, request: RequestLabels, took: Duration) {
+        lock(&self.requests).entry(request).or_default().add(took);
+    }
+
+    pub(crate) fn wrote(&self, took: Duration) {
+        lock(&self.writes).add(took);
+    }
+
+    /// Counts a connection until it is dropped.
+    pub(crate) fn connection(&self) -> CountedConnection {
+        self.connections.fetch_add(1, Ordering::Relaxed);
+        CountedConnection(Arc::clone(&self.connections))
+    }
+
+    /// All of it, with the number of the ledger's entries.
+    pub(crate) fn text(&self, entries: u64) -> Result<String, fmt::Error> {
+        const REQUEST: &str = "althing_http_request_seconds";
+        const WRITE: &str = "althing_write_seconds";
+        let connections = self.connections.load(Ordering::Relaxed);
+        let mut out = gauge("entries", "Entries in the ledger.", entries);
+        out += &gauge("connections", "Open client connections.", connections);
+        out += &header(WRITE, "histogram", "Duration of writes to the ledger.");
+        lock(&self.writes).write(&mut out, WRITE, &"")?;
+        out += &header(REQUEST, "histogram", "Duration of HTTP requests.");
+        for (labels, durations) in lock(&self.requests).iter() {
+            durations.write(&mut out, REQUEST, labels)?;
+        }
+        Ok(out)
+    }
+}
+
+/// Everything that waits for somebody, as gauges that people can be warned by.
+pub(crate) fn waiting(status: &StatusView) -> String {
+    let count = |all: usize| u64::try_from(all).unwrap_or(u64::MAX);
+    let gauges = [
+        (
+            "open_votes",
+            "Proposals that are open for voting.",
+            count(status.votes.len()),
+        ),
+        ("freezes", "Freezes in force.", count(status.freezes.len())),
+        (
+            "grants_ending",
+            "Grants that expire soon.",
+            count(status.ending.len()),
+        ),
+        (
+            "evidence_to_judge",
+            "Evidence of misbehaviour that awaits a decision.",
+            count(status.evidence.len()),
+        ),
+        (
+            "unauthorized_uses",
+            "Recent recorded uses that no grant allowed.",
+            status.unauthorized.iter().map(|it| it.uses).sum(),
+        ),
+    ];
+    gauges
+        .map(|(name, help, count)| gauge(name, help, count))
+        .concat()
+}
+
+/// The calls that could not be judged, which `unauthorized_uses` leaves out.
+pub(crate) fn unjudged(calls: &[althing_views::uses::UnjudgedCalls]) -> String {
+    let help = "Recently recorded calls that could not be judged.";
+    gauge(
+        "unjudged_calls",
+        help,
+        calls.iter().map(|it| it.calls).sum::<u64>(),
+    )
+}
+
+fn header(name: &str, kind: &str, help: &str) -> String {
+    format!("# HELP {name} {help}\n# TYPE {name} {kind}\n")
+}
+
+fn gauge(name: &str, help: &str, value: impl Display) -> String {
+    let name = format!("althing_{name}");
+    format!("{}{name} {value}\n", header(&name, "gauge", help))
+}
+
+/// The installation's health. `authorizer` is `None` if the ledger can't be read.
+pub(crate) fn health(authorizer: &Authorizer, report: &althing_hosting::NodeReport) -> String {
+    let health = authorizer.health();
+    let current = health.state();
+    let mut out = header(
+        "althing_replica_state",
+        "gauge",
+        "1 for this installation's current health state, otherwise 0.",
+    );
+    for state in Health::states().chain(["unreadable"]) {
+        out += &format!(
+            "althing_replica_state{{state=\"{state}\"}} {}\n",
+            u8::from(state == current)
+        );
+    }
+    out += &gauge(
+        "authorization_ready",
+        "1 if this installation can answer checks, otherwise 0.",
+        u8::from(health.is_ready()),
+    );
+    out += &gauge(
+        "outbox_statements",
+        "Signed statements that are not in the ledger yet.",
+        report.outbox.len(),
+    );
+    out += &gauge(
+        "pending_stops",
+        "Freezes and revocations that deny here and are not in the ledger.",
+        authorizer.pending().len(),
+    );
+    out += &gauge(
+        "host_signature_age_seconds",
+        "Age of the host's last signature; 0 on the host.",
+        health.host_age().map_or(0, Seconds::get),
+    );
+    out += &gauge(
+        "replica_lag_entries",
+        "Signed entries that are known to be missing here.",
+        health.lag(),
+    );
+    out += &gauge(
+        "override_active",
+        "1 while an operator's override is in force, otherwise 0.",
+        u8::from(health.override_until().is_some()),
+    );
+    out += &gauge(
+        "blocks",
+        "Subjects that an operator has blocked here.",
+        authorizer.blocks().len(),
+    );
+    out += &gauge(
+        "dropped_decisions",
+        "Revocations and freezes that a failover dropped, which still apply here.",
+        authorizer.dropped().len(),
+    );
+    out
+}
+
+/// The certificate's expiry and the disks' free space.
+pub(crate) fn resources(resources: &Resources) -> String {
+    let help = "Space that the server may still use on the disk of each directory.";
+    let mut available = header("althing_disk_available_bytes", "gauge", help);
+    let help = "Size of the disk of each directory.";
+    let mut size = header("althing_disk_size_bytes", "gauge", help);
+    for disk in &resources.disks {
+        let labels = format!("{{directory=\"{}\"}}", disk.directory);
+        available += &format!("althing_disk_available_bytes{labels} {}\n", disk.available);
+        size += &format!("althing_disk_size_bytes{labels} {}\n", disk.size);
+    }
+    let mut out = available + &size;
+    if let Some(validity) = resources.certificate {
+        out += &gauge(
+            "tls_certificate_expiry_timestamp_seconds",
+            "When the first certificate of the served chain expires.",
+            validity.until.as_micros() / 1_000_000,
+        );
+    }
+    out
+}
+
+/// This directory's cluster node; `None` if it doesn't answer.
+pub(crate) fn cluster(status: Option<ClusterStatus>) -> String {
+    let has_quorum = status
+        .as_ref()
+        .is_some_and(|status| status.quorum.has_quorum());
+    let help =
+        "1 while this node hears from more than two thirds of the validators' weight, otherwise 0.";
+    let quorum = gauge("cluster_quorum", help, u8::from(has_quorum));
+    let Some(status) = status else {
+        return quorum;
+    };
+    let missing = status.quorum.missing.len();
+    [
+        quorum,
+        gauge("cluster_height", "The last decided height.", status.height),
+        gauge(
+            "cluster_round",
+            "The round of the next height.",
+            status.round,
+        ),
+        gauge(
+            "cluster_peers",
+            "Connected peers, members or not.",
+            status.peers,
+        ),
+        gauge(
+            "cluster_missing_validators",
+            "Validators whose node is not heard from.",
+            missing,
+        ),
+    ]
+    .concat()
+}
+
+/// What the members have confirmed of each recent stop, and this installation's enforcement points.
+pub(crate) fn stops(stops: &[ConfirmedStop], leases: &[OpenLease]) -> String {
+    let help = "Members by what they have confirmed of a pending stop, or one of the last 30 days.";
+    let mut members = header("althing_stop_members", "gauge", help);
+    let help = "Upper bound on the time to stop, at the members that have stopped.";
+    let mut seconds = header("althing_stop_seconds", "gauge", help);
+    for stop in stops {
+        // A subject is printable ASCII, for which Rust's escapes are those of Prometheus.
+        let labels = format!(
+            "proposal=\"{}\",subject={:?}",
+            stop.proposal,
+            stop.subject.to_string()
+        );
+        for outcome in Outcome::ALL {
+            let count = stop.members.with(*outcome).count();
+            members += &format!("althing_stop_members{{{labels},outcome=\"{outcome}\"}} {count}\n");
+        }
+        if let Some(millis) = stop.members.within_ms() {
+            let within = Duration::from_millis(millis).as_secs_f64();
+            seconds += &format!("althing_stop_seconds{{{labels}}} {within}\n");
+        }
+    }
+    let lost = leases.iter().filter(|lease| lease.lost).count();
+    members
+        + &seconds
+        + &gauge(
+            "leases",
+            "Enforcement points that have not ended.",
+            leases.len(),
+        )
+        + &gauge(
+            "leases_lost",
+            "Those that no longer renew their leases.",
+            lost,
+        )
+}
+
+/// An open connection.
+pub(crate) struct CountedConnection(Arc<AtomicUsize>);
+
+impl Drop for CountedConnection {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,137 @@
+//! Requests of other members' installations and of token replicas, for stops that the host may not have.
+
+use std::time::Duration;
+
+use axum::Json;
+use axum::body::to_bytes;
+use axum::extract::{Request, State};
+use axum::http::StatusCode;
+use std::sync::Arc;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use crate::api::description::{Endpoint, get, post};
+use crate::api::hosting::MAX_WAIT;
+use crate::auth::access::TokenScope::Read;
+use crate::error::HttpError;
+use crate::http::parameters::{MAX_BODY, Parameters};
+use crate::service::{Asker, Service};
+use althing::values::label::Label;
+use althing::{Digest, Timestamp};
+use althing_hosting::internal::{PeerRequest, Replication, StopFeed, Summary, SyncMessage};
+
+/// Anyone can send a request, so only a few are verified at a time.
+static EXCHANGES: Semaphore = Semaphore::const_new(8);
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    vec![
+        post("exchangeWithPeer", "/v1/peers/exchange", exchange, None)
+            .says("Trades pending stops, entries, elections and addresses with a member's installation")
+            .reads("header:object parcel:object")
+            .gives("", "summary:object"),
+        get("awaitPeerNews", "/v1/peers/news", news, None)
+            .says("A summary of what this installation has, once it differs from `seen`")
+            .takes("member! ticket! seen wait")
+            .gives("", "term:integer entries:integer head:string stops:string addresses:string"),
+        get("listPendingStops", "/v1/stops", stops, Read)
+            .says("The signed statements of the stops that have enough approving votes and are not in the ledger")
+            .takes("version clock seen wait")
+            .gives("", "tag:string statements:array"),
+    ]
+}
+
+async fn exchange(
+    State(service): State<Arc<Service>>,
+    request: Request,
+) -> Result<Json<SyncMessage>, HttpError> {
+    let body = timeout(service.patience, to_bytes(request.into_body(), MAX_BODY)).await;
+    let body = body.map_err(|_| {
+        HttpError::new(
+            StatusCode::REQUEST_TIMEOUT,
+            "body.slow",
+            "the body did not arrive in time",
+        )
+    })?;
+    let body = body.map_err(|_| {
+        let expected = format!("expected a whole body of at most {MAX_BODY} bytes");
+        HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "body.too-long", expected)
+    })?;
+    let _turn = EXCHANGES.acquire().await;
+    let request: PeerRequest = serde_json::from_slice(&body)
+        .map_err(|error| HttpError::bad_request("body.malformed", error))?;
+    Ok(Json(
+        service
+            .on_node(move |node| Replication::of(node).exchange(&request))
+            .await?,
+    ))
+}
+
+async fn news(
+    State(service): State<Arc<Service>>,
+    mut parameters: Parameters,
+) -> Result<Json<Summary>, HttpError> {
+    let (member, ticket) = (parameters.require("member")?, parameters.require("ticket")?);
+    let poll = Poll::take(&mut parameters)?;
+    parameters.end()?;
+    let news = || Replication::of(&service.node).news(member, ticket);
+    poll.wait(&service, || news().ok().map(|summary| summary.tag()))
+        .await;
+    Ok(Json(news()?))
+}
+
+async fn stops(asker: Asker, mut parameters: Parameters) -> Result<Json<StopFeed>, HttpError> {
+    let version = parameters.take::<Label>("version")?;
+    let clock = parameters.take::<Timestamp>("clock")?;
+    let poll = Poll::take(&mut parameters)?;
+    parameters.end()?;
+    let (service, replica) = (&asker.service, asker.replica());
+    if let Some((replica, version)) = replica.zip(version) {
+        service
+            .on_node(move |node| {
+                Replication::of(node).note_replica(&replica, Some(version.as_str()), None);
+                clock
+                    .into_iter()
+                    .for_each(|at| Replication::of(node).heard_from_fleet(at));
+                Ok(())
+            })
+            .await?;
+    }
+    poll.wait(service, || Replication::of(&service.node).stop_feed_tag())
+        .await;
+    asker.client.check_again(service)?;
+    let node = Arc::clone(&service.node);
+    Ok(Json(
+        asker
+            .read(move || Ok(Replication::of(&node).stop_feed()?))
+            .await?,
+    ))
+}
+
+/// What the client has seen, and how long it waits for something else.
+struct Poll {
+    seen: Option<Digest>,
+    wait: Duration,
+}
+
+impl Poll {
+    fn take(parameters: &mut Parameters) -> Result<Self, HttpError> {
+        Ok(Self {
+            seen: parameters.take("seen")?,
+            wait: Duration::from_secs(parameters.number("wait")?.unwrap_or(0).min(MAX_WAIT)),
+        })
+    }
+
+    async fn wait(&self, service: &Service, tag: impl Fn() -> Option<Digest>) {
+        let (mut news, mut ending) = (
+            service.news.for_peers.subscribe(),
+            service.ending.subscribe(),
+        );
+        let changed = async {
+            while self.seen.is_some() && tag() == self.seen && news.changed().await.is_ok() {}
+        };
+        tokio::select! {
+            _ = timeout(self.wait, changed) => {}
+            _ = ending.wait_for(|is_ending| *is_ending) => {}
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! Proofs for clients that don't trust the server: inclusion, consistency and receipts for grants.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::api::history::entry;
+use crate::error::HttpError;
+use crate::http::parameters::{Parameters, RequestBody, bad};
+use crate::service::Asker;
+use althing::keys::MlDsaVerifier;
+use althing::ledger::proofs::{leaves, root_at};
+use althing::receipts::{ReceiptFile, ReceiptTrust, SelectError};
+use althing::replay::UncheckedSignatures;
+use althing::rules::tree_head::TreeHead;
+use althing::storage::LedgerReader;
+use althing::values::merkle::{ConsistencyProver, InclusionProver, ProofError};
+use althing::{Checkpoint, Command, Event, GrantId, LedgerError, Receipt, Seconds};
+use althing_hosting::internal::{CompletionError, Receipts};
+
+fn refused(error: ProofError) -> HttpError {
+    HttpError::bad_request("proof.range", error)
+}
+
+/// The size of the tree that is asked about: all entries unless given.
+async fn size(asker: &Asker, parameters: &mut Parameters) -> Result<u64, HttpError> {
+    let size = parameters.number("size")?;
+    let head = asker.service.view().await?.head.seq;
+    match size {
+        Some(size) if size > head => Err(bad("size", format!("expected at most {head}"))),
+        size => Ok(size.unwrap_or(head)),
+    }
+}
+
+/// Proves that an entry is one of the first ones.
+pub(crate) async fn inclusion(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Json<Value>, HttpError> {
+    let entry = parameters.number("entry")?.unwrap_or(0);
+    let size = size(&asker, &mut parameters).await?;
+    parameters.end()?;
+    let index = entry
+        .checked_sub(1)
+        .ok_or_else(|| bad("entry", "expected 1 or more"))?;
+    let mut prover = InclusionProver::new(index, size).map_err(refused)?;
+    let service = Arc::clone(&asker.service);
+    let proof = asker.read_through(move || {
+        leaves(&service.files, size)?
+            .into_iter()
+            .for_each(|leaf| prover.push(leaf));
+        prover.finish().map_err(refused)
+    });
+    let path = proof.await?.path().to_vec();
+    let schema = "althing.inclusion/1";
+    Ok(Json(
+        json!({"schema": schema, "index": index, "size": size, "path": path}),
+    ))
+}
+
+/// Proves that the first entries continue fewer of them.
+pub(crate) async fn consistency(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Json<Value>, HttpError> {
+    let from = parameters.number("from")?.unwrap_or(0);
+    let size = size(&asker, &mut parameters).await?;
+    parameters.end()?;
+    let mut prover = ConsistencyProver::new(from, size).map_err(refused)?;
+    let service = Arc::clone(&asker.service);
+    let proof = asker.read_through(move || {
+        leaves(&service.files, size)?
+            .into_iter()
+            .for_each(|leaf| prover.push(leaf));
+        prover.finish().map_err(refused)
+    });
+    let path = proof.await?.path().to_vec();
+    let schema = "althing.consistency/1";
+    Ok(Json(
+        json!({"schema": schema, "from": from, "size": size, "path": path}),
+    ))
+}
+
+fn note(head: TreeHead) -> Result<Response, HttpError> {
+    let note = Checkpoint::unsigned(head);
+    let note = note.map_err(|error| HttpError::internal(error.code(), error))?;
+    let kind = [(header::CONTENT_TYPE, "text/plain; charset=utf-8")];
+    Ok((kind, note.to_string()).into_response())
+}
+
+/// Answers with the ledger's head as a checkpoint that nobody has signed. Its last entry is a record of the state, which is
+/// made where it is missing.
+pub(crate) async fn record_state(asker: Asker) -> Result<Response, HttpError> {
+    let view = asker.service.view().await?;
+    let (service, head) = (Arc::clone(&asker.service), view.head.seq);
+    let last = asker.read(move || entry(&service.files, head)).await?;
+    let is_record = matches!(last.event, Event::StateRecorded(_));
+    // A receipt is as old as its state record.
+    let is_recent = asker.service.ledger.now() < last.timestamp.saturating_add(Seconds::MINUTE);
+    let size = if is_record && is_recent {
+        head
+    } else {
+        let answers = asker.service.submit(vec![Command::RecordState]).await?;
+        let recorded = answers.into_iter().next().transpose()?.unwrap_or_default();
+        match recorded.first() {
+            Some(record) => record.seq,
+            // A replica only fetches the host's record, and a cluster does not record the state twice in a row.
+            None => record_since(&asker, head).await?,
+        }
+    };
+    let service = Arc::clone(&asker.service);
+    let tree = asker.read_through(move || Ok(root_at(&service.files, size)?));
+    let origin = view.tree_head().origin;
+    let tree = tree.await?;
+    note(TreeHead { origin, tree })
+}
+
+/// The last state record from the entry `first` on.
+async fn record_since(asker: &Asker, first: u64) -> Result<u64, HttpError> {
+    let (service, head) = (
+        Arc::clone(&asker.service),
+        asker.service.view().await?.head.seq,
+    );
+    let search = move || {
+        for seq in (first..=head).rev() {
+            if matches!(entry(&service.files, seq)?.event, Event::StateRecorded(_)) {
+                return Ok(seq);
+            }
+        }
+        let message = "the host's state entry has not arrived here; try again";
+        Err(HttpError::busy(LedgerError::Behind.code(), message))
+    };
+    asker.read(search).await
+}
+
+/// A grant, and a checkpoint that members have signed.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ReceiptRequest {
+    grant: GrantId,
+    checkpoint: String,
+    /// Released clients expect the first version, so the history of the members is only added on request.
+    #[serde(default)]
+    history: bool,
+}
+
+/// Answers with the checkpoints that this server has kept for receipts.
+pub(crate) async fn kept_checkpoints(asker: Asker) -> Result<Json<Value>, HttpError> {
+    let node = Arc::clone(&asker.service.node);
+    let kept = asker.read(move || Ok(node.kept_checkpoints())).await?;
+    let notes: Vec<_> = kept.iter().map(Checkpoint::to_string).collect();
+    Ok(Json(
+        json!({"schema": "althing.checkpoints/1", "checkpoints": notes}),
+    ))
+}
+
+fn not_selected(error: SelectError) -> HttpError {
+    HttpError::conflict(error.code(), error)
+        .hint("POST /v1/state-records returns a checkpoint that members can sign for receipts")
+}
+
+fn not_completed(error: CompletionError) -> HttpError {
+    match error {
+        CompletionError::Select(error) => not_selected(error),
+        CompletionError::Unverifiable(error) => HttpError::conflict(error.code(), error),
+    }
+}
+
+/// Makes a receipt.
+pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response, HttpError> {
+    let ReceiptRequest {
+        grant,
+        checkpoint,
+        history,
+    } = body.parse()?;
+    let checkpoint = Checkpoint::parse(checkpoint.as_bytes());
+    let checkpoint = checkpoint.map_err(|error| HttpError::bad_request(error.code(), error))?;
+    let service = Arc::clone(&asker.service);
+    let receipt = asker.read_through(move || {
+        let receipts = Receipts::of(&service.node);
+        receipts.check_provable(grant)?;
+        let ledger = LedgerReader::open(&service.dir).map_err(LedgerError::from);
+        let ledger = ledger.map_err(|error| HttpError::from(&error))?;
+        // The signatures of the entries were checked when the ledger was opened, those of the checkpoint are below.
+        let receipt = Receipt::create(
+            ledger.reader(),
+            grant,
+            None,
+            checkpoint,
+            &UncheckedSignatures,
+        );
+        let receipt = receipt.map_err(not_selected)?;
+        let receipt = if history {
+            // Without the followed server's checkpoints the receipt may rely on ballots, and its verifier says so.
+            receipts
+                .complete(receipt.into(), &ledger)
+                .map_err(not_completed)?
+                .file
+        } else {
+            let verified = receipt.verify(&ReceiptTrust::Nobody, &MlDsaVerifier);
+            verified.map_err(|error| HttpError::conflict(error.code(), error))?;
+            ReceiptFile::from(receipt)
+        };
+        receipt
+            .to_text()
+            .map_err(|error| HttpError::internal("receipt.unwritable", error))
+    });
+    let kind = [(header::CONTENT_TYPE, "application/json")];
+    Ok((kind, receipt.await?).into_response())
+}

@@ -1,0 +1,409 @@
+//! Accepts usage records from services.
+
+mod otlp;
+pub(crate) mod traces;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read as _;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use axum::Json;
+use axum::extract::Path;
+use axum::http::StatusCode;
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use crate::api::group::take_context;
+use crate::error::HttpError;
+use crate::http::parameters::{Parameters, RawBody, bad};
+use crate::http::shares::ShareGuard;
+use crate::service::{Asker, Service};
+use althing::records::{
+    EventKind, LogForm, LogMember, LogOptions, LogReport, Mapping, RecordEvent, RecordKind,
+    RecordLog, Records, RecordsError, VerifyLogError,
+};
+use althing::storage::files;
+use althing::values::slug::Slug;
+use althing::values::time::Seconds;
+use althing::{Command, GrantKind, SubjectName, Timestamp};
+use althing_hosting::internal::EnforcementPoints;
+use althing_logs::{Format, ImportReport, LogError, Rows, Zone, read_mapping, unicode_text};
+use althing_views::uses::UnjudgedCalls;
+
+/// The route of records.
+pub(crate) const ROUTE: &str = "/v1/records/{what}";
+
+/// JSON Lines up to this size are decoded without leaving the async runtime.
+const INLINE_BYTES: usize = 16 << 10;
+
+/// Enough to tell that a mapping is too long.
+const MAX_MAPPING_BYTES: u64 = 4 << 20;
+
+type RecordResult = Result<LogReport, Arc<RecordsError>>;
+
+/// The member's records, for requests that wait without a thread.
+pub(crate) struct RecordDesk {
+    pub(crate) records: Records,
+    answers: UnboundedSender<(oneshot::Sender<RecordResult>, RecordResult, ShareGuard)>,
+    /// Bounds the memory of bodies that may expand beyond the room that they were given.
+    expanding: Arc<Semaphore>,
+    /// The start of the present second, and the clients that the log has named in it.
+    logged: Mutex<(Instant, BTreeSet<Arc<str>>)>,
+}
+
+impl RecordDesk {
+    /// Starts the task that hands out answers: the writer wakes this one instead of each request, and is back at the disk sooner.
+    pub(crate) fn start(records: Records) -> Self {
+        let (answers, mut ready) = unbounded_channel();
+        let desk = Self {
+            records,
+            answers,
+            expanding: Arc::new(Semaphore::new(4)),
+            logged: Mutex::new((Instant::now(), BTreeSet::new())),
+        };
+        tokio::spawn(async move {
+            // Lines take their room until they are written, also if the client has gone.
+            while let Some((client, result, _room)) = ready.recv().await {
+                let _ = client.send(result);
+            }
+        });
+        desk
+    }
+
+    /// Names a client in the log, once a second at most. A line for each record would bury all others.
+    fn log(&self, client: &Arc<str>) {
+        let (since, clients) = &mut *self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        if since.elapsed() >= Duration::from_secs(1) {
+            (*since, *clients) = (Instant::now(), BTreeSet::new());
+        }
+        if clients.insert(Arc::clone(client)) {
+            tracing::info!("hands in records");
+        }
+    }
+
+    async fn record(
+        &self,
+        options: Arc<LogOptions>,
+        lines: Vec<u8>,
+        room: ShareGuard,
+        permit: Option<OwnedSemaphorePermit>,
+    ) -> RecordResult {
+        let answers = self.answers.clone();
+        let (client, answered) = oneshot::channel();
+        let answer = move |result| drop((answers.send((client, result, room)), permit));
+        self.records.append_with_then(options, lines, None, answer);
+        answered.await.map_err(|_| RecordsError::Closed)?
+    }
+}
+
+/// Returns the calls that could not be judged, if they are the client's to know. It waits for the disk.
+pub(crate) fn unjudged(asker: &Asker, at: Timestamp) -> Vec<UnjudgedCalls> {
+    // The status already says so if the records can't be read.
+    let uses = asker.uses().and_then(Result::ok);
+    uses.map(|uses| UnjudgedCalls::all(at, &uses))
+        .unwrap_or_default()
+}
+
+/// Time after which the head of the records is signed again.
+const MONTH: Seconds = Seconds::days(30);
+
+/// Anchors the records with the member's machine key: monthly if there are new ones, and within an hour of a
+/// confirmation. A failure is tried again an hour later.
+pub(crate) async fn anchor_monthly(service: Arc<Service>) {
+    loop {
+        let pause = match anchor_if_due(&service).await {
+            // A host that has just started or was restored signs nothing by itself.
+            Err(error) if ["host.starting", "restore.waiting"].contains(&error.code) => 10,
+            Err(HttpError { code, detail, .. }) => {
+                tracing::warn!(code, detail, "the records could not be anchored");
+                3_600
+            }
+            Ok(()) => 3_600,
+        };
+        sleep(Duration::from_secs(pause)).await;
+    }
+}
+
+async fn anchor_if_due(service: &Arc<Service>) -> Result<(), HttpError> {
+    let Some(machine) = &service.machine else {
+        return Ok(());
+    };
+    let (records, view) = (RecordLog::at(&service.dir), service.view().await?);
+    let log = records
+        .name(&view.state)
+        .map_err(|error| HttpError::from(&error))?;
+    // The key may have been rotated since the server started.
+    let current = althing_hosting::MachineKey::of_member(machine.key_store(), &view.state)
+        .ok()
+        .flatten();
+    let machine = current.as_ref().unwrap_or(machine);
+    let key = machine.open().map_err(|error| HttpError::from(&error))?;
+    let node = key.head_signer(&view.state)?;
+    let last = view.state.records.get(&node).and_then(|it| it.get(&log));
+    let confirmed_at = EnforcementPoints::of(&service.node).last_confirmed_at();
+    if last.is_some_and(|last| {
+        view.time() < last.anchored_at.saturating_add(MONTH)
+            && confirmed_at < Some(last.anchored_at)
+    }) {
+        return Ok(());
+    }
+    let state = Arc::clone(&view.state);
+    let verified = match spawn_blocking(move || records.verify(&state, &[node], None))
+        .await
+        .map_err(internal)?
+    {
+        Ok(verified) => verified,
+        Err(VerifyLogError::Records(RecordsError::None(_))) => return Ok(()),
+        Err(VerifyLogError::Records(error)) => return Err(HttpError::from(&error)),
+        Err(error) => {
+            let message = format!(
+                "{error}; if another server of this member anchors that name, pass --record-log NAME"
+            );
+            return Err(HttpError::conflict("records.other", message));
+        }
+    };
+    if last.is_some_and(|last| verified.tree.size <= last.size) {
+        return Ok(());
+    }
+    service.on_node(|node| node.signing_time()).await?;
+    let now = view.time();
+    let signed = key.anchor(log, verified.tree, &view.state, now)?;
+    for outcome in service.submit(vec![Command::AnchorRecords(signed)]).await? {
+        outcome?;
+    }
+    tracing::info!(
+        records = verified.tree.size,
+        "signed the head of the records"
+    );
+    Ok(())
+}
+
+fn internal(error: impl std::fmt::Display) -> HttpError {
+    HttpError::internal("records.anchor", error)
+}
+
+/// Records a log, all or nothing, and answers once it is durable.
+pub(crate) async fn record(
+    asker: Asker,
+    Path(what): Path<String>,
+    mut parameters: Parameters,
+    body: RawBody,
+) -> Result<Json<ImportReport>, HttpError> {
+    if what == "event" {
+        parameters.end()?;
+        return record_events(&asker, body).await.map(Json);
+    }
+    let format = parameters.take::<Format>("format")?.unwrap_or_default();
+    let is_lenient = parameters.take("lenient")?.unwrap_or(false);
+    let form = form(&what, &mut parameters)?;
+    let options = Arc::new(options(&asker, form, format, &mut parameters).await?);
+    parameters.end()?;
+    let (RawBody { bytes, room }, desk) = (body, &asker.service.records);
+    let is_small =
+        bytes.len() <= INLINE_BYTES && bytes.starts_with(b"{\"") && format != Format::Csv;
+    let inline = is_small
+        .then(|| Rows::decode(&bytes, format, &options))
+        .transpose()?;
+    let has_subject = options.form().subject.is_some() || !options.form().kind.is_judged();
+    let (mut rows, permit) = match inline.filter(|rows| rows.is_live() && has_subject) {
+        Some(rows) => (rows, None),
+        None => {
+            let (options, view) = (Arc::clone(&options), asker.service.view().await?);
+            let permit = Arc::clone(&desk.expanding).acquire_owned().await.ok();
+            let decode = move || {
+                let rows = Rows::decode(&bytes, format, &options)?;
+                if !has_subject {
+                    rows.check_subject(&options, &view.state, view.time())?;
+                }
+                if !rows.is_live() && !is_lenient {
+                    rows.check(&options, &view.state, view.time())?;
+                }
+                Ok((rows, permit.zip(Some(bytes.len()))))
+            };
+            asker.read(decode).await?
+        }
+    };
+    desk.log(&asker.client.id);
+    let lines = rows.take_lines();
+    let permit = permit
+        .filter(|(_, received)| lines.len() > received + INLINE_BYTES)
+        .map(|(permit, _)| permit);
+    let recorded = desk.record(options, lines, room, permit).await;
+    let report = rows.report(&recorded.map_err(|error| HttpError::from(&*error))?);
+    if !is_lenient {
+        report.require_calls()?;
+    }
+    Ok(Json(report))
+}
+
+async fn options(
+    asker: &Asker,
+    form: LogForm,
+    format: Format,
+    parameters: &mut Parameters,
+) -> Result<LogOptions, HttpError> {
+    let mut options = LogOptions::new(form)
+        .preset(
+            parameters
+                .take("preset")?
+                .unwrap_or(format.default_preset()),
+        )
+        .erasable(parameters.take("erasable")?.unwrap_or(false));
+    options = paths("input", parameters)?.fold(options, LogOptions::hash_input);
+    options = paths("drop", parameters)?.fold(options, LogOptions::drop_field);
+    options = paths("keep", parameters)?.fold(options, LogOptions::keep_field);
+    for pair in paths("context_field", parameters)? {
+        let (key, path) = pair
+            .split_once('=')
+            .ok_or_else(|| bad("context_field", "expected KEY=FIELD"))?;
+        options = options.context_field(
+            key.parse().map_err(|error| bad("context_field", error))?,
+            path,
+        );
+    }
+    for pair in paths("where", parameters)? {
+        let (path, value) = pair
+            .split_once('=')
+            .ok_or_else(|| bad("where", "expected FIELD=VALUE"))?;
+        options = options.filter(path, value);
+    }
+    if let Some(format) = parameters.take::<String>("time_format")? {
+        options = options.time_format(format);
+    }
+    if let Some(zone) = parameters.take::<Zone>("timezone")? {
+        options = zone.apply_to(options);
+    }
+    if let Some(name) = parameters.take::<Slug>("mapping")? {
+        let dir = asker.service.dir.clone();
+        options = options.mapping(asker.read(move || load_mapping(&dir, &name)).await?);
+    }
+    Ok(options)
+}
+
+/// Reads a mapping for each request, so that an edit takes effect without a restart.
+fn load_mapping(ledger: &std::path::Path, name: &Slug) -> Result<Mapping, HttpError> {
+    let file = format!("mappings/{}.toml", name.as_str().trim_end_matches(".toml"));
+    let invalid = |problem: &dyn std::fmt::Display| {
+        // Exporters drop their spans without showing the response.
+        tracing::warn!(file, %problem, "a mapping can't be used");
+        HttpError::bad_request(
+            "record.mapping",
+            format!("{file} in the server's ledger directory: {problem}"),
+        )
+    };
+    let mut bytes = Vec::new();
+    // Configuration is often mounted through links.
+    let opened = files::open(&files::resolve(&ledger.join(&file)));
+    let read = opened.and_then(|opened| opened.take(MAX_MAPPING_BYTES).read_to_end(&mut bytes));
+    let text = read
+        .and_then(|_| unicode_text(&bytes))
+        .map_err(|error| invalid(&error.kind()))?;
+    read_mapping(&text).map_err(|error| invalid(&error))
+}
+
+/// Takes a repeated parameter. Each path costs the shared writer time for every row.
+fn paths(name: &str, parameters: &mut Parameters) -> Result<std::vec::IntoIter<String>, HttpError> {
+    let paths = parameters.all(name);
+    if paths.len() > 64 {
+        return Err(bad(name, "expected at most 64 fields"));
+    }
+    Ok(paths.into_iter())
+}
+
+/// Records what a gate reports. Only the installation itself records its operators' actions.
+async fn record_events(asker: &Asker, body: RawBody) -> Result<ImportReport, HttpError> {
+    let RawBody { bytes, room } = body;
+    let events: Result<Vec<RecordEvent>, _> = serde_json::Deserializer::from_slice(&bytes)
+        .into_iter()
+        .collect();
+    let events = events.map_err(|error| HttpError::bad_request("body.malformed", error))?;
+    let allowed = [EventKind::Started, EventKind::Stopped, EventKind::Denied];
+    if !events.iter().all(|event| allowed.contains(&event.kind())) {
+        let message = "expected the event started, stopped or denied";
+        return Err(HttpError::bad_request("body.malformed", message));
+    }
+    let (client, answered) = oneshot::channel();
+    let answer = move |result| drop(client.send((result, room)));
+    asker
+        .service
+        .records
+        .records
+        .append_events_then(events, answer);
+    let (result, _room) = answered
+        .await
+        .map_err(|_| HttpError::from(&RecordsError::Closed))?;
+    let mut report = ImportReport::default();
+    report.counts = result.map_err(|error| HttpError::from(&*error))?;
+    Ok(report)
+}
+
+fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
+    let kind = match kind {
+        "prediction" => RecordKind::Prediction,
+        "action" => RecordKind::Action,
+        "follow-up" => RecordKind::FollowUp,
+        _ => {
+            let message = "expected prediction, action, follow-up or event";
+            return Err(HttpError::not_found("record.kind", message));
+        }
+    };
+    let grant = if kind == RecordKind::Action {
+        GrantKind::Agent
+    } else {
+        GrantKind::Model
+    };
+    let subject: Option<SubjectName> = parameters.take("subject")?;
+    let mut subjects = BTreeMap::new();
+    for pair in parameters.all("subjects") {
+        let (logged, name) = pair
+            .split_once('=')
+            .ok_or_else(|| bad("subjects", "expected NAME=SUBJECT"))?;
+        let name: SubjectName = name.parse().map_err(|error| bad("subjects", error))?;
+        subjects.insert(logged.to_owned(), name.subject(grant));
+    }
+    let mut members = BTreeMap::new();
+    for (member, name) in [
+        (LogMember::About, "about"),
+        (LogMember::Model, "model"),
+        (LogMember::Person, "person"),
+        (LogMember::Request, "request"),
+        (LogMember::Time, "time"),
+        (LogMember::Tool, "tool"),
+        (LogMember::Version, "model_version"),
+    ] {
+        members.extend(parameters.take(name)?.map(|given| (member, given)));
+    }
+    let (context, _) = take_context(parameters)?;
+    Ok(LogForm {
+        context,
+        members,
+        subjects,
+        ..LogForm::new(kind, subject.map(|name| name.subject(grant)))
+    })
+}
+
+impl From<&RecordsError> for HttpError {
+    fn from(error: &RecordsError) -> Self {
+        match error {
+            RecordsError::TooMany(_) => {
+                Self::new(StatusCode::PAYLOAD_TOO_LARGE, error.code(), error)
+            }
+            _ => Self::busy(error.code(), error),
+        }
+    }
+}
+
+impl From<LogError> for HttpError {
+    fn from(error: LogError) -> Self {
+        match error.code() {
+            "record.too-large" => Self::new(StatusCode::PAYLOAD_TOO_LARGE, "body.too-long", error),
+            "record.subject" => bad("subject", error),
+            _ => Self::bad_request("body.malformed", error).hint(
+                "pass options as query parameters, such as time_format=day-first or lenient=true",
+            ),
+        }
+    }
+}

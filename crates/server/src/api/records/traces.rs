@@ -1,0 +1,198 @@
+//! Accepts traces from an OpenTelemetry exporter, over OTLP/HTTP.
+
+use std::io::Read as _;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::Request;
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Response};
+use flate2::read::MultiGzDecoder;
+use prost::Message;
+use serde::Serialize;
+use serde_json::value::RawValue;
+
+use super::{form, options, otlp};
+use crate::api::description::{Endpoint, object, post};
+use crate::auth::access::TokenScope;
+use crate::error::HttpError;
+use crate::http::parameters::{Parameters, RawBody, bad};
+use crate::service::Asker;
+use althing::records::LogWarning;
+use althing_logs::{Format, Rows};
+
+pub(crate) const ROUTE: &str = "/v1/traces";
+
+/// Exporters send up to 512 spans at a time, often with whole prompts.
+const MAX_BYTES: usize = 16 << 20;
+
+pub(crate) fn endpoint() -> Endpoint {
+    let mut endpoint = post("exportTraces", ROUTE, export, TokenScope::Record)
+        .says("Records the calls in a trace: OTLP/HTTP in JSON or protobuf, with that protocol's responses and errors")
+        .takes("mapping subjects* context* erasable")
+        .gives("", "partialSuccess:object?");
+    endpoint.errors = serde_json::json!({
+        "description": "An error, as OTLP's `Status` message in the encoding of the request",
+        "content": {"application/json": {"schema": object("message:string")}},
+    });
+    endpoint
+}
+
+#[derive(Clone, Copy)]
+enum Encoding {
+    Protobuf,
+    Json,
+}
+
+impl Encoding {
+    fn of(headers: &HeaderMap) -> Option<Self> {
+        let given = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
+        let essence = given.split(';').next()?.trim();
+        let mut known = [Self::Protobuf, Self::Json].into_iter();
+        known.find(|encoding| encoding.media_type().eq_ignore_ascii_case(essence))
+    }
+
+    const fn media_type(self) -> &'static str {
+        match self {
+            Self::Protobuf => "application/x-protobuf",
+            Self::Json => "application/json",
+        }
+    }
+
+    fn encode(self, message: &(impl Message + Serialize)) -> Vec<u8> {
+        match self {
+            Self::Protobuf => message.encode_to_vec(),
+            Self::Json => serde_json::json!(message).to_string().into(),
+        }
+    }
+
+    /// Returns a request as one line of JSON, without any unknown fields beside its spans.
+    fn to_json(self, body: &[u8]) -> Result<Vec<u8>, HttpError> {
+        #[derive(serde::Deserialize, Serialize)]
+        #[serde(rename_all = "camelCase", expecting = "an ExportTraceServiceRequest")]
+        struct Export<'a> {
+            #[serde(default, borrow)]
+            resource_spans: Vec<&'a RawValue>,
+        }
+        let mut json = match self {
+            Self::Protobuf => serde_json::to_vec(&otlp::Request::decode(body).map_err(malformed)?),
+            Self::Json => {
+                serde_json::to_vec(&serde_json::from_slice::<Export<'_>>(body).map_err(malformed)?)
+            }
+        }
+        .map_err(malformed)?;
+        json.retain(|byte| !matches!(byte, b'\n' | b'\r'));
+        Ok(json)
+    }
+}
+
+fn malformed(error: impl std::fmt::Display) -> HttpError {
+    HttpError::bad_request("body.malformed", error)
+}
+
+fn unsupported(message: &str) -> HttpError {
+    HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "body.type", message)
+}
+
+fn decompress(body: &[u8]) -> Result<Vec<u8>, HttpError> {
+    let mut plain = Vec::new();
+    let mut limited = MultiGzDecoder::new(body).take(MAX_BYTES as u64 + 1);
+    limited.read_to_end(&mut plain).map_err(malformed)?;
+    if plain.len() > MAX_BYTES {
+        let message = "the body expands to more than 16 MiB; export smaller batches";
+        return Err(HttpError::new(
+            StatusCode::PAYLOAD_TOO_LARGE,
+            "body.too-long",
+            message,
+        ));
+    }
+    Ok(plain)
+}
+
+/// Records the spans that are calls, and answers once they are durable.
+async fn export(
+    asker: Asker,
+    mut parameters: Parameters,
+    request: Request,
+) -> Result<Response, HttpError> {
+    let encoding = Encoding::of(request.headers());
+    let encoding = encoding.ok_or_else(|| {
+        unsupported("expected the content type application/x-protobuf or application/json")
+    })?;
+    let is_compressed = match request
+        .headers()
+        .get(header::CONTENT_ENCODING)
+        .map(HeaderValue::as_bytes)
+    {
+        None | Some(b"identity") => false,
+        Some(b"gzip") => true,
+        Some(_) => return Err(unsupported("expected the content encoding gzip, or none")),
+    };
+    if parameters.has("subject") {
+        return Err(bad(
+            "subject",
+            "a trace holds calls of models and of agents; set default_model or default_agent in a mapping",
+        ));
+    }
+    let form = form("action", &mut parameters)?;
+    let options = options(&asker, form, Format::JsonLines, &mut parameters).await?;
+    let options = Arc::new(options.taking_all_calls());
+    parameters.end()?;
+    let RawBody { bytes, room } = RawBody::read(request, &asker.service, MAX_BYTES).await?;
+    let (desk, decoding) = (&asker.service.records, Arc::clone(&options));
+    let permit = Arc::clone(&desk.expanding).acquire_owned().await.ok();
+    let decode = move || {
+        let body = if is_compressed {
+            decompress(&bytes)?
+        } else {
+            bytes
+        };
+        let mut rows = Rows::decode(&encoding.to_json(&body)?, Format::JsonLines, &decoding)?;
+        Ok((rows.take_lines(), permit))
+    };
+    let (lines, permit) = asker.read(decode).await?;
+    let mut warnings = Vec::new();
+    if !lines.trim_ascii().is_empty() {
+        desk.log(&asker.client.id);
+        let recorded = desk.record(options, lines, room, permit).await;
+        let report = recorded.map_err(|error| HttpError::from(&*error))?;
+        let shown =
+            |warning: &&LogWarning| report.unjudged() > 0 || warning.code() != "record.name";
+        warnings.extend(
+            report
+                .warnings()
+                .filter(shown)
+                .take(8)
+                .map(ToString::to_string),
+        );
+    }
+    let partial_success = (!warnings.is_empty()).then(|| otlp::PartialSuccess {
+        error_message: warnings.join("\n"),
+    });
+    let body = encoding.encode(&otlp::Response { partial_success });
+    Ok(([(header::CONTENT_TYPE, encoding.media_type())], body).into_response())
+}
+
+/// Rewrites an error as the `Status` message that exporters expect, in the encoding of the request.
+pub(crate) async fn with_status(request: Request, next: Next) -> Response {
+    let encoding = Encoding::of(request.headers()).unwrap_or(Encoding::Json);
+    let mut response = next.run(request).await;
+    if let Some(error) = response.extensions().get::<HttpError>() {
+        let hint = error.hint.as_ref().map(|hint| format!("; {hint}"));
+        let message = format!(
+            "{}{} [{}]",
+            error.detail,
+            hint.unwrap_or_default(),
+            error.code
+        );
+        *response.body_mut() = Body::from(encoding.encode(&otlp::Status { message }));
+        let headers = response.headers_mut();
+        headers.remove(header::CONTENT_LENGTH);
+        headers.insert(
+            header::CONTENT_TYPE,
+            HeaderValue::from_static(encoding.media_type()),
+        );
+    }
+    response
+}

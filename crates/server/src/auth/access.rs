@@ -1,0 +1,425 @@
+//! Token scopes and access control.
+
+mod bindings;
+mod people;
+mod proxy;
+
+use std::convert::Infallible;
+use std::fmt;
+use std::net::{IpAddr, SocketAddr};
+use std::str::FromStr;
+use std::sync::Arc;
+
+use axum::extract::Request;
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::Route;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use futures_util::future::{Either, ready};
+use serde::{Deserialize, Serialize};
+use tower::Service as _;
+
+use crate::auth::tokens::{ApiToken, TokenFile};
+use crate::error::HttpError;
+use crate::pages::LoginCookies;
+use crate::service::Service;
+use althing::ledger::clock::system_time;
+use althing::{Digest, NodeId, Timestamp};
+
+pub(crate) use people::{KeySession, Person};
+pub use proxy::{ProxyLogin, ProxyRule};
+
+/// A permission that a token grants.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum TokenScope {
+    /// Checking whether a subject may act.
+    Check,
+    /// Reading everything, including checks.
+    Read,
+    /// Submitting signed statements, and recording the state for receipts.
+    Submit,
+    /// Checking, and recording what models and agents did.
+    #[serde(alias = "predict")]
+    Record,
+    /// Having the server's member propose, vote and withdraw. It includes reading, so that clients can see what they
+    /// sign.
+    Sign,
+}
+
+impl TokenScope {
+    /// All scopes.
+    pub const ALL: [Self; 5] = [
+        Self::Check,
+        Self::Read,
+        Self::Submit,
+        Self::Record,
+        Self::Sign,
+    ];
+
+    /// Its name.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Check => "check",
+            Self::Read => "read",
+            Self::Submit => "submit",
+            Self::Record => "record",
+            Self::Sign => "sign",
+        }
+    }
+
+    fn opens(self, wanted: Self) -> bool {
+        let sees = matches!(wanted, Self::Check | Self::Read);
+        self == wanted
+            || (self == Self::Sign && sees)
+            || (matches!(self, Self::Read | Self::Record) && wanted == Self::Check)
+    }
+}
+
+impl fmt::Display for TokenScope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.name())
+    }
+}
+
+impl FromStr for TokenScope {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        // The first release's name.
+        let text = if text == "predict" { "record" } else { text };
+        let found = Self::ALL.into_iter().find(|scope| scope.name() == text);
+        found.ok_or("expected check, read, submit, record or sign")
+    }
+}
+
+/// What clients may do without a token.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AccessMode {
+    /// Anyone may read, and submit signed statements. Having the server sign still needs a token.
+    Open,
+    /// Clients need a token or a login.
+    Tokens,
+}
+
+impl AccessMode {
+    /// Returns whether a scope is open without a token. Records are the member's own word: only its own machine may add to them.
+    const fn admits(self, scope: TokenScope, is_own_machine: bool) -> bool {
+        match (self, scope) {
+            (Self::Tokens, _) | (_, TokenScope::Sign) => false,
+            (Self::Open, TokenScope::Record) => is_own_machine,
+            (Self::Open, _) => true,
+        }
+    }
+}
+
+/// The address that a connection comes from, and the one client that all addresses of its owner are.
+#[derive(Debug, Clone)]
+pub(crate) struct PeerAddress(pub(crate) SocketAddr, pub(crate) Arc<str>);
+
+/// The sender of a request.
+#[derive(Debug, Clone)]
+pub(crate) struct Client {
+    /// The id of its token, or its address: in its name it has a share of the service.
+    pub(crate) id: Arc<str>,
+    /// The token's id, and when a login with it ends.
+    token: Option<(String, Timestamp)>,
+    /// True if somebody logged in with a browser.
+    pub(crate) has_login: bool,
+    /// True if its token has the service's member sign.
+    pub(crate) may_sign: bool,
+    /// True if it may know what the member itself did: it has a token, or is on the member's own machine.
+    pub(crate) is_own: bool,
+    pub(crate) person: Person,
+}
+
+impl ApiToken {
+    fn opens(&self, scope: TokenScope) -> bool {
+        self.scopes.iter().any(|it| it.opens(scope))
+    }
+}
+
+impl Client {
+    /// Refuses a client whose token was revoked or has expired since it asked. For answers that take long.
+    pub(crate) fn check_again(&self, service: &Service) -> Result<(), HttpError> {
+        if self.person.has_lost_key(service) {
+            return Err(invalid());
+        }
+        let Some((id, end)) = &self.token else {
+            return Ok(());
+        };
+        let token = find(&service.tokens, |it| it.id == *id)?;
+        let is_open = token.is_some() && system_time() < *end;
+        is_open.then_some(()).ok_or_else(invalid)
+    }
+}
+
+fn find(
+    tokens: &TokenFile,
+    is_wanted: impl Fn(&ApiToken) -> bool,
+) -> Result<Option<ApiToken>, HttpError> {
+    let found = tokens.find(is_wanted);
+    found.map_err(|error| HttpError::internal(error.code(), error))
+}
+
+/// The token that a secret is of.
+pub(crate) fn token_of(tokens: &TokenFile, secret: &str) -> Result<ApiToken, HttpError> {
+    let hash = Digest::of(secret.trim().as_bytes());
+    find(tokens, |it| it.sha256 == hash)?.ok_or_else(invalid)
+}
+
+fn invalid() -> HttpError {
+    let message = "the token is unknown, revoked or expired, or is not a bearer token";
+    HttpError::new(StatusCode::UNAUTHORIZED, "access.token-invalid", message)
+}
+
+/// Refuses a token that does not open a scope.
+pub(crate) fn require(token: &ApiToken, scope: TokenScope) -> Result<(), HttpError> {
+    if token.opens(scope) {
+        return Ok(());
+    }
+    let found: Vec<&str> = token.scopes.iter().map(|scope| scope.name()).collect();
+    let found = found.join(", ");
+    let message = format!("expected a token with the scope {scope}, found one with {found}");
+    Err(HttpError::new(
+        StatusCode::FORBIDDEN,
+        "access.scope",
+        message,
+    ))
+}
+
+/// Lets a request for something of a scope pass, if it may.
+pub(crate) fn pass(
+    service: &Service,
+    scope: TokenScope,
+    mut request: Request,
+    next: &mut Route,
+) -> impl Future<Output = Result<Response, Infallible>> + use<> {
+    match client(service, scope, &request) {
+        Ok(client) => {
+            request.extensions_mut().insert(client);
+            Either::Left(next.call(request))
+        }
+        Err(error) => Either::Right(ready(Ok(error.into_response()))),
+    }
+}
+
+pub(crate) fn client(
+    service: &Service,
+    scope: TokenScope,
+    request: &Request,
+) -> Result<Client, HttpError> {
+    let (headers, tokens) = (request.headers(), &service.tokens);
+    let is_reading = [Method::GET, Method::HEAD].contains(request.method());
+    if let Some(node) = member_of(service, headers)
+        && [TokenScope::Check, TokenScope::Read, TokenScope::Submit].contains(&scope)
+    {
+        return Ok(Client {
+            id: node.to_string().into(),
+            token: None,
+            has_login: false,
+            may_sign: false,
+            is_own: false,
+            person: Person::default(),
+        });
+    }
+    let given = match headers.get(header::AUTHORIZATION) {
+        Some(given) => Some((
+            token_of(tokens, &secret(given, is_reading)?)?,
+            Timestamp::MAX,
+        )),
+        // Other pages can't use a cookie to change anything. One that opens nothing more than everybody may is none.
+        None if is_reading || is_from_own_page(headers) => {
+            let login = login(&service.cookies, tokens, headers)?;
+            let is_open = service.access.admits(scope, true);
+            login.filter(|(token, _)| !is_open || token.opens(scope))
+        }
+        None => None,
+    };
+    if let Some((token, end)) = given {
+        require(&token, scope)?;
+        let span = tracing::Span::current();
+        // As text, which is escaped.
+        span.record("client", token.name.as_str());
+        span.record("token", token.id.as_str());
+        return Ok(Client {
+            id: token.id.as_str().into(),
+            has_login: end < Timestamp::MAX,
+            may_sign: bindings::may_sign(service, &token),
+            is_own: true,
+            person: Person::named(token.name.as_str()),
+            token: Some((token.id, end)),
+        });
+    }
+    let peer = request.extensions().get::<PeerAddress>();
+    let address = peer.map(|PeerAddress(address, _)| address.ip().to_canonical());
+    let is_own = address.is_some_and(|it| it.is_loopback());
+    if (is_reading || is_from_own_page(headers))
+        && let Some(client) = people::client(service, scope, headers, is_own)?
+    {
+        return Ok(client);
+    }
+    if !service.access.admits(scope, is_own) {
+        let message = format!("expected a bearer token with the scope {scope}");
+        let status = StatusCode::UNAUTHORIZED;
+        return Err(HttpError::new(status, "access.token-missing", message)
+            .hint("the operator can create one with `althing token create`"));
+    }
+    check_host(headers, address)?;
+    // Previews are forms that our own pages post.
+    if !(is_reading || scope == TokenScope::Read && is_from_own_page(headers)) {
+        check_type(headers)?;
+    }
+    Ok(Client {
+        id: peer.map_or_else(Arc::default, |PeerAddress(_, owner)| Arc::clone(owner)),
+        token: None,
+        has_login: false,
+        may_sign: false,
+        is_own,
+        person: Person::default(),
+    })
+}
+
+/// The member whose machine has logged in, if it is one still.
+fn member_of(service: &Service, headers: &HeaderMap) -> Option<NodeId> {
+    let secret = secret(headers.get(header::AUTHORIZATION)?, false).ok()?;
+    let (node, _) = service.cookies.open(&secret, system_time())?;
+    let (node, view) = (node.parse().ok()?, service.ledger.last_view()?);
+    view.state.members.present(node).map(|_| node)
+}
+
+/// The token in a header: a bearer's, or for reading alone the password that feed readers and calendars ask for. Browsers
+/// send passwords along with whatever other pages ask of this server.
+fn secret(given: &HeaderValue, is_reading: bool) -> Result<String, HttpError> {
+    let text = given.to_str().map_err(|_| invalid())?;
+    let (scheme, secret) = text.split_once(' ').ok_or_else(invalid)?;
+    if scheme.eq_ignore_ascii_case("bearer") {
+        return Ok(secret.to_owned());
+    }
+    let is_basic = is_reading && scheme.eq_ignore_ascii_case("basic");
+    let pair = BASE64.decode(secret.trim()).ok().filter(|_| is_basic);
+    let pair = pair.and_then(|pair| String::from_utf8(pair).ok());
+    let password = pair.and_then(|pair| Some(pair.split_once(':')?.1.to_owned()));
+    password.ok_or_else(invalid)
+}
+
+fn login(
+    cookies: &LoginCookies,
+    tokens: &TokenFile,
+    headers: &HeaderMap,
+) -> Result<Option<(ApiToken, Timestamp)>, HttpError> {
+    let Some((id, end)) = cookies.read(headers, system_time()) else {
+        return Ok(None);
+    };
+    let token = find(tokens, |it| it.id == id)?;
+    Ok(token.map(|token| (token, end)))
+}
+
+/// Returns whether a page of this service sends the request. No page can say so of itself: browsers do.
+fn is_from_own_page(headers: &HeaderMap) -> bool {
+    let text = |name: &str| headers.get(name).and_then(|it| it.to_str().ok());
+    let origin = text("origin").and_then(|it| it.split_once("://"));
+    match text("sec-fetch-site") {
+        Some(site) => site == "same-origin",
+        // Browsers say less to servers without TLS.
+        None => origin.is_some_and(|(_, origin)| text("host") == Some(origin)),
+    }
+}
+
+/// Refuses a page in a browser on this machine that reached the service under a name of the page's own
+/// making (DNS rebinding): to the browser, both are one site.
+fn check_host(headers: &HeaderMap, peer: Option<IpAddr>) -> Result<(), HttpError> {
+    let host = headers
+        .get(header::HOST)
+        .and_then(|host| host.to_str().ok());
+    let host = host.unwrap_or_default();
+    let name = host.split(':').next().unwrap_or_default();
+    let is_own = name.eq_ignore_ascii_case("localhost")
+        || host.parse::<SocketAddr>().is_ok()
+        || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+    if is_own || !peer.is_some_and(|peer| peer.is_loopback()) {
+        return Ok(());
+    }
+    let message = "without a token, expected the host localhost or an address";
+    let status = StatusCode::MISDIRECTED_REQUEST;
+    Err(HttpError::new(status, "access.host", message)
+        .hint("behind a proxy, use tokens: --access tokens"))
+}
+
+/// Refuses what a page in a browser could send to another origin without asking first.
+fn check_type(headers: &HeaderMap) -> Result<(), HttpError> {
+    let given = headers
+        .get(header::CONTENT_TYPE)
+        .and_then(|it| it.to_str().ok());
+    let essence = given
+        .and_then(|it| it.split(';').next())
+        .unwrap_or_default();
+    // A page can send none of these to another origin without a preflight request.
+    let types = [
+        "application/json",
+        "application/x-ndjson",
+        "application/jsonl",
+        "application/gzip",
+        "application/x-protobuf",
+        "text/csv",
+        "text/tab-separated-values",
+    ];
+    if types.contains(&essence.trim().to_ascii_lowercase().as_str()) {
+        return Ok(());
+    }
+    let found = given.unwrap_or("none");
+    let message =
+        format!("without a token, expected the content type application/json, found {found}");
+    Err(HttpError::new(
+        StatusCode::UNSUPPORTED_MEDIA_TYPE,
+        "body.type",
+        message,
+    ))
+}
+
+/// Addresses that one owner has by the million are one client.
+pub(crate) fn block(address: IpAddr) -> String {
+    match address.to_canonical() {
+        IpAddr::V4(address) => address.to_string(),
+        IpAddr::V6(address) => {
+            let [a, b, c, d, ..] = address.segments();
+            format!("{a:x}:{b:x}:{c:x}:{d:x}::/64")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn open_access_lets_no_stranger_record() {
+        use TokenScope::{Check, Read, Record, Submit};
+        for (mode, is_own, expected) in [
+            (AccessMode::Open, true, &[Check, Read, Submit, Record][..]),
+            (AccessMode::Open, false, &[Check, Read, Submit]),
+            (AccessMode::Tokens, true, &[]),
+        ] {
+            let open = TokenScope::ALL
+                .into_iter()
+                .filter(|it| mode.admits(*it, is_own));
+            assert_eq!(open.collect::<Vec<_>>(), expected);
+        }
+    }
+
+    #[test]
+    fn an_owner_of_many_addresses_is_one_client_and_others_are_not() {
+        for (address, expected) in [
+            ("192.0.2.7", "192.0.2.7"),
+            // As a socket for both sees it.
+            ("::ffff:192.0.2.7", "192.0.2.7"),
+            ("2001:db8:1:2:3::4", "2001:db8:1:2::/64"),
+            ("2001:db8:1:2:9::9", "2001:db8:1:2::/64"),
+            ("::1", "0:0:0:0::/64"),
+        ] {
+            assert_eq!(block(address.parse().unwrap()), expected);
+        }
+    }
+}

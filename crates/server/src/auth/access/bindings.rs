@@ -1,0 +1,74 @@
+//! Permissions beyond scopes: which member a token signs for, and who is an operator.
+
+use axum::http::StatusCode;
+
+use super::{TokenScope, find, invalid};
+use crate::auth::tokens::{ApiToken, TokenError};
+use crate::error::HttpError;
+use crate::service::{Asker, Service};
+use althing::{NodeId, State};
+
+impl Asker {
+    /// Returns the client's token if it has the operator permission. Loopback, membership and scopes never imply it.
+    pub(crate) fn require_operator(&self) -> Result<ApiToken, HttpError> {
+        let message = "this requires a token with the operator permission";
+        let (status, code) = match self.token()? {
+            Some(token) => {
+                if self
+                    .service
+                    .tokens
+                    .binding(&token)
+                    .map_err(failed)?
+                    .is_operator()
+                {
+                    return Ok(token);
+                }
+                (StatusCode::FORBIDDEN, "access.operator")
+            }
+            None => (StatusCode::UNAUTHORIZED, "access.token-missing"),
+        };
+        Err(HttpError::new(status, code, message)
+            .hint("create one with `althing token create NAME --operator`"))
+    }
+
+    /// Rejects a token that belongs to another member. An unbound token is bound to `signer`, which waits for the disk.
+    pub(crate) fn require_member(&self, signer: NodeId, state: &State) -> Result<(), HttpError> {
+        // Proxy rules belong to this one server, so they can't be meant for another member.
+        if self.client.person.is_from_proxy {
+            return Ok(());
+        }
+        let token = self.token()?.ok_or_else(invalid)?;
+        let owner = self
+            .service
+            .tokens
+            .bind_once(&token, signer)
+            .map_err(failed)?;
+        if owner == signer {
+            return Ok(());
+        }
+        let [owner, signer] = [owner, signer].map(|member| state.members.name_of(member));
+        let message = format!("this token signs for {owner}, but this server signs for {signer}");
+        Err(HttpError::new(StatusCode::FORBIDDEN, "access.other-member", message).hint(
+            "use your own member's server, or a token from `althing token create NAME --scope sign --member MEMBER`",
+        ))
+    }
+
+    pub(crate) fn token(&self) -> Result<Option<ApiToken>, HttpError> {
+        match &self.client.token {
+            Some((id, _)) => find(&self.service.tokens, |token| token.id == *id),
+            None => Ok(None),
+        }
+    }
+}
+
+/// Whether pages should offer to sign. [`Asker::require_member`] makes the actual decision.
+pub(super) fn may_sign(service: &Service, token: &ApiToken) -> bool {
+    let signer = || service.signs_for(&service.ledger.last_view()?.state);
+    token.opens(TokenScope::Sign)
+        && (service.tokens.binding(token))
+            .is_ok_and(|binding| binding.member().is_none_or(|owner| Some(owner) == signer()))
+}
+
+fn failed(error: TokenError) -> HttpError {
+    HttpError::internal(error.code(), error)
+}

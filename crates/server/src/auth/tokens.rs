@@ -1,0 +1,318 @@
+//! Bearer tokens, which are shown once and stored as hashes.
+//!
+//! ```text
+//! althing_1f3c9a02_8d…e1      prefix, id, 32 random bytes
+//! LEDGER/tokens.json          {"tokens": [{"id", "name", "scopes", "sha256", "created_at", "expires_at"}]}
+//! ```
+//!
+//! Only its owner can read the file. Its contents grant no access: each is the SHA-256 hash of a token with 256 random
+//! bits.
+
+mod bindings;
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::auth::access::TokenScope;
+use althing::ledger::clock::system_time;
+use althing::storage::{files, shared_volume};
+use althing::values::label::Label;
+use althing::{Digest, Timestamp};
+
+pub use bindings::TokenBinding;
+
+/// The file in the ledger's directory.
+const FILE: &str = althing::side_files::TOKENS.name();
+
+/// The beginning of every token, by which scanners for leaked secrets know it.
+const PREFIX: &str = "althing_";
+
+/// The mode of the file: nobody else reads it.
+const MODE: u32 = 0o600;
+
+/// The most bytes of the file.
+const MAX_BYTES: u64 = 4 << 20;
+
+/// A stored token.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ApiToken {
+    /// Its id, which is not secret.
+    pub id: String,
+    /// A human-readable name for its owner.
+    pub name: Label,
+    /// Its scopes.
+    pub scopes: Vec<TokenScope>,
+    /// The hash of the whole token.
+    pub sha256: Digest,
+    /// When it was created.
+    pub created_at: Timestamp,
+    /// The first instant at which it is no longer valid.
+    pub expires_at: Option<Timestamp>,
+}
+
+/// A new token with its secret, which is shown only once.
+#[derive(Debug, Clone)]
+pub struct NewToken {
+    /// The stored token.
+    pub token: ApiToken,
+    /// The whole token.
+    pub secret: String,
+}
+
+/// Why tokens can't be read, created or revoked.
+#[derive(Debug, thiserror::Error)]
+pub enum TokenError {
+    /// The file can't be read or written.
+    #[error("{path}: {source}")]
+    Io {
+        /// The file.
+        path: PathBuf,
+        /// The underlying error.
+        source: io::Error,
+    },
+    /// Other users can read or write the file.
+    #[error("{0}: other users have access; expected mode 0600")]
+    Permissions(PathBuf),
+    /// The file is malformed.
+    #[error("{path}: {problem}")]
+    Malformed {
+        /// The file.
+        path: PathBuf,
+        /// The problem.
+        problem: String,
+    },
+    /// There is no such token.
+    #[error("there is no token {0}")]
+    Unknown(String),
+    /// The system's random number generator failed.
+    #[error("the system random number generator failed")]
+    Randomness,
+}
+
+impl TokenError {
+    /// The stable code.
+    #[must_use]
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::Io { source, .. } => files::code_or("token.io", source),
+            Self::Permissions(_) => "token.permissions",
+            Self::Malformed { .. } => "token.malformed",
+            Self::Unknown(_) => "token.unknown",
+            Self::Randomness => "token.randomness",
+        }
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Content {
+    tokens: Vec<ApiToken>,
+}
+
+/// The tokens of one ledger.
+#[derive(Debug, Clone)]
+pub struct TokenFile(PathBuf);
+
+impl TokenFile {
+    /// The tokens of the ledger in `dir`.
+    #[must_use]
+    pub fn of_ledger(dir: &Path) -> Self {
+        Self(files::resolve(dir).join(FILE))
+    }
+
+    /// All tokens, including expired ones. The list is empty if there is no file.
+    ///
+    /// # Errors
+    /// [`TokenError`] if the file can't be used.
+    pub fn list(&self) -> Result<Vec<ApiToken>, TokenError> {
+        Ok(read_private::<Content>(&self.0)?.unwrap_or_default().tokens)
+    }
+
+    /// The token that is wanted, if it opens anything now.
+    pub(crate) fn find(
+        &self,
+        is_wanted: impl Fn(&ApiToken) -> bool,
+    ) -> Result<Option<ApiToken>, TokenError> {
+        let now = system_time();
+        let is_in_time = |it: &ApiToken| it.expires_at.is_none_or(|end| now < end);
+        let mut tokens = self.list()?.into_iter();
+        Ok(tokens.find(|it| is_wanted(it) && is_in_time(it)))
+    }
+
+    /// Creates a token.
+    ///
+    /// # Errors
+    /// [`TokenError`], in which case no token is created.
+    pub fn create(
+        &self,
+        name: Label,
+        scopes: Vec<TokenScope>,
+        expires_at: Option<Timestamp>,
+    ) -> Result<NewToken, TokenError> {
+        self.create_bound(name, scopes, expires_at, TokenBinding::default())
+    }
+
+    /// Creates a token that is bound to a member, has the operator permission, or both.
+    ///
+    /// # Errors
+    /// As [`create`](Self::create).
+    pub fn create_bound(
+        &self,
+        name: Label,
+        scopes: Vec<TokenScope>,
+        expires_at: Option<Timestamp>,
+        binding: TokenBinding,
+    ) -> Result<NewToken, TokenError> {
+        let id = random::<4>()?;
+        let secret = format!("{PREFIX}{id}_{}", random::<32>()?);
+        let token = ApiToken {
+            id,
+            name,
+            scopes,
+            sha256: Digest::of(secret.as_bytes()),
+            created_at: system_time(),
+            expires_at,
+        };
+        self.change(|tokens| {
+            // The binding is written first, so that a crash never leaves the token unbound.
+            if binding != TokenBinding::default() {
+                self.store_binding(&token, binding)?;
+            }
+            tokens.push(token.clone());
+            Ok(())
+        })?;
+        Ok(NewToken { token, secret })
+    }
+
+    /// Revokes a token, with immediate effect.
+    ///
+    /// # Errors
+    /// [`TokenError::Unknown`] if no token has this id.
+    pub fn revoke(&self, id: &str) -> Result<ApiToken, TokenError> {
+        self.change(|tokens| {
+            let index = tokens.iter().position(|token| token.id == id);
+            let index = index.ok_or_else(|| TokenError::Unknown(id.to_owned()))?;
+            Ok(tokens.remove(index))
+        })
+    }
+
+    /// Changes the file as a whole, one process at a time.
+    fn change<T>(
+        &self,
+        change: impl FnOnce(&mut Vec<ApiToken>) -> Result<T, TokenError>,
+    ) -> Result<T, TokenError> {
+        let _lock = self.lock()?;
+        let mut tokens = self.list()?;
+        let changed = change(&mut tokens)?;
+        write_private(&self.0, &Content { tokens })?;
+        Ok(changed)
+    }
+
+    /// Takes the lock that covers the tokens and their bindings.
+    fn lock(&self) -> Result<File, TokenError> {
+        let lock = files::open_lock(&self.0.with_extension("lock"), MODE);
+        let lock = lock.and_then(|lock| lock.lock().map(|()| lock));
+        lock.map_err(io_error(&self.0))
+    }
+}
+
+/// Reads a JSON file that only its owner may access; `None` if it does not exist.
+fn read_private<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, TokenError> {
+    let file = match files::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        file => file.map_err(io_error(path))?,
+    };
+    let metadata = shared_volume::reclaim(&file, path).map_err(io_error(path))?;
+    if metadata.mode() & 0o077 != 0 {
+        return Err(TokenError::Permissions(path.to_owned()));
+    }
+    let text = io::read_to_string(io::Read::take(file, MAX_BYTES)).map_err(io_error(path))?;
+    serde_json::from_str(&text)
+        .map(Some)
+        .map_err(|error| TokenError::Malformed {
+            path: path.to_owned(),
+            problem: error.to_string(),
+        })
+}
+
+fn write_private(path: &Path, content: &impl Serialize) -> Result<(), TokenError> {
+    let text = serde_json::to_string_pretty(content).map_err(io::Error::from);
+    let written = text.and_then(|text| files::replace(path, MODE, (text + "\n").as_bytes()));
+    written.map_err(io_error(path))
+}
+
+fn io_error(path: &Path) -> impl FnOnce(io::Error) -> TokenError + '_ {
+    |source| TokenError::Io {
+        path: path.to_owned(),
+        source,
+    }
+}
+
+/// So many random bytes, in hexadecimal.
+fn random<const N: usize>() -> Result<String, TokenError> {
+    let mut bytes = [0_u8; N];
+    let filled = SystemRandom::new().fill(&mut bytes);
+    filled.map_err(|_| TokenError::Randomness)?;
+    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    #[test]
+    fn a_token_opens_until_it_expires_or_is_revoked() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = TokenFile::of_ledger(dir.path());
+        let make = |expires| {
+            let name = "a".parse().unwrap();
+            file.create(name, vec![TokenScope::Read], expires).unwrap()
+        };
+        let opens = |secret: &str| {
+            let hash = Digest::of(secret.as_bytes());
+            file.find(|it| it.sha256 == hash).unwrap().is_some()
+        };
+        assert!(!opens("althing_00000000_"));
+        let [lasting, expired, later] = [None, Some(system_time()), Some(Timestamp::MAX)].map(make);
+        for (token, expected) in [(&lasting, true), (&expired, false), (&later, true)] {
+            assert_eq!(opens(&token.secret), expected);
+        }
+        assert!(!opens(&lasting.secret[1..]));
+        file.revoke(&lasting.token.id).unwrap();
+        assert!(!opens(&lasting.secret));
+        assert_eq!(file.list().unwrap(), [expired.token, later.token]);
+        assert_eq!(file.revoke("1").unwrap_err().code(), "token.unknown");
+    }
+
+    #[test]
+    fn the_file_holds_no_secret_and_is_private() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = TokenFile::of_ledger(dir.path());
+        let new = file
+            .create("a".parse().unwrap(), vec![TokenScope::Read], None)
+            .unwrap();
+        let path = dir.path().join(FILE);
+        let text = fs::read_to_string(&path).unwrap();
+        let secret = new.secret.rsplit('_').next().unwrap();
+        assert!(!text.contains(secret), "{text}");
+        assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, 0o600);
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).unwrap();
+        assert_eq!(file.list().unwrap_err().code(), "token.permissions");
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).unwrap();
+        fs::write(&path, "{}").unwrap();
+        assert_eq!(file.list().unwrap_err().code(), "token.malformed");
+        fs::rename(&path, dir.path().join("elsewhere")).unwrap();
+        std::os::unix::fs::symlink("elsewhere", &path).unwrap();
+        assert_eq!(file.list().unwrap_err().code(), "file.unexpected");
+    }
+}

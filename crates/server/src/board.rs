@@ -1,0 +1,13 @@
+//! A board's unfinished business: its founding, invitations, drafts and handovers.
+//!
+//! Members with only a browser have nowhere to keep these, so the server keeps them in side files. None of it changes
+//! the ledger until members have signed.
+
+pub(crate) mod drafts;
+#[doc(hidden)]
+pub mod founding;
+pub(crate) mod handover;
+pub(crate) mod hosted_keys;
+#[doc(hidden)]
+pub mod invitations;
+pub(crate) mod side_file;

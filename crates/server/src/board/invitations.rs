@@ -1,0 +1,469 @@
+//! Single-use invitation links, kept in `LEDGER/invitations.json`. Not a stable interface.
+//!
+//! A link only lets its holder offer a key. Joining still takes a confirmed fingerprint and a vote.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::board::side_file::SideFile;
+use althing::guards::Hazard;
+use althing::ledger::signing::ClaimedKey;
+use althing::rules::statements::MemberKeys;
+use althing::values::label::Name;
+use althing::values::slug::Slug;
+use althing::{
+    Action, Command, Decision, Digest, MlDsaVerifier, NodeId, ProposalId, State, Timestamp,
+};
+use althing_views::forms::ProposalForm;
+use althing_views::wording::names::{Names, PersonName};
+use althing_views::wording::progress::offered_key;
+
+#[derive(Debug, thiserror::Error)]
+pub enum InvitationError {
+    #[error("invitations.json: {0}")]
+    Io(#[from] io::Error),
+    #[error("there is no such invitation, or it has expired: ask for a new one")]
+    Unknown,
+    #[error(
+        "this invitation has already been used: if that was not you, tell the person who invited you"
+    )]
+    Used,
+    #[error("{0} has not accepted the invitation yet")]
+    NotAccepted(Slug),
+    #[error("{0} is already a member: choose another name, or replace their key")]
+    NameTaken(Slug),
+    #[error("no member is named {0}, so there is no key to replace")]
+    NoMember(Slug),
+    #[error("this key can't be used: it must be new, and claimed for this group and member")]
+    Claim,
+    #[error(
+        "the fingerprint does not match: check for a typo; if there is none, someone else used the link, so send a new invitation"
+    )]
+    Fingerprint,
+    #[error("this invitation is for a secretary: confirm it on the Members page")]
+    Secretary,
+}
+
+impl InvitationError {
+    pub const fn code(&self) -> &'static str {
+        match self {
+            Self::Io(_) => "invitation.io",
+            Self::Unknown => "invitation.unknown",
+            Self::Used => "invitation.used",
+            Self::NotAccepted(_) => "invitation.not-accepted",
+            Self::NameTaken(_) => "member.name",
+            Self::NoMember(_) => "member.unknown",
+            Self::Claim => "invitation.claim",
+            Self::Secretary => "invitation.secretary",
+            Self::Fingerprint => "invitation.fingerprint",
+        }
+    }
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Invitation {
+    pub(crate) name: Slug,
+    #[serde(default)]
+    pub(crate) display_name: Option<Name>,
+    /// The member whose lost key it replaces.
+    pub(crate) replaces: Option<NodeId>,
+    pub(crate) expires_at: Timestamp,
+    /// What the invitee sent.
+    pub(crate) keys: Option<MemberKeys>,
+    /// The hash of the link's secret.
+    pub(crate) sha256: Digest,
+    /// Present if it is for a secretary, whom the ledger does not know.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) secretary: Option<Appointment>,
+}
+
+/// A secretary is appointed when a member confirms their fingerprint.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Appointment {
+    Invited,
+    Confirmed,
+}
+
+/// The first 96 bits of a hash, in groups to read aloud.
+pub(crate) fn spoken(digest: &Digest) -> String {
+    let groups = digest.as_bytes()[..12]
+        .chunks(2)
+        .map(|pair| format!("{:02x}{:02x}", pair[0], pair[1]));
+    groups.collect::<Vec<_>>().join(" ")
+}
+
+impl Invitation {
+    /// 96 bits over everything that the admission takes from the claim, and the ledger.
+    pub(crate) fn fingerprint(&self, state: &State) -> Option<String> {
+        let keys = self.keys.as_ref()?;
+        let claim = json!([
+            "althing/claim-fingerprint/v1",
+            state.ledger,
+            self.name,
+            keys.node,
+            keys.voting_key,
+            keys.machine_key
+        ]);
+        Some(spoken(&Digest::of(claim.to_string().as_bytes())))
+    }
+
+    pub(crate) fn key(&self) -> Option<Digest> {
+        Some(self.keys.as_ref()?.voting_key.fingerprint())
+    }
+
+    pub(crate) fn is_secretary(&self) -> bool {
+        self.secretary == Some(Appointment::Confirmed)
+    }
+
+    pub(crate) fn is_admitted(&self, state: &State) -> bool {
+        if self.secretary.is_some() {
+            return self.is_secretary();
+        }
+        self.keys
+            .as_ref()
+            .is_some_and(|keys| state.members.knows_key(&keys.voting_key))
+    }
+
+    pub(crate) fn shown_name(&self) -> &str {
+        self.display_name
+            .as_ref()
+            .map_or(self.name.as_str(), Name::as_str)
+    }
+
+    /// Whether it brought this member here, whatever key they have by now.
+    pub(crate) fn brought(&self, member: NodeId, state: &State) -> bool {
+        self.keys.as_ref().is_some_and(|keys| keys.node == member)
+            && self.secretary.is_none()
+            && self.is_admitted(state)
+    }
+
+    fn is_pending_for(&self, name: &Slug, state: &State) -> bool {
+        self.name == *name && !self.is_admitted(state)
+    }
+
+    pub(crate) fn has_secret(&self, secret: &str) -> bool {
+        self.sha256 == Digest::of(secret.as_bytes())
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Content {
+    invitations: Vec<Invitation>,
+    /// The keys of cancelled invitations. Only its proposer can withdraw a vote to admit one.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    cancelled_keys: BTreeSet<Digest>,
+}
+
+/// The invitations of one installation, at one time.
+#[derive(Debug)]
+pub struct Invitations<'a> {
+    file: SideFile,
+    state: &'a State,
+    now: Timestamp,
+}
+
+impl<'a> Invitations<'a> {
+    pub fn new(dir: &Path, state: &'a State, now: Timestamp) -> Self {
+        Self {
+            file: SideFile::new(dir, althing::side_files::INVITATIONS),
+            state,
+            now,
+        }
+    }
+
+    /// Accepted invitations never expire: they also say which members belong to this server.
+    pub(crate) fn list(&self) -> Result<Vec<Invitation>, InvitationError> {
+        Ok(self.content()?.invitations)
+    }
+
+    fn content(&self) -> Result<Content, InvitationError> {
+        let mut content: Content = self.file.read()?.unwrap_or_default();
+        (content.invitations)
+            .retain(|invitation| invitation.keys.is_some() || self.now < invitation.expires_at);
+        Ok(content)
+    }
+
+    /// The group's names, with those under which its founders were invited. A damaged file only loses the latter.
+    pub fn names(&self) -> Names<'a> {
+        let content = self.content().unwrap_or_default();
+        let admitted = content.invitations.into_iter().filter(|invitation| {
+            invitation.replaces.is_none() && invitation.is_admitted(self.state)
+        });
+        let people = admitted.filter_map(|invitation| {
+            Some((invitation.keys?.node, invitation.display_name?.to_string()))
+        });
+        (Names::of(self.state).with_people(people)).with_cancelled_keys(content.cancelled_keys)
+    }
+
+    pub(crate) fn secretaries(&self) -> Result<Vec<Invitation>, InvitationError> {
+        let mut all = self.list()?;
+        all.retain(Invitation::is_secretary);
+        Ok(all)
+    }
+
+    pub(crate) fn pending(&self, name: &Slug) -> Result<Invitation, InvitationError> {
+        let mut all = self.list()?.into_iter();
+        all.find(|invitation| invitation.is_pending_for(name, self.state))
+            .ok_or(InvitationError::Unknown)
+    }
+
+    /// Whom a typed name means: the member or invitee who is shown by it, or else someone new.
+    ///
+    /// "Asa" is not "Åsa", so that inviting one never cancels the other's link. If the person `is_known` to be
+    /// here already, the accents may be left out.
+    pub fn identify(
+        &self,
+        typed: &PersonName,
+        is_known: bool,
+    ) -> Result<PersonName, InvitationError> {
+        let names = self.names();
+        let members = self.state.members.iter();
+        let mut known =
+            Vec::from_iter(members.map(|(node, member)| (member.name.clone(), names.person(node))));
+        for invitation in self.list()? {
+            if invitation.is_secretary() || !invitation.is_admitted(self.state) {
+                known.push((invitation.name.clone(), invitation.shown_name().to_owned()));
+            }
+        }
+        let is_taken = known.iter().any(|(name, _)| *name == typed.name);
+        // A name as the ledger spells it is never ambiguous.
+        if is_taken && typed.display_name.is_none() {
+            return Ok(typed.clone());
+        }
+        if let Some((name, _)) = known.iter().find(|(_, shown)| typed.is_shown_as(shown)) {
+            return Ok(PersonName {
+                name: name.clone(),
+                ..typed.clone()
+            });
+        }
+        if is_taken && !is_known {
+            return Ok(typed.clone().made_distinct());
+        }
+        Ok(typed.clone())
+    }
+
+    /// The open vote on the key that was offered for a name. Inviting that name again cancels the key.
+    pub fn open_vote(&self, name: &Slug) -> Result<Option<ProposalId>, InvitationError> {
+        let mut all = self.list()?.into_iter();
+        let pending = all.find(|invitation| invitation.is_pending_for(name, self.state));
+        Ok(pending.and_then(|invitation| {
+            let key = invitation.keys?.voting_key;
+            let mut open = self.state.proposals.open();
+            Some(
+                open.find(|vote| offered_key(&vote.content.action) == Some(&key))?
+                    .id,
+            )
+        }))
+    }
+
+    /// As [`Hazard::check`], and refuses to propose or approve a key whose invitation was cancelled.
+    pub fn check(&self, command: &Command) -> Result<(), Hazard> {
+        Hazard::check(self.state, command)?;
+        match command {
+            Command::Propose(signed) => self.check_key(&signed.content().action),
+            Command::Vote(signed) if signed.content().decision == Decision::Approve => {
+                let vote = self.state.proposals.named(&signed.content().proposal);
+                vote.map_or(Ok(()), |vote| self.check_key(&vote.content.action))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Refuses an action that admits a key whose invitation was cancelled.
+    pub fn check_key(&self, action: &Action) -> Result<(), Hazard> {
+        let is_cancelled = offered_key(action).is_some_and(|key| {
+            let cancelled = self.content().unwrap_or_default().cancelled_keys;
+            cancelled.contains(&key.fingerprint()) && !self.state.members.knows_key(key)
+        });
+        if is_cancelled {
+            return Err(Hazard::cancelled_invitation());
+        }
+        Ok(())
+    }
+
+    /// As [`invite`](Self::invite), without a display name.
+    pub fn create(
+        &self,
+        name: &Slug,
+        replaces_key: bool,
+        expires_at: Timestamp,
+    ) -> Result<String, InvitationError> {
+        self.invite(
+            &PersonName {
+                name: name.clone(),
+                display_name: None,
+            },
+            replaces_key,
+            expires_at,
+        )
+    }
+
+    /// Returns the path of a new link. An earlier invitation for the same name stops working.
+    pub fn invite(
+        &self,
+        person: &PersonName,
+        replaces_key: bool,
+        expires_at: Timestamp,
+    ) -> Result<String, InvitationError> {
+        let name = &person.name;
+        let replaces = match (self.state.members.named(name.as_str()), replaces_key) {
+            (Some(_), false) => return Err(InvitationError::NameTaken(name.clone())),
+            (None, true) => return Err(InvitationError::NoMember(name.clone())),
+            (member, _) => member.map(|(node, _)| node),
+        };
+        self.add(person, replaces, None, expires_at)
+    }
+
+    /// As [`invite`](Self::invite), for a secretary. One of the same name stays until the new key is confirmed.
+    pub(crate) fn invite_secretary(
+        &self,
+        person: &PersonName,
+        expires_at: Timestamp,
+    ) -> Result<String, InvitationError> {
+        if self.state.members.named(person.name.as_str()).is_some() {
+            return Err(InvitationError::NameTaken(person.name.clone()));
+        }
+        self.add(person, None, Some(Appointment::Invited), expires_at)
+    }
+
+    fn add(
+        &self,
+        person: &PersonName,
+        replaces: Option<NodeId>,
+        secretary: Option<Appointment>,
+        expires_at: Timestamp,
+    ) -> Result<String, InvitationError> {
+        let secret = uuid::Uuid::new_v4().simple().to_string();
+        self.change(|all| {
+            all.retain(|earlier| !earlier.is_pending_for(&person.name, self.state));
+            all.push(Invitation {
+                name: person.name.clone(),
+                display_name: person.display_name.clone(),
+                replaces,
+                expires_at,
+                keys: None,
+                sha256: Digest::of(secret.as_bytes()),
+                secretary,
+            });
+            Ok(())
+        })?;
+        Ok(format!("/join/{secret}"))
+    }
+
+    /// Makes the invitee a secretary, if `typed` is their fingerprint.
+    pub(crate) fn appoint(&self, name: &Slug, typed: &str) -> Result<(), InvitationError> {
+        let key = Some(self.confirm(name, typed)?.keys.voting_key.fingerprint());
+        self.change(|all| {
+            all.retain(|earlier| !(earlier.is_secretary() && earlier.name == *name));
+            let mut invited = all
+                .iter_mut()
+                .filter(|invitation| invitation.secretary.is_some());
+            let found = invited
+                .find(|invitation| invitation.key() == key)
+                .ok_or(InvitationError::Unknown)?;
+            found.secretary = Some(Appointment::Confirmed);
+            Ok(())
+        })
+    }
+
+    pub(crate) fn dismiss(&self, name: &Slug) -> Result<(), InvitationError> {
+        self.change(|all| {
+            all.retain(|invitation| !(invitation.is_secretary() && invitation.name == *name));
+            Ok(())
+        })
+    }
+
+    pub(crate) fn cancel(&self, name: &Slug) -> Result<(), InvitationError> {
+        self.change(|all| {
+            all.retain(|invitation| !invitation.is_pending_for(name, self.state));
+            Ok(())
+        })
+    }
+
+    /// Stores the invitee's key, which uses up the link.
+    pub(crate) fn accept(&self, secret: &str, keys: MemberKeys) -> Result<(), InvitationError> {
+        self.change(|all| {
+            let key = Some(keys.voting_key.fingerprint());
+            let is_new = !self.state.members.knows_key(&keys.voting_key)
+                && all.iter().all(|other| other.key() != key);
+            let invitation = all
+                .iter_mut()
+                .find(|invitation| invitation.has_secret(secret));
+            let invitation = invitation.ok_or(InvitationError::Unknown)?;
+            if invitation.keys.is_some() {
+                return Err(InvitationError::Used);
+            }
+            let node = invitation
+                .replaces
+                .unwrap_or_else(|| NodeId::of_first_key(&keys.voting_key));
+            if !is_new
+                || keys.node != node
+                || keys.machine_key.is_some()
+                || !keys.are_claimed(self.state.ledger, &MlDsaVerifier)
+            {
+                return Err(InvitationError::Claim);
+            }
+            invitation.keys = Some(keys);
+            Ok(())
+        })
+    }
+
+    /// Returns the invitee's claim, if `typed` is its fingerprint.
+    pub fn confirm(&self, name: &Slug, typed: &str) -> Result<ClaimedKey, InvitationError> {
+        let invitation = self.pending(name)?;
+        let (Some(fingerprint), Some(keys)) = (invitation.fingerprint(self.state), invitation.keys)
+        else {
+            return Err(InvitationError::NotAccepted(invitation.name));
+        };
+        let digits = |text: &str| {
+            text.to_lowercase()
+                .replace(|c: char| !c.is_alphanumeric(), "")
+        };
+        if digits(typed) != digits(&fingerprint) {
+            return Err(InvitationError::Fingerprint);
+        }
+        Ok(ClaimedKey {
+            keys,
+            name: invitation.name,
+        })
+    }
+
+    /// The proposal to admit the invitee, if `typed` is their fingerprint.
+    pub fn admission(&self, name: &Slug, typed: &str) -> Result<ProposalForm, InvitationError> {
+        let form = ProposalForm::admit(self.state, &self.confirm(name, typed)?);
+        let invitation = self.pending(name)?;
+        if invitation.secretary.is_some() {
+            return Err(InvitationError::Secretary);
+        }
+        Ok(match (invitation.replaces, invitation.display_name) {
+            (Some(member), _) => form.and(
+                "title",
+                format!("Replace the key of {}", self.names().person(member)),
+            ),
+            (None, Some(shown)) => form
+                .and("title", format!("Admit {shown}"))
+                .and("display_name", shown),
+            (None, None) => form,
+        })
+    }
+
+    pub(crate) fn change(
+        &self,
+        change: impl FnOnce(&mut Vec<Invitation>) -> Result<(), InvitationError>,
+    ) -> Result<(), InvitationError> {
+        let _lock = self.file.lock()?;
+        let mut content = self.content()?;
+        let offered = content.invitations.iter().filter_map(Invitation::key);
+        content.cancelled_keys.extend(offered);
+        change(&mut content.invitations)?;
+        for key in content.invitations.iter().filter_map(Invitation::key) {
+            content.cancelled_keys.remove(&key);
+        }
+        Ok(self.file.write(&content)?)
+    }
+}

@@ -1,0 +1,290 @@
+//! Listening sockets, connection limits and shutdown.
+
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::server::graceful::{GracefulShutdown, Watcher};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use crate::api::leases;
+use crate::api::records;
+use crate::auth::access::{PeerAddress, block};
+use crate::http::connections::{ConnectionSeat, Connections};
+use crate::http::routes;
+use crate::http::tls;
+use crate::http::tls::ServedCertificate;
+use crate::service::Service;
+use crate::tasks::health;
+use crate::tasks::mail;
+use crate::tasks::resources;
+use crate::tasks::webhook;
+use crate::tasks::webhook::Webhook;
+use crate::{MailSettings, ServeError, ServerConfig, ServerOptions, following};
+use althing::storage::{files, shared_volume};
+
+/// The most bytes that the head of a request takes.
+const HEAD_BYTES: usize = 32 << 10;
+
+/// Open files that the ledger, its readers, tokens and keys need at a time, with a good margin.
+const OTHER_FILES: u64 = 192;
+
+/// Time that nobody is listened to after no connection could be accepted.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// The socket, and everything else that can fail before the ledger is opened.
+pub(crate) struct Listener {
+    listener: TcpListener,
+    tls: Option<watch::Receiver<ServedCertificate>>,
+    terminated: Signal,
+    interrupted: Signal,
+    connections: Connections,
+    webhook: Option<Webhook>,
+    mail: Option<MailSettings>,
+    grace: Duration,
+}
+
+impl Listener {
+    pub(crate) async fn bind(
+        config: &ServerConfig,
+        options: &ServerOptions,
+    ) -> Result<Self, ServeError> {
+        let address = config.listen;
+        if config.tls.is_none() && !config.insecure && !address.ip().is_loopback() {
+            return Err(ServeError::Insecure(address));
+        }
+        // Log rotation and closed terminals send this. The handler stays after the value is dropped.
+        drop(signal(SignalKind::hangup())?);
+        let refused = |source| ServeError::Address { address, source };
+        let webhook = config.webhook.as_ref();
+        Ok(Self {
+            tls: config.tls.as_ref().map(tls::watched).transpose()?,
+            listener: TcpListener::bind(address).await.map_err(refused)?,
+            terminated: signal(SignalKind::terminate())?,
+            interrupted: signal(SignalKind::interrupt())?,
+            connections: Connections::new(allowed(config.connections)),
+            webhook: webhook
+                .map(|url| Webhook::open(&config.ledger, url, options.webhook_notices))
+                .transpose()
+                .map_err(ServeError::Webhook)?,
+            mail: config.mail.clone(),
+            grace: config.grace,
+        })
+    }
+
+    pub(crate) async fn run(
+        self,
+        mut service: Service,
+        listening: impl FnOnce(SocketAddr),
+    ) -> Result<(), ServeError> {
+        let Self {
+            listener,
+            tls,
+            mut terminated,
+            mut interrupted,
+            connections,
+            webhook,
+            mail,
+            grace,
+        } = self;
+        service.certificate.clone_from(&tls);
+        let service = Arc::new(service);
+        shared_volume::reclaim_files_in(&files::resolve(&service.dir))?;
+        let follower = service
+            .node
+            .follow_with(|trouble| tracing::warn!(trouble, "replication needs attention"));
+        let follower = follower.map_err(std::io::Error::other)?;
+        let watcher = leases::watch(Arc::clone(&service))?;
+        // They end where this is dropped.
+        let mut besides = JoinSet::new();
+        besides.spawn(health::alert(Arc::clone(&service), mail.clone()));
+        besides.spawn(resources::warn(Arc::clone(&service), mail.clone()));
+        besides.spawn(following::approve_identical_stops(Arc::clone(&service)));
+        besides.spawn(leases::keep_gates(Arc::clone(&service)));
+        besides.spawn(records::anchor_monthly(Arc::clone(&service)));
+        // The first request need not wait until all records are counted.
+        let counting = Arc::clone(&service);
+        besides.spawn_blocking(move || drop(counting.uses()));
+        if let Some(webhook) = webhook {
+            besides.spawn(webhook::run(Arc::clone(&service), webhook));
+        }
+        if let Some(mail) = mail {
+            besides.spawn(mail::run(Arc::clone(&service), mail));
+        }
+        let front = Front {
+            tls,
+            router: routes::router(&service),
+            service: Arc::clone(&service),
+            connections: Arc::new(connections),
+            served: GracefulShutdown::new(),
+        };
+        listening(listener.local_addr()?);
+        tokio::select! {
+            () = front.accept(&listener) => {}
+            _ = terminated.recv() => {}
+            _ = interrupted.recv() => {}
+        }
+        drop(listener);
+        tracing::info!("shutting down: no longer accepting connections");
+        service.ending.send_replace(true);
+        if timeout(grace, front.served.shutdown()).await.is_err() {
+            tracing::warn!("some connections did not end in time");
+        }
+        drop((besides, follower));
+        // A thread that is still signing when the process exits can abort it.
+        let _ = watcher.join();
+        service.denials.flush();
+        service.ledger.close();
+        Ok(())
+    }
+}
+
+/// Raises the limit of open files as far as the system lets it, and returns how many of `wanted` connections leave
+/// enough of them for the ledger.
+fn allowed(wanted: usize) -> usize {
+    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
+    let raised = Rlimit {
+        current: maximum,
+        maximum,
+    };
+    // Where it can't be raised, it is as it was.
+    let _ = setrlimit(Resource::Nofile, raised);
+    let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    let possible = usize::try_from(files.saturating_sub(OTHER_FILES)).unwrap_or(usize::MAX);
+    if possible < wanted {
+        tracing::warn!(
+            files,
+            connections = possible,
+            "the open-file limit allows fewer connections"
+        );
+    }
+    wanted.min(possible).max(1)
+}
+
+/// Common parts of all connections.
+struct Front {
+    tls: Option<watch::Receiver<ServedCertificate>>,
+    router: Router,
+    service: Arc<Service>,
+    connections: Arc<Connections>,
+    served: GracefulShutdown,
+}
+
+impl Front {
+    async fn accept(&self, listener: &TcpListener) {
+        loop {
+            let (stream, peer) = match listener.accept().await {
+                Ok(accepted) => accepted,
+                Err(error) => {
+                    tracing::warn!(%error, "no connection can be accepted");
+                    sleep(PAUSE).await;
+                    continue;
+                }
+            };
+            let _ = stream.set_nodelay(true);
+            drop_the_deaf(&stream, self.service.patience);
+            let peer = PeerAddress(peer, block(peer.ip()).into());
+            let seat = Arc::new(self.connections.enter(Arc::clone(&peer.1)));
+            let counted = self.service.news.metrics.connection();
+            let served = self.serve(stream, peer.clone(), Arc::clone(&seat));
+            tokio::spawn(async move {
+                let _counted = counted;
+                tokio::select! {
+                    () = served => {}
+                    () = seat.gives_way() => tracing::debug!(peer = %peer.0, "closed a connection to make room for another"),
+                }
+            });
+        }
+    }
+
+    fn serve(
+        &self,
+        stream: TcpStream,
+        peer: PeerAddress,
+        seat: Arc<ConnectionSeat>,
+    ) -> impl Future<Output = ()> + Send + use<> {
+        let tls = self
+            .tls
+            .as_ref()
+            .map(|current| current.borrow().acceptor.clone());
+        let (patience, address) = (self.service.patience, peer.0);
+        let client = Speaker {
+            peer,
+            seat,
+            router: self.router.clone(),
+            service: Arc::clone(&self.service),
+            watcher: self.served.watcher(),
+            patience,
+        };
+        async move {
+            let Some(tls) = tls else {
+                return client.speak(stream).await;
+            };
+            match timeout(patience, tls.accept(stream)).await {
+                Ok(Ok(stream)) => client.speak(stream).await,
+                Ok(Err(error)) => tracing::debug!(peer = %address, %error, "no TLS"),
+                Err(_) => tracing::debug!(peer = %address, "the TLS handshake timed out"),
+            }
+        }
+    }
+}
+
+/// Has the system end a connection whose client takes nothing in for so long.
+fn drop_the_deaf(stream: &TcpStream, patience: Duration) {
+    #[cfg(target_os = "linux")]
+    {
+        let millis = u32::try_from(patience.as_millis()).unwrap_or(u32::MAX);
+        let _ = rustix::net::sockopt::set_tcp_user_timeout(stream, millis);
+    }
+    #[cfg(not(target_os = "linux"))]
+    let _ = (stream, patience);
+}
+
+/// One client on one connection.
+struct Speaker {
+    peer: PeerAddress,
+    seat: Arc<ConnectionSeat>,
+    router: Router,
+    service: Arc<Service>,
+    watcher: Watcher,
+    patience: Duration,
+}
+
+impl Speaker {
+    async fn speak<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(self, stream: S) {
+        let Self {
+            peer,
+            seat,
+            router,
+            service,
+            watcher,
+            patience,
+        } = self;
+        let address = peer.0;
+        let answer = hyper::service::service_fn(move |mut request: hyper::Request<Incoming>| {
+            seat.asks();
+            request.extensions_mut().insert(peer.clone());
+            let (router, service) = (router.clone(), Arc::clone(&service));
+            async move { Ok::<_, Infallible>(service.url.answer(router, request).await) }
+        });
+        let connection = http1::Builder::new()
+            .timer(TokioTimer::new())
+            .header_read_timeout(patience)
+            .max_header_size(HEAD_BYTES)
+            .serve_connection(TokioIo::new(stream), answer);
+        if let Err(error) = watcher.watch(connection).await {
+            tracing::debug!(peer = %address, %error, "connection ended");
+        }
+    }
+}

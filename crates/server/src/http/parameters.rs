@@ -1,0 +1,221 @@
+//! Parses request parameters and bodies.
+
+use std::fmt::Display;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use axum::body::{HttpBody as _, to_bytes};
+use axum::extract::{FromRequest, FromRequestParts, Query, Request};
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use serde::de::DeserializeOwned;
+use tokio::time::timeout;
+
+use crate::error::HttpError;
+use crate::http::shares::ShareGuard;
+use crate::service::{Asker, Service};
+use althing::ProposalStatus;
+
+/// A request's query parameters. The handler takes those that it knows, and any that remain are an error. A parameter
+/// with an empty value counts as absent, like a form field that was left blank.
+#[derive(Debug, Default)]
+pub(crate) struct Parameters(Vec<(String, String)>);
+
+impl<S: Sync> FromRequestParts<S> for Parameters {
+    type Rejection = HttpError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpError> {
+        let pairs = Query::<Vec<(String, String)>>::try_from_uri(&parts.uri);
+        let Query(mut pairs) =
+            pairs.map_err(|error| HttpError::bad_request("request.query", error.body_text()))?;
+        pairs.retain(|(_, value)| !value.is_empty());
+        Ok(Self(pairs))
+    }
+}
+
+/// A parameter that is not as it is expected.
+pub(crate) fn bad(name: &str, problem: impl Display) -> HttpError {
+    HttpError::bad_request("request.query", format!("{name}: {problem}"))
+}
+
+impl Parameters {
+    /// Adds one that stands elsewhere in the address.
+    pub(crate) fn with(mut self, name: &str, value: String) -> Self {
+        self.0.push((name.to_owned(), value));
+        self
+    }
+
+    /// Whether a checkbox was ticked.
+    pub(crate) fn flag(&mut self, name: &str) -> bool {
+        !self.all(name).is_empty()
+    }
+
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|(name, _)| name.as_str())
+    }
+
+    /// Takes all that are left.
+    pub(crate) fn rest(&mut self) -> Vec<(String, String)> {
+        std::mem::take(&mut self.0)
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.0.iter().any(|(it, _)| it == name)
+    }
+
+    /// All values of a parameter that may be given several times.
+    pub(crate) fn all(&mut self, name: &str) -> Vec<String> {
+        let taken = self.0.extract_if(.., |(it, _)| it == name);
+        taken.map(|(_, value)| value).collect()
+    }
+
+    /// The value of a parameter that may be given once.
+    pub(crate) fn take<T: FromStr<Err: Display>>(
+        &mut self,
+        name: &str,
+    ) -> Result<Option<T>, HttpError> {
+        let mut values = self.all(name);
+        let value = values.pop();
+        if !values.is_empty() {
+            return Err(bad(name, "must be given only once"));
+        }
+        let value = value.map(|value| value.parse::<T>());
+        value.transpose().map_err(|error| bad(name, error))
+    }
+
+    /// As [`take`](Self::take), a number.
+    pub(crate) fn number(&mut self, name: &str) -> Result<Option<u64>, HttpError> {
+        let text = self.take::<String>(name)?;
+        let number = text.map(|text| text.parse().map_err(|_| bad(name, "expected a number")));
+        number.transpose()
+    }
+
+    /// Takes `status`, also under the first release's names.
+    pub(crate) fn proposal_status(&mut self) -> Result<Option<ProposalStatus>, HttpError> {
+        let name = self.take::<String>("status")?;
+        let status = name.map(|name| match name.as_str() {
+            "voting" => Ok(ProposalStatus::Open),
+            "executed" => Ok(ProposalStatus::Passed),
+            other => other.parse::<ProposalStatus>(),
+        });
+        status.transpose().map_err(|error| bad("status", error))
+    }
+
+    /// As [`take`](Self::take), where there is no answer without it.
+    pub(crate) fn require<T: FromStr<Err: Display>>(&mut self, name: &str) -> Result<T, HttpError> {
+        self.take(name)?.ok_or_else(|| bad(name, "required"))
+    }
+
+    /// Refuses parameters that nobody has taken.
+    pub(crate) fn end(self) -> Result<(), HttpError> {
+        match self.0.first() {
+            None => Ok(()),
+            Some((name, _)) => Err(bad(name, "unknown parameter: see GET /openapi.json")),
+        }
+    }
+}
+
+/// The fields of a posted form, together with the parameters in its URL.
+pub(crate) struct Posted(pub(crate) Parameters);
+
+impl FromRequest<Arc<Service>> for Posted {
+    type Rejection = HttpError;
+
+    async fn from_request(request: Request, service: &Arc<Service>) -> Result<Self, HttpError> {
+        let (mut parts, body) = request.into_parts();
+        let mut parameters = Parameters::from_request_parts(&mut parts, service).await?;
+        let body = RequestBody::from_request(Request::from_parts(parts, body), service).await?;
+        let fields = form_urlencoded::parse(body.as_bytes()).into_owned();
+        parameters
+            .0
+            .extend(fields.filter(|(_, value)| !value.is_empty()));
+        Ok(Self(parameters))
+    }
+}
+
+/// The most bytes of a body.
+pub(crate) const MAX_BODY: usize = 1 << 20;
+
+/// A body as text, and the room that it takes.
+pub(crate) struct RequestBody {
+    text: String,
+    _room: ShareGuard,
+}
+
+impl FromRequest<Arc<Service>> for RequestBody {
+    type Rejection = HttpError;
+
+    async fn from_request(request: Request, service: &Arc<Service>) -> Result<Self, HttpError> {
+        let RawBody { bytes, room } = RawBody::from_request(request, service).await?;
+        let text = String::from_utf8(bytes)
+            .map_err(|error| HttpError::bad_request("body.malformed", error))?;
+        Ok(Self { text, _room: room })
+    }
+}
+
+/// A body as bytes, and the room that it takes.
+pub(crate) struct RawBody {
+    pub(crate) bytes: Vec<u8>,
+    pub(crate) room: ShareGuard,
+}
+
+impl FromRequest<Arc<Service>> for RawBody {
+    type Rejection = HttpError;
+
+    async fn from_request(request: Request, service: &Arc<Service>) -> Result<Self, HttpError> {
+        Self::read(request, service, MAX_BODY).await
+    }
+}
+
+impl RawBody {
+    pub(crate) async fn read(
+        request: Request,
+        service: &Arc<Service>,
+        max_bytes: usize,
+    ) -> Result<Self, HttpError> {
+        let (mut parts, body) = request.into_parts();
+        let asker = Asker::from_request_parts(&mut parts, service).await?;
+        let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
+        let expected = format!("expected a whole body of at most {max_bytes} bytes");
+        if announced > max_bytes {
+            let status = StatusCode::PAYLOAD_TOO_LARGE;
+            return Err(HttpError::new(status, "body.too-long", expected));
+        }
+        let length = if body.size_hint().exact().is_some() {
+            announced
+        } else {
+            max_bytes
+        };
+        let room = asker.room(length).await?;
+        let received = timeout(service.patience, to_bytes(body, max_bytes)).await;
+        let received = received.map_err(|_| {
+            let message = format!(
+                "expected the whole body within {} s",
+                service.patience.as_secs()
+            );
+            HttpError::new(StatusCode::REQUEST_TIMEOUT, "body.slow", message)
+        })?;
+        let bytes = received.map_err(|_| HttpError::bad_request("body.incomplete", expected))?;
+        Ok(Self {
+            bytes: bytes.into(),
+            room,
+        })
+    }
+}
+
+impl RequestBody {
+    /// Returns whether there are several values in a list.
+    pub(crate) fn is_list(&self) -> bool {
+        self.text.trim_start().starts_with('[')
+    }
+
+    pub(crate) fn as_bytes(&self) -> &[u8] {
+        self.text.as_bytes()
+    }
+
+    /// Reads the body as JSON.
+    pub(crate) fn parse<T: DeserializeOwned>(&self) -> Result<T, HttpError> {
+        let value = serde_json::from_str(&self.text);
+        value.map_err(|error| HttpError::bad_request("body.malformed", error))
+    }
+}

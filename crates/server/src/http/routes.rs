@@ -1,0 +1,196 @@
+//! All routes, and the middleware that applies to every response.
+
+mod first_release;
+
+use std::sync::{Arc, LazyLock};
+
+use axum::Json;
+use axum::Router;
+use axum::body::{Body, Bytes, HttpBody as _, to_bytes};
+use axum::extract::{Request, State};
+use axum::http::{HeaderName, HeaderValue, StatusCode, header};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodRouter, Route};
+use serde_json::{Value, json};
+use tower::layer::layer_fn;
+use tower::service_fn;
+
+use crate::api::description::{Endpoint, describe};
+use crate::api::endpoints::endpoints;
+use crate::api::metrics;
+use crate::api::records::traces;
+use crate::auth::access::{self, TokenScope};
+use crate::error::HttpError;
+use crate::http::observe::observe;
+use crate::http::shares::ShareGuard;
+use crate::pages;
+use crate::service::{Asker, Service};
+use crate::tasks::resources::Resources;
+use althing::ledger::Moment;
+use althing_hosting::internal::{ClusterRole, EnforcementPoints};
+use althing_views::moment::MomentViews as _;
+
+/// Answers that the process runs.
+pub(crate) async fn alive() -> Json<Value> {
+    Json(json!({"status": "alive"}))
+}
+
+/// Answers whether the ledger can be read and written to.
+pub(crate) async fn ready(State(service): State<Arc<Service>>) -> Result<Json<Value>, HttpError> {
+    let view = service.ready().await?;
+    let (ledger, entries) = (view.state.ledger, view.head.seq);
+    Ok(Json(
+        json!({"status": "ready", "ledger": ledger, "entries": entries}),
+    ))
+}
+
+/// Answers with the description of all routes.
+pub(crate) async fn openapi() -> Json<&'static Value> {
+    static DESCRIPTION: LazyLock<Value> = LazyLock::new(|| describe(&endpoints()));
+    Json(&DESCRIPTION)
+}
+
+/// The type of metrics.
+pub(crate) const METRICS: &str = "text/plain; version=0.0.4; charset=utf-8";
+
+/// Answers with counts and times.
+pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
+    let service = Arc::clone(&asker.service);
+    let text = service.news.metrics.text(*service.news.head.borrow());
+    let mut text = text.map_err(|error| HttpError::internal("server.metrics", error))?;
+    let measured = Arc::clone(&service);
+    let resources = move || Ok(metrics::resources(&Resources::of(&measured)));
+    text += &asker.read(resources).await?;
+    if let Ok(authorizer) = service.authorizer_or_last().await {
+        let (now, reader) = (Moment::of(authorizer.clone()), asker.clone());
+        let waiting = move || {
+            let status = reader.status(&now.settled(), None, None);
+            let stops = EnforcementPoints::of(&service.node).recent_stops(&authorizer);
+            let cluster = ClusterRole::of(&service.node).cluster_status();
+            Ok(metrics::waiting(&status)
+                + &metrics::unjudged(&crate::api::records::unjudged(&reader, status.at))
+                + &metrics::health(&authorizer, &service.node.report()?)
+                + &cluster.map_or_else(String::new, |status| metrics::cluster(status.ok()))
+                + &metrics::stops(&stops, &reader.leases()?))
+        };
+        text += &asker.read(waiting).await?;
+    }
+    Ok(([(header::CONTENT_TYPE, METRICS)], text).into_response())
+}
+
+/// The routes of a service.
+pub(crate) fn router(service: &Arc<Service>) -> Router {
+    let mut router = Router::new();
+    for Endpoint {
+        path,
+        mut handler,
+        scope,
+        ..
+    } in endpoints()
+    {
+        if let Some(scope) = scope {
+            handler = gated(service, scope, handler);
+        }
+        if path == traces::ROUTE {
+            handler = handler.route_layer(from_fn(traces::with_status));
+        }
+        router = router.route(path, handler);
+    }
+    // Not with `from_fn`, which copies all layers below it once more for each request.
+    let news = Arc::clone(&service.news);
+    let observer = layer_fn(move |mut next: Route| {
+        let news = Arc::clone(&news);
+        service_fn(move |request| observe(Arc::clone(&news), request, &mut next))
+    });
+    router
+        .merge(first_release::router(service))
+        .merge(pages::router(service))
+        .method_not_allowed_fallback(other_method)
+        .layer(observer)
+        .with_state(Arc::clone(service))
+}
+
+/// Lets only those through who may, and long answers one after the other.
+pub(crate) fn gated(
+    service: &Arc<Service>,
+    scope: TokenScope,
+    handler: MethodRouter<Arc<Service>>,
+) -> MethodRouter<Arc<Service>> {
+    let keeper = Arc::clone(service);
+    let gate = layer_fn(move |mut next: Route| {
+        let service = Arc::clone(&keeper);
+        service_fn(move |request| access::pass(&service, scope, request, &mut next))
+    });
+    if matches!(scope, TokenScope::Check | TokenScope::Read) {
+        let room = from_fn_with_state(Arc::clone(service), with_room);
+        return handler.route_layer(room).route_layer(gate);
+    }
+    // What was recorded is always said.
+    handler.route_layer(gate)
+}
+
+/// The longest answer that takes no room.
+const SHORT: usize = 16 << 10;
+
+/// Takes room for a long answer until the last byte of it is sent.
+async fn with_room(asker: Asker, request: Request, next: Next) -> Result<Response, HttpError> {
+    let (parts, body) = next.run(request).await.into_parts();
+    let length = body
+        .size_hint()
+        .exact()
+        .and_then(|it| usize::try_from(it).ok());
+    let Some(length) = length.filter(|length| *length > SHORT) else {
+        return Ok(Response::from_parts(parts, body));
+    };
+    let room = asker.room(length).await?;
+    let bytes = to_bytes(body, length).await;
+    let bytes = bytes.map_err(|error| HttpError::internal("server.answer", error))?;
+    let sent = Bytes::from_owner(SentAnswer { bytes, _room: room });
+    Ok(Response::from_parts(parts, Body::from(sent)))
+}
+
+/// Bytes, and the room that they take.
+struct SentAnswer {
+    bytes: Bytes,
+    _room: ShareGuard,
+}
+
+impl AsRef<[u8]> for SentAnswer {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+async fn other_method() -> HttpError {
+    let status = StatusCode::METHOD_NOT_ALLOWED;
+    HttpError::new(
+        status,
+        "request.method",
+        "this route does not support the method",
+    )
+    .hint("GET /openapi.json lists the routes and methods")
+}
+
+/// Sees to it that no browser takes an answer for something else, or into a page of another origin, and that every
+/// refusal is a problem document.
+pub(crate) fn guarded(mut response: Response, asks_for_password: bool) -> Response {
+    const RESOURCES: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
+    let is_told = response.extensions().get::<HttpError>().is_some();
+    if response.status().is_client_error() && !is_told {
+        let (status, message) = (response.status(), "the request can't be read");
+        response = HttpError::new(status, "request.malformed", message).into_response();
+    }
+    let is_unknown = response.status() == StatusCode::UNAUTHORIZED;
+    let headers = response.headers_mut();
+    if is_unknown {
+        let scheme = if asks_for_password { "Basic" } else { "Bearer" };
+        headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
+    }
+    headers.insert(
+        header::X_CONTENT_TYPE_OPTIONS,
+        HeaderValue::from_static("nosniff"),
+    );
+    headers.insert(RESOURCES, HeaderValue::from_static("same-origin"));
+    response
+}

@@ -1,0 +1,230 @@
+//! What one recipient has yet to be told, as the subject and text of a message.
+
+use std::collections::BTreeSet;
+
+use crate::PublicUrl;
+use crate::board::drafts::Draft;
+use crate::pages::drafts;
+use althing::{NodeId, ProposalKind};
+use althing_views::SettledState;
+use althing_views::feeds;
+use althing_views::model::notices::{Notice, Topic, known, unsent};
+use althing_views::pages::LinkStyle;
+use althing_views::pages::card::Card;
+use althing_views::status::StatusSection;
+use althing_views::text::escaped;
+use althing_views::wording::names::Names;
+use althing_views::wording::words::{day, moment};
+
+/// The items under one heading. *Today* leads to the rest.
+const MOST: usize = 20;
+/// The systems that an urgent subject line names.
+const IN_SUBJECT: usize = 3;
+
+/// Everything that anybody could be told now.
+pub(super) struct News<'a> {
+    pub(super) state: &'a SettledState<'a>,
+    pub(super) names: &'a Names<'a>,
+    pub(super) url: &'a PublicUrl,
+    pub(super) notices: Vec<Notice>,
+    /// Conflicting signatures and unauthorized use.
+    pub(super) findings: Vec<StatusSection>,
+    pub(super) drafts: Vec<Draft>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Recipient {
+    /// The member whose vote is "your vote".
+    pub(super) member: Option<NodeId>,
+    /// Whether the recipient follows the whole group, rather than only what concerns the member.
+    pub(super) gets_everything: bool,
+    pub(super) gets_drafts: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Letter {
+    /// The keys of everything that the recipient knows once this is sent.
+    pub(super) keys: BTreeSet<String>,
+    sections: Vec<(&'static str, Vec<String>)>,
+    alarms: Vec<String>,
+}
+
+impl Letter {
+    fn add(&mut self, heading: &'static str, text: String) {
+        match self
+            .sections
+            .iter_mut()
+            .find(|(known, _)| *known == heading)
+        {
+            Some((_, items)) => items.push(text),
+            None => self.sections.push((heading, vec![text])),
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.sections.is_empty()
+    }
+
+    pub(super) fn is_urgent(&self) -> bool {
+        !self.alarms.is_empty()
+    }
+
+    pub(super) fn subject(&self, group: &str) -> String {
+        if self.is_urgent() {
+            let named = &self.alarms[..self.alarms.len().min(IN_SUBJECT)];
+            let rest = match self.alarms.len() - named.len() {
+                0 => String::new(),
+                more => format!("; and {more} more"),
+            };
+            return format!("URGENT: {}{rest} ({group})", named.join("; "));
+        }
+        let counts = self
+            .sections
+            .iter()
+            .map(|(heading, items)| format!("{heading} ({})", items.len()));
+        format!("{group}: {}", Vec::from_iter(counts).join(", "))
+    }
+
+    pub(super) fn text(&self) -> String {
+        let mut text = String::new();
+        for (heading, items) in &self.sections {
+            text += &format!("{heading}\n\n");
+            for item in items.iter().take(MOST) {
+                text += &format!("{item}\n");
+            }
+            if items.len() > MOST {
+                text += &format!(
+                    "And {} more, which you find from Today.\n\n",
+                    items.len() - MOST
+                );
+            }
+        }
+        text
+    }
+}
+
+impl News<'_> {
+    /// `sent` has the keys of the last letter, if there was one.
+    pub(super) fn letter(&self, recipient: Recipient, sent: Option<&BTreeSet<String>>) -> Letter {
+        let is_own = |notice: &Notice| {
+            recipient
+                .member
+                .is_some_and(|member| notice.concerns(member))
+        };
+        let notices = Vec::from_iter(
+            self.notices
+                .iter()
+                .filter(|notice| recipient.gets_everything || is_own(notice)),
+        );
+        let mut letter = Letter {
+            keys: known(self.state, &notices, sent),
+            ..Letter::default()
+        };
+        let mut shown = BTreeSet::new();
+        for notice in unsent(&notices, sent) {
+            let heading = match notice.topic {
+                Topic::Vote if is_own(notice) => StatusSection::YOURS,
+                Topic::Objection if is_own(notice) => "A colleague objects to what you approved",
+                topic => topic.heading(),
+            };
+            // A card has all of a vote's objections, so one is enough.
+            if shown.insert((notice.topic, notice.proposal_id)) {
+                letter.alarms.extend(self.alarm(notice));
+                letter.add(heading, self.describe(notice));
+            }
+        }
+        let is_new = |key: &String| sent.is_none_or(|sent| !sent.contains(key));
+        for draft in self.drafts.iter().filter(|_| recipient.gets_drafts) {
+            let key = format!("draft:{}", draft.id);
+            if is_new(&key) {
+                let line = format!(
+                    "“{}”, prepared by {}",
+                    self.names.plain(&draft.title),
+                    draft.prepared_by
+                );
+                letter.add(
+                    "Prepared for a member to sign",
+                    escaped(&line) + "\n" + &self.link("", &drafts::link(&draft.id)),
+                );
+            }
+            letter.keys.insert(key);
+        }
+        for section in self.findings.iter().filter(|_| recipient.gets_everything) {
+            for item in &section.items {
+                let key = feeds::id_of(item);
+                if sent.is_some() && is_new(&key) {
+                    let sentence = escaped(&self.names.explained(&item.sentence));
+                    let link = self.link("", &item.subject.link(LinkStyle::Paths));
+                    letter.add(
+                        section.title,
+                        format!("{sentence}\n{}\n{link}", escaped(&item.lasting_note())),
+                    );
+                }
+                letter.keys.insert(key);
+            }
+        }
+        letter
+    }
+
+    /// The words for the subject line, if a notice can't wait.
+    fn alarm(&self, notice: &Notice) -> Option<String> {
+        let name = match &notice.subject {
+            Some(subject) => self.names.system(subject.as_str()),
+            None => "everything".to_owned(),
+        };
+        let action = &self.state.proposals.get(notice.proposal_id)?.content.action;
+        match notice.topic {
+            Topic::FreezeEnding => Some(format!("the freeze of {name} ends soon")),
+            Topic::Vote | Topic::Reminder if action.kind() == ProposalKind::EmergencyFreeze => {
+                Some(format!("vote on freezing {name}"))
+            }
+            Topic::Vote | Topic::Reminder if action.revokes().is_some() => {
+                Some(format!("vote on revoking {name}"))
+            }
+            topic => topic.is_alarm().then(|| self.names.plain(&notice.headline)),
+        }
+    }
+
+    fn describe(&self, notice: &Notice) -> String {
+        let is_card_alone = matches!(
+            notice.topic,
+            Topic::Objection | Topic::Vote | Topic::Decided
+        );
+        let mut text = String::new();
+        if notice.topic == Topic::Reminder {
+            text += &(escaped(&self.names.plain(&notice.detail)) + "\n");
+        } else if !is_card_alone {
+            let when = match notice.topic {
+                Topic::ReviewDue => day(notice.at),
+                _ => moment(notice.at),
+            };
+            let headline = self.names.plain(&notice.headline);
+            text += &(escaped(&format!(
+                "{} ({}: {when}).",
+                headline.trim_end_matches('.'),
+                notice.label
+            )) + "\n");
+            if !notice.detail.is_empty() {
+                text += &(escaped(&notice.detail) + "\n");
+            }
+        }
+        if !notice.topic.is_about_grant()
+            && let Some(proposal) = self.state.proposals.get(notice.proposal_id)
+        {
+            text += &Card::of(self.state, self.names, proposal).text();
+        }
+        text += &self.link("", &notice.link());
+        for remedy in &notice.remedies {
+            text += &self.link(&format!("{}: ", remedy.label), &remedy.link);
+        }
+        text
+    }
+
+    /// A line with a link, or nothing if the server does not know its own address.
+    fn link(&self, label: &str, path: &str) -> String {
+        self.url
+            .of(path)
+            .map(|link| format!("{label}{link}\n"))
+            .unwrap_or_default()
+    }
+}

@@ -1,0 +1,181 @@
+//! What runs out in time unless somebody sees to it: the TLS certificate and disk space.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use crate::MailSettings;
+use crate::http::tls::Validity;
+use crate::service::Service;
+use crate::tasks::health::repeat;
+use althing::Timestamp;
+use althing::ledger::clock::system_time;
+use althing::values::time::Seconds;
+use althing_views::text;
+
+const INTERVAL: Duration = Duration::from_secs(60);
+
+/// A warning is repeated this often while its cause lasts.
+const REMINDER: Duration = Duration::from_secs(86_400);
+
+const EXPIRY_NOTICE: Seconds = Seconds::days(14);
+
+/// More space than this is never little, however large the disk.
+const AMPLE_BYTES: u64 = 5 << 30;
+
+/// The file system of a directory that the server writes to.
+pub(crate) struct Disk {
+    pub(crate) directory: &'static str,
+    pub(crate) available: u64,
+    pub(crate) size: u64,
+}
+
+impl Disk {
+    fn warning(&self) -> Option<String> {
+        (self.available < (self.size / 10).min(AMPLE_BYTES)).then(|| {
+            format!(
+                "The disk of the {} directory has only {} MiB left. Once it is full, this server can't store or sign \
+                 the group's decisions. Enlarge it, or run `althing records prune`.",
+                self.directory,
+                self.available >> 20
+            )
+        })
+    }
+}
+
+pub(crate) struct Resources {
+    pub(crate) certificate: Option<Validity>,
+    pub(crate) disks: Vec<Disk>,
+}
+
+impl Resources {
+    /// Measures them, which may block.
+    pub(crate) fn of(service: &Service) -> Self {
+        let mut directories = vec![
+            ("ledger", service.dir.clone()),
+            ("records", service.dir.join("records")),
+        ];
+        if let Some(machine) = &service.machine {
+            directories.push(("journal", machine.key_store().journal_dir().to_owned()));
+        }
+        let disks = directories.into_iter().filter_map(|(directory, path)| {
+            let found = rustix::fs::statvfs(&path).ok()?;
+            Some(Disk {
+                directory,
+                available: found.f_bavail.saturating_mul(found.f_frsize),
+                size: found.f_blocks.saturating_mul(found.f_frsize),
+            })
+        });
+        let served = service.certificate.as_ref();
+        Self {
+            certificate: served.and_then(|served| served.borrow().validity),
+            disks: disks.collect(),
+        }
+    }
+
+    /// Each warning with its subject line. The directories usually share a disk, so only the first is named.
+    fn warnings(&self, now: Timestamp) -> Vec<(&'static str, String)> {
+        let mut warnings = Vec::new();
+        if let Some(validity) = self.certificate {
+            warnings.extend(expiry_warning(validity, now));
+        }
+        if let Some(text) = self.disks.iter().find_map(Disk::warning) {
+            warnings.push(("the server's disk is almost full", text));
+        }
+        warnings
+    }
+}
+
+fn expiry_warning(validity: Validity, now: Timestamp) -> Option<(&'static str, String)> {
+    let until = validity.until.as_micros();
+    let left = until.saturating_sub(now.as_micros());
+    // Automatic renewal usually leaves a third of the lifetime, however short that is.
+    let lifetime = until.saturating_sub(validity.from.as_micros());
+    if left > (lifetime / 5).min(EXPIRY_NOTICE.get() * 1_000_000) {
+        return None;
+    }
+    let subject = match left {
+        0 => "the server's TLS certificate has expired",
+        _ => "the server's TLS certificate expires soon",
+    };
+    let text = format!(
+        "The certificate is valid until {} UTC. After that, replicas hear of no stop from this server, and wrappers \
+         that ask it stop their models. Replace its files; the server reloads them.",
+        text::time(validity.until)
+    );
+    Some((subject, text))
+}
+
+/// Logs and mails the warnings.
+pub(crate) async fn warn(service: Arc<Service>, mail: Option<MailSettings>) {
+    let mut announced = BTreeMap::<&str, Instant>::new();
+    let mut due = Instant::now();
+    repeat(move || {
+        let now = Instant::now();
+        if now < due {
+            return;
+        }
+        due = now + INTERVAL;
+        announced.retain(|_, at| now - *at < REMINDER);
+        for (subject, text) in Resources::of(&service).warnings(system_time()) {
+            if announced.contains_key(subject) {
+                continue;
+            }
+            tracing::warn!(text, "{subject}");
+            if let Some(mail) = &mail {
+                let view = service.ledger.last_view();
+                let group = view.map(|view| view.state.name.to_string());
+                let subject = format!("{}: {subject}", group.unwrap_or_default());
+                if let Err(error) = mail.send_alert(&service, &subject, &format!("{text}\n")) {
+                    tracing::warn!(%error, "mail was not sent");
+                    continue;
+                }
+            }
+            announced.insert(subject, now);
+        }
+    })
+    .await;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_certificate_is_warned_of_in_its_last_two_weeks_or_its_last_fifth() {
+        let hour = |hour: u64| Timestamp::from_micros((500_000 + hour) * 3_600_000_000).unwrap();
+        for (lifetime, now, expected) in [
+            (90 * 24, 75 * 24, None),
+            (90 * 24, 77 * 24, Some("expires soon")),
+            (24, 17, None),
+            (24, 20, Some("expires soon")),
+            (24, 25, Some("has expired")),
+        ] {
+            let validity = Validity {
+                from: hour(0),
+                until: hour(lifetime),
+            };
+            let warning = expiry_warning(validity, hour(now));
+            let state = warning.and_then(|(subject, _)| subject.split("certificate ").nth(1));
+            assert_eq!(state, expected, "hour {now} of {lifetime}");
+        }
+    }
+
+    #[test]
+    fn a_disk_is_warned_of_below_a_tenth_and_five_gibibytes() {
+        for (available, size, expected) in [
+            (100, 1_024, true),
+            (110, 1_024, false),
+            (5_000, 1_000_000, true),
+            (6_000, 1_000_000, false),
+            (0, 0, false),
+        ] {
+            let disk = Disk {
+                directory: "ledger",
+                available: available << 20,
+                size: size << 20,
+            };
+            assert_eq!(disk.warning().is_some(), expected, "{available} of {size}");
+        }
+    }
+}

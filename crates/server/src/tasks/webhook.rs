@@ -1,0 +1,415 @@
+//! Posts every entry to a webhook in order, retrying each until it is accepted, and on request the timeline's notices.
+//! Requests follow [Standard Webhooks](https://www.standardwebhooks.com), which has libraries for most languages.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use aws_lc_rs::{hmac, rand};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+
+use crate::api::history;
+use crate::api::submit::RecordedEntry;
+use crate::board::invitations::Invitations;
+use crate::error::HttpError;
+use crate::service::Service;
+use crate::tasks::health;
+use althing::ledger::LedgerView;
+use althing::ledger::clock::system_time;
+use althing::storage::files;
+use althing::{Digest, Entry, Event, Head, State, Timestamp};
+use althing_hosting::internal::Replication;
+use althing_hosting::{HostError, HttpReceiver};
+use althing_views::model::notices::{self, Notice};
+use althing_views::model::timeline::Timeline;
+use althing_views::text::escaped;
+use althing_views::wording::words::moment;
+
+/// The file with the secret that the receiver knows, too.
+const SECRET: &str = althing::side_files::WEBHOOK_SECRET.name();
+
+/// The file that says up to where entries were taken.
+const TAKEN: &str = althing::side_files::WEBHOOK.name();
+
+const MODE: u32 = 0o600;
+
+/// The most bytes of either file.
+const MAX_BYTES: u64 = 16 << 20;
+
+/// Time after which the clock alone may have made a new notice.
+const LOOKS_AGAIN: Duration = Duration::from_secs(60);
+
+/// Pauses after failures: each is twice as long as the one before, up to the last.
+const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(300)];
+
+/// The longest `Retry-After` that is honoured.
+const LONGEST_RETRY: Duration = Duration::from_secs(24 * 3_600);
+
+/// Why delivery stopped.
+enum Failure {
+    /// The receiver answered 410: it wants nothing more.
+    Gone,
+    /// Try again, but not before this time has passed.
+    Retry(HttpError, Duration),
+}
+
+impl<E: Into<HttpError>> From<E> for Failure {
+    fn from(error: E) -> Self {
+        Self::Retry(error.into(), Duration::ZERO)
+    }
+}
+
+/// A receiver, and the secret by which it knows who speaks.
+pub(crate) struct Webhook {
+    receiver: HttpReceiver,
+    key: hmac::Key,
+    dir: PathBuf,
+    /// A receiver that has not asked for notices may rely on every request having an entry.
+    gets_notices: bool,
+}
+
+/// The last entry that a receiver has taken.
+#[derive(Serialize, Deserialize)]
+struct TakenEntries {
+    url: String,
+    entry: u64,
+    /// The host's term when it was delivered. Absent in files from earlier releases.
+    term: Option<u64>,
+    /// The entry's hash. Absent in files from earlier releases.
+    hash: Option<Digest>,
+    /// True once a history was replaced within a term.
+    #[serde(default)]
+    was_rewound: bool,
+    /// The keys of the current notices that it has taken. Absent in files from earlier releases.
+    notices: Option<BTreeSet<String>>,
+}
+
+impl Webhook {
+    /// The receiver at an address, for the ledger in `dir`. The secret is made where there is none.
+    pub(crate) fn open(dir: &Path, url: &str, gets_notices: bool) -> Result<Self, HostError> {
+        let failed = |error: io::Error| HostError::Unreachable {
+            url: redacted(url),
+            problem: format!("{}: {error}", dir.join(SECRET).display()),
+        };
+        Ok(Self {
+            receiver: HttpReceiver::new(url).map_err(|_| HostError::Address {
+                url: redacted(url),
+                problem: "expected an https:// address, or http:// on this machine",
+            })?,
+            key: hmac::Key::new(hmac::HMAC_SHA256, &secret(dir).map_err(failed)?),
+            dir: dir.to_owned(),
+            gets_notices,
+        })
+    }
+
+    /// Tells everything that is recorded and was not taken. A new receiver begins with what comes.
+    fn tell_all(&self, service: &Service) -> Result<(), Failure> {
+        let view = service
+            .ledger
+            .view()
+            .map_err(|error| HttpError::from(&*error))?;
+        let path = self.dir.join(TAKEN);
+        let url = self.receiver.url();
+        let known = files::read_if_there(&path, MAX_BYTES)?;
+        let known = known.and_then(|text| serde_json::from_str::<TakenEntries>(&text).ok());
+        let known = known.filter(|it| it.url == url);
+
+        let mut taken = known.unwrap_or_else(|| TakenEntries {
+            url: url.to_owned(),
+            entry: view.head.seq,
+            term: None,
+            hash: Some(view.head.hash),
+            was_rewound: false,
+            notices: None,
+        });
+        let put_down =
+            |taken: &TakenEntries| files::replace(&path, MODE, json!(taken).to_string().as_bytes());
+        let (seq, shared) = (
+            taken.entry,
+            Replication::of(&service.node).last_shared_entry(),
+        );
+        let is_here = taken
+            .hash
+            .map(|hash| Replication::of(&service.node).has_entry(Head { seq, hash }))
+            .transpose()?;
+        let rewound = match taken.term {
+            _ if is_here == Some(true) => None,
+            Some(term) if term != view.state.term => {
+                Some(last_of_term(service, &view, term)?.min(shared.unwrap_or(seq)))
+            }
+            // A restored host may still get the entry back.
+            _ if is_here.is_none() || seq > view.head.seq && shared.is_none() => None,
+            _ => Some(shared.filter(|shared| *shared < seq).unwrap_or(0)),
+        };
+        if let Some(entry) = rewound {
+            (taken.entry, taken.hash, taken.was_rewound) = (entry.min(seq), None, true);
+        }
+        if taken.term.replace(view.state.term) != taken.term || rewound.is_some() {
+            put_down(&taken)?;
+        }
+        while taken.entry < view.head.seq {
+            let entry = history::entry(&service.files, taken.entry + 1)?;
+            let mut id = format!("{}-{}", view.state.ledger, entry.seq);
+            // After a failover a number can mean another entry, and receivers drop ids that they have seen.
+            if view.state.term > 0 || taken.was_rewound {
+                id = format!("{id}-{}", entry.hash.short());
+            }
+            self.tell(&id, &payload(service, &view.state, &entry))?;
+            (taken.entry, taken.hash) = (entry.seq, Some(entry.hash));
+            put_down(&taken)?;
+        }
+        if !self.gets_notices {
+            return Ok(());
+        }
+        let before = taken.notices.clone();
+        let told = self.tell_notices(service, view.head, &mut taken.notices);
+        if taken.notices != before {
+            put_down(&taken)?;
+        }
+        match told {
+            // A receiver may refuse one kind of notice for ever. Entries must not wait for it.
+            Err(Failure::Retry(HttpError { code, detail, .. }, Duration::ZERO)) => {
+                tracing::warn!(code, detail, "a notice was not delivered to the webhook");
+                Ok(())
+            }
+            told => told,
+        }
+    }
+
+    /// Posts the new notices, and adds each to `taken`. A new receiver begins with what comes.
+    fn tell_notices(
+        &self,
+        service: &Service,
+        head: Head,
+        taken: &mut Option<BTreeSet<String>>,
+    ) -> Result<(), Failure> {
+        let authorizer = service.ledger.authorizer()?;
+        // A notice follows the entries that it comes from, and newer entries start another round.
+        if authorizer.view().head != head || !health::is_current(&authorizer) {
+            return Ok(());
+        }
+        let (state, now) = (authorizer.state(), authorizer.now());
+        let notices = Timeline::of(state, now).notices();
+        let notices = Vec::from_iter(&notices);
+        let known = notices::known(state, &notices, taken.as_ref());
+        let taken = taken.get_or_insert_with(|| known.clone());
+        let names = Invitations::new(&service.dir, state, now).names();
+        for notice in notices::unsent(&notices, Some(taken)) {
+            let id = format!(
+                "{}-notice-{}",
+                state.ledger,
+                Digest::of(notice.key.as_bytes())
+            );
+            let worded = notice.worded(state, &names, now);
+            self.tell(&id, &notice_payload(service, state, &worded, now))?;
+            taken.insert(notice.key.clone());
+        }
+        *taken = known;
+        Ok(())
+    }
+
+    fn tell(&self, id: &str, body: &str) -> Result<(), Failure> {
+        let now = (system_time().as_micros() / 1_000_000).to_string();
+        let signature = hmac::sign(&self.key, format!("{id}.{now}.{body}").as_bytes());
+        let headers = [
+            ("webhook-id", id),
+            ("webhook-timestamp", &now),
+            (
+                "webhook-signature",
+                &format!("v1,{}", BASE64.encode(signature)),
+            ),
+        ];
+        let url = self.receiver.url();
+        let (problem, wait) = match self.receiver.post(&headers, body) {
+            Ok((200..300, _)) => return Ok(()),
+            Ok((410, _)) => return Err(Failure::Gone),
+            Ok((status, wait)) => (format!("{} answered {status}", redacted(url)), wait),
+            Err(error) => (error.to_string().replace(url, &redacted(url)), None),
+        };
+        let wait = wait.and_then(|header| retry_after(&header, SystemTime::now()));
+        Err(Failure::Retry(
+            HttpError::busy("webhook.not-taken", problem),
+            wait.unwrap_or_default(),
+        ))
+    }
+}
+
+/// The last entry before the failover that ended `term`. Everything after it may have been replaced.
+fn last_of_term(service: &Service, view: &LedgerView, term: u64) -> Result<u64, HttpError> {
+    for (line, before) in service.files.range(1, view.head.seq)?.zip(0..) {
+        if str::from_utf8(&line?).is_ok_and(|line| line.contains("host_changed"))
+            && let Event::HostChanged(election) = history::entry(&service.files, before + 1)?.event
+            && election.statement.content().term > term
+        {
+            return Ok(before);
+        }
+    }
+    Ok(view.head.seq)
+}
+
+fn payload(service: &Service, state: &State, entry: &Entry) -> String {
+    let said = RecordedEntry::of(entry, state);
+    let page = entry
+        .event
+        .proposal()
+        .and_then(|id| service.url.of(&format!("/proposals/{id}")));
+    let place = page.unwrap_or_else(|| format!("Entry {}", entry.seq));
+    let payload = json!({
+        "type": said.operation,
+        "timestamp": said.at,
+        "text": chat_text(&format!("{}: {}", said.operation.replace('_', " "), said.sentence)),
+        // Mattermost reads `type` as a post type and rejects ours, unless there is an attachment.
+        "attachments": [{"fallback": place, "text": place}],
+        "data": {"ledger": state.ledger, "entry": said, "proposal_id": entry.event.proposal()},
+    });
+    payload.to_string()
+}
+
+fn notice_payload(service: &Service, state: &State, notice: &Notice, now: Timestamp) -> String {
+    let headline = notice.headline.trim_end_matches('.');
+    let text = format!(
+        "{}: {headline} ({}: {}). {}",
+        notice.topic.heading(),
+        notice.label,
+        moment(notice.at),
+        notice.detail
+    );
+    let place = service.url.of(&notice.link());
+    let place = place.unwrap_or_else(|| format!("Proposal {}", notice.proposal_id.short()));
+    let payload = json!({
+        "type": format!("notice.{}", notice.topic.name()),
+        "timestamp": now,
+        "text": chat_text(text.trim_end()),
+        "attachments": [{"fallback": place, "text": place}],
+        "data": {"ledger": state.ledger, "notice": notice, "proposal_id": notice.proposal_id},
+    });
+    payload.to_string()
+}
+
+/// Members' text must not mention a whole channel or disguise a link in Slack or Mattermost.
+fn chat_text(text: &str) -> String {
+    let text = escaped(text)
+        .replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;");
+    text.replace('@', "@\u{200b}").replace("](", "] (")
+}
+
+/// The host alone: chat services put their secret in the path.
+fn redacted(url: &str) -> String {
+    let uri = url.parse::<axum::http::Uri>().ok();
+    uri.as_ref()
+        .and_then(|uri| uri.host())
+        .unwrap_or("the webhook")
+        .to_owned()
+}
+
+fn retry_after(header: &str, now: SystemTime) -> Option<Duration> {
+    let date = || {
+        httpdate::parse_http_date(header)
+            .ok()?
+            .duration_since(now)
+            .ok()
+    };
+    let wait = header
+        .trim()
+        .parse()
+        .ok()
+        .map(Duration::from_secs)
+        .or_else(date)?;
+    Some(wait.min(LONGEST_RETRY))
+}
+
+fn secret(dir: &Path) -> io::Result<Vec<u8>> {
+    let path = dir.join(SECRET);
+    let text = match files::read_if_there(&path, MAX_BYTES)? {
+        Some(text) => text,
+        None => {
+            let mut new = [0; 32];
+            rand::fill(&mut new).map_err(io::Error::other)?;
+            let text = format!("whsec_{}\n", BASE64.encode(new));
+            files::replace(&path, MODE, text.as_bytes())?;
+            text
+        }
+    };
+    let expected = || io::Error::other("expected whsec_ and base64");
+    let text = text.trim().strip_prefix("whsec_").ok_or_else(expected)?;
+    BASE64.decode(text).map_err(|_| expected())
+}
+
+/// Tells the receiver what is new, as long as the service runs.
+pub(crate) async fn run(service: Arc<Service>, webhook: Webhook) {
+    let webhook = Arc::new(webhook);
+    let mut news = service.news.head.subscribe();
+    let [first, longest] = PAUSES;
+    let mut pause = first;
+    loop {
+        news.borrow_and_update();
+        let told = spawn_blocking({
+            let (webhook, service) = (Arc::clone(&webhook), Arc::clone(&service));
+            move || webhook.tell_all(&service)
+        });
+        match told.await {
+            Ok(Ok(())) => {
+                pause = first;
+                if let Ok(Err(_)) = timeout(LOOKS_AGAIN, news.changed()).await {
+                    return;
+                }
+            }
+            Ok(Err(Failure::Gone)) => {
+                tracing::error!(
+                    code = "webhook.gone",
+                    "the webhook answered 410: delivery is off until the server restarts"
+                );
+                return;
+            }
+            Ok(Err(Failure::Retry(HttpError { code, detail, .. }, wait))) => {
+                let wait = pause.max(wait);
+                tracing::warn!(
+                    code,
+                    detail,
+                    retry_seconds = wait.as_secs(),
+                    "webhook delivery failed"
+                );
+                sleep(wait).await;
+                pause = (pause * 2).min(longest);
+            }
+            Err(_) => return,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date() {
+        for (header, seconds) in [
+            ("120", Some(120)),
+            ("Thu, 01 Jan 1970 00:01:00 GMT", Some(60)),
+            ("9999999", Some(86_400)),
+            ("soon", None),
+        ] {
+            assert_eq!(
+                retry_after(header, SystemTime::UNIX_EPOCH),
+                seconds.map(Duration::from_secs)
+            );
+        }
+    }
+
+    #[test]
+    fn chat_text_has_no_mentions_or_hidden_links() {
+        assert_eq!(
+            chat_text("<!channel> @all [a](b)"),
+            "&lt;!channel&gt; @\u{200b}all [a] (b)"
+        );
+    }
+}

@@ -1,0 +1,15 @@
+//! What the ledger means for a board: the timeline, notices, the inventory, outcomes and facts. Not a stable interface.
+//!
+//! It is derived from the library's state and contains no HTML, so that the terminal, the pages and mail can share it.
+
+pub mod columns;
+pub mod facts;
+pub mod header;
+pub mod import;
+pub mod integrity;
+pub mod inventory;
+pub mod notices;
+pub mod outcome;
+pub mod register;
+pub(crate) mod subjects;
+pub mod timeline;

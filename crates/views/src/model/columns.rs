@@ -1,0 +1,499 @@
+//! Finds the inventory in someone else's spreadsheet: its sheet, its rows and what their cells mean.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+use super::header::{Header, Heading};
+use crate::wording::words::shortened;
+
+/// The rows that have content, each with the number that the spreadsheet shows.
+pub type Rows = Vec<(u64, Vec<String>)>;
+
+/// The cells that a sheet may have when it is turned, since turning fills in the empty ones.
+const MAX_TURNED_CELLS: usize = 1_000_000;
+/// The columns that are searched for a status.
+const SEARCHED_COLUMNS: usize = 200;
+
+/// What a formula that was never calculated reads as.
+const UNCALCULATED: &str = "#CALC!";
+const FORMULA_ERRORS: [&str; 8] = [
+    "#SPILL!", "#N/A", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "#NUM!", "#NULL!",
+];
+
+/// What a column can mean.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Field {
+    Name,
+    Owner,
+    Purpose,
+    Risk,
+    Status,
+    ReviewDate,
+    Kind,
+    Subject,
+}
+
+impl Field {
+    pub const ALL: [Self; 8] = [
+        Self::Name,
+        Self::Owner,
+        Self::Purpose,
+        Self::Risk,
+        Self::Status,
+        Self::ReviewDate,
+        Self::Kind,
+        Self::Subject,
+    ];
+
+    pub const fn name(self) -> &'static str {
+        self.words().0
+    }
+
+    pub const fn label(self) -> &'static str {
+        self.words().1
+    }
+
+    pub(crate) fn usual_headings(self) -> impl Iterator<Item = &'static str> {
+        self.words().2.split(' ')
+    }
+
+    /// Whether a [`plain`] heading is a usual one for this field.
+    pub(crate) fn is_usual(self, heading: &str) -> bool {
+        self.usual_headings().any(|usual| usual == heading)
+    }
+
+    pub(crate) fn any_is_usual(heading: &str) -> bool {
+        Self::ALL.into_iter().any(|field| field.is_usual(heading))
+    }
+
+    /// Its name, its label, and the usual headings for it, the best first.
+    const fn words(self) -> (&'static str, &'static str, &'static str) {
+        match self {
+            Self::Name => (
+                "name",
+                "Name",
+                "name systemname system modelname usecasename aiusecasename algorithmname aiusecase usecase naam title",
+            ),
+            Self::Owner => (
+                "owner",
+                "Owner",
+                "owner systemowner businessowner bureaucomponent agencybureau bureau department afdeling \
+                 organization organisation organisatie agency",
+            ),
+            Self::Purpose => (
+                "purpose",
+                "Purpose",
+                "purpose problemsolved whatproblemistheaiintendedtosolve purposebenefits descriptionshort \
+                 korteomschrijving summary description goal doel",
+            ),
+            Self::Risk => (
+                "risk",
+                "Risk class",
+                "risk riskclass risklevel riskcategory ishighimpact istheaiusecasehighimpact impacttype publicatiecategorie",
+            ),
+            Self::Status => (
+                "status",
+                "Status",
+                "status stageofdevelopment developmentstage devstage stage lifecycle",
+            ),
+            Self::ReviewDate => (
+                "review-date",
+                "Review date",
+                "reviewdate review nextreview nextreviewdate",
+            ),
+            Self::Kind => ("kind", "Model or agent", "kind"),
+            Self::Subject => ("subject", "Name that programs use", "subject"),
+        }
+    }
+}
+
+impl FromStr for Field {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let found = Self::ALL
+            .into_iter()
+            .find(|field| plain(field.name()) == plain(text));
+        found.ok_or_else(|| format!("expected one of {}", Self::ALL.map(Self::name).join(", ")))
+    }
+}
+
+/// What the user has said about the spreadsheet. Everything else is guessed.
+#[derive(Debug, Clone, Default)]
+pub struct Mapping {
+    pub sheet: Option<String>,
+    /// The heading for a field, or `None` to read no column for it.
+    pub columns: BTreeMap<Field, Option<String>>,
+    /// Further values of the status column that mean "in use".
+    pub in_use: Vec<String>,
+}
+
+/// A heading without case, punctuation or a leading question number.
+pub(crate) fn plain(heading: &str) -> String {
+    let letters = heading
+        .to_lowercase()
+        .replace(|letter: char| !letter.is_alphanumeric(), "");
+    match letters.trim_start_matches(|letter: char| letter.is_ascii_digit()) {
+        "" => letters,
+        rest => rest.to_owned(),
+    }
+}
+
+/// One sheet, with a system in each row.
+#[derive(Debug)]
+pub struct Register {
+    pub sheet: String,
+    /// The other sheets of the workbook.
+    pub other_sheets: Vec<String>,
+    pub header: Header,
+    /// The numbers of the header's rows below its main one. They are reported, in case one was meant as a system.
+    pub(crate) lower_header_rows: Vec<u64>,
+    pub(crate) rows: Rows,
+    in_use: Vec<String>,
+    /// The user chose the status column, or its heading is a usual one and has no other above it.
+    is_status_certain: bool,
+    /// The spreadsheet has a system in each column.
+    is_turned: bool,
+}
+
+impl Register {
+    /// Takes the chosen sheet, or else the longest that has a column of names and is not called retired or planned.
+    ///
+    /// # Errors
+    /// A message if there is no such sheet, or it is empty.
+    pub fn find(sheets: Vec<(String, Rows)>, mapping: &Mapping) -> Result<Self, String> {
+        let names = Vec::from_iter(sheets.iter().map(|(name, _)| name.clone()));
+        let is_wanted = |name: &String| mapping.sheet.as_ref().is_none_or(|wanted| wanted == name);
+        let wanted = sheets.into_iter().filter(|(name, _)| is_wanted(name));
+        let registers = wanted.filter_map(|(name, rows)| Self::of(name, rows, mapping));
+        let found = registers.min_by_key(|register| {
+            (
+                !register.header.has(Field::Name),
+                register.is_sheet_out_of_use(),
+                Reverse(register.rows.len()),
+            )
+        });
+        let mut register = found.ok_or_else(|| match &mapping.sheet {
+            Some(sheet) => format!(
+                "no sheet named \"{sheet}\" has any rows: the file has {}",
+                names.join(", ")
+            ),
+            None => "the file has no rows".to_owned(),
+        })?;
+        register.other_sheets = names
+            .into_iter()
+            .filter(|name| *name != register.sheet)
+            .collect();
+        Ok(register)
+    }
+
+    fn of(sheet: String, rows: Rows, mapping: &Mapping) -> Option<Self> {
+        let upright = Header::find(&rows, mapping)?;
+        let turned = turn(&rows).and_then(|turned| Some((Header::find(&turned, mapping)?, turned)));
+        let (mut header, mut top, is_turned) = match turned {
+            Some((header, turned)) if header.fit > upright.fit && header.fit.1 > 2 => {
+                (header, turned, true)
+            }
+            _ => (upright, rows, false),
+        };
+        let mut rows = top.split_off(header.rows.end);
+        // Concatenated files repeat their header.
+        let header_rows = &top[header.rows.clone()];
+        rows.retain(|(_, cells)| header_rows.iter().all(|(_, headings)| cells != headings));
+        let status = header.positions.get(&Field::Status);
+        let is_status_certain = mapping.columns.contains_key(&Field::Status)
+            || status.is_some_and(|column| header.headings[*column].parts().count() == 1);
+        if !mapping.columns.contains_key(&Field::Status)
+            && !header.has(Field::Status)
+            && let Some(column) = likely_status(&header, &rows)
+        {
+            header.positions.insert(Field::Status, column);
+        }
+        let lower_rows = &top[header.main_row + 1..];
+        Some(Self {
+            sheet,
+            other_sheets: Vec::new(),
+            lower_header_rows: lower_rows.iter().map(|(number, _)| *number).collect(),
+            header,
+            rows,
+            in_use: mapping.in_use.clone(),
+            is_status_certain,
+            is_turned,
+        })
+    }
+
+    /// # Errors
+    /// A message if a heading that the user chose is not there, a field's column is unclear, or no column has the names.
+    pub fn check(&self, mapping: &Mapping) -> Result<(), String> {
+        let headings = &self.header.headings;
+        let lacks_names = !self.header.has(Field::Name);
+        if let Some(missing) = self
+            .header
+            .missing(mapping)
+            .or(lacks_names.then_some("name"))
+        {
+            let found = headings.iter().filter(|heading| !heading.label.is_empty());
+            let found = Vec::from_iter(found.map(|heading| shortened(&heading.label, 80)));
+            return Err(format!(
+                "the column \"{missing}\" is missing: found {}",
+                found.join(", ")
+            ));
+        }
+        let questions = self.header.unclear.iter().map(|(field, columns)| {
+            let labels = columns.iter().take(SEARCHED_COLUMNS);
+            let labels = labels.map(|column| format!("“{}”", headings[*column].label));
+            format!(
+                "{} may be in {}",
+                field.name(),
+                Vec::from_iter(labels).join(" or ")
+            )
+        });
+        match Vec::from_iter(questions).join("; ").as_str() {
+            "" => Ok(()),
+            questions => Err(format!("the columns are unclear: {questions}")),
+        }
+    }
+
+    pub(crate) fn heading(&self, field: Field) -> Option<&Heading> {
+        self.header
+            .headings
+            .get(*self.header.positions.get(&field)?)
+    }
+
+    pub(crate) fn cell<'a>(&self, cells: &'a [String], field: Field) -> &'a str {
+        let column = self.header.positions.get(&field);
+        let cell = column.and_then(|column| cells.get(*column));
+        cell.map_or("", String::as_str)
+    }
+
+    /// Why a row says nothing reliable about a system, if it does not.
+    pub(crate) fn doubt(&self, cells: &[String]) -> Option<String> {
+        if self.is_header(cells) {
+            return Some("it looks like a row of headings".to_owned());
+        }
+        cells.iter().enumerate().find_map(|(column, cell)| {
+            let heading = self.header.headings.get(column);
+            let label = || shortened(heading.map_or("", |heading| &heading.label), 40);
+            // Any uncalculated column could have been the one that says "retired".
+            if cell == UNCALCULATED {
+                return Some(format!(
+                    "the formula under “{}” was never calculated; open the file in a spreadsheet program and save it",
+                    label()
+                ));
+            }
+            let matters = || {
+                self.header.is_read(column)
+                    || heading.is_some_and(|heading| heading.parts().any(Stage::is_asked_by))
+            };
+            (FORMULA_ERRORS.contains(&cell.as_str()) && matters())
+                .then(|| format!("the formula under “{}” gives the error {cell}", label()))
+        })
+    }
+
+    /// Whether a row has a heading in place of a name, or headings in several of the columns that are read.
+    fn is_header(&self, cells: &[String]) -> bool {
+        let name = plain(self.cell(cells, Field::Name));
+        let repeats = |heading: &Heading| heading.parts().any(|part| plain(part) == name);
+        if Field::Name.is_usual(&name) || self.heading(Field::Name).is_some_and(repeats) {
+            return true;
+        }
+        let read = self.header.positions.keys();
+        let headings = read.filter(|field| Field::any_is_usual(&plain(self.cell(cells, **field))));
+        // One alone may be a value, such as the purpose "Summary".
+        headings.count() >= 2
+    }
+
+    /// Whether a row is retired beyond doubt. A guess may leave a row out, but never revokes a system.
+    pub(crate) fn revokes(&self, cells: &[String]) -> bool {
+        self.is_status_certain
+            && Stage::of(self.cell(cells, Field::Status), &self.in_use) == Stage::Retired
+    }
+
+    fn is_sheet_out_of_use(&self) -> bool {
+        let stage = Stage::of(&self.sheet, &self.in_use);
+        matches!(stage, Stage::Retired | Stage::Planned)
+    }
+
+    /// A row's stage, and what says so. The sheet's name and cells that no field reads can speak against "in use".
+    pub(crate) fn stage<'a>(&'a self, cells: &'a [String]) -> (Stage, &'a str) {
+        let status = self.cell(cells, Field::Status);
+        let stage = Stage::of(status, &self.in_use);
+        if stage != Stage::InUse {
+            return (stage, status);
+        }
+        let unread = cells.iter().enumerate();
+        let unread = unread
+            .filter(|(column, _)| !self.header.is_read(*column))
+            .flat_map(|(column, cell)| {
+                let parts = self.header.headings.get(column).into_iter();
+                // A cell may also speak for itself, without any heading.
+                let parts = parts.flat_map(Heading::parts).chain([""]);
+                parts.map(|heading| (heading, cell.as_str()))
+            });
+        let answered = (unread.clone()).find_map(|(heading, cell)| Stage::answered(heading, cell));
+        let mut doubts = unread
+            .filter_map(|(heading, cell)| Stage::doubt(heading, cell))
+            .chain(
+                (status.is_empty() && self.is_sheet_out_of_use()).then_some(self.sheet.as_str()),
+            );
+        let doubt = doubts.find(|said| Stage::of(said, &self.in_use) != Stage::InUse);
+        answered
+            .or(doubt.map(|said| (Stage::Unknown, said)))
+            .unwrap_or((stage, status))
+    }
+
+    /// Where the user finds a system in their spreadsheet: "row 12" or "column AB".
+    pub(crate) fn place(&self, mut number: u64) -> String {
+        if !self.is_turned {
+            return format!("row {number}");
+        }
+        let mut letters = String::new();
+        while number > 0 {
+            letters.insert(0, char::from(b'A' + ((number - 1) % 26) as u8));
+            number = (number - 1) / 26;
+        }
+        format!("column {letters}")
+    }
+}
+
+/// Without a usual heading: the unread column that names the most stages, or else one with "status" in its heading.
+fn likely_status(header: &Header, rows: &Rows) -> Option<usize> {
+    let unread = header
+        .headings
+        .iter()
+        .enumerate()
+        .take(SEARCHED_COLUMNS)
+        .filter(|(column, _)| !header.is_read(*column));
+    let fits = unread.map(|(column, heading)| {
+        let cells = rows.iter().filter_map(|(_, cells)| cells.get(column));
+        let stages = cells.filter_map(|cell| Stage::named(cell));
+        let out_of_use = stages.filter(|stage| *stage != Stage::InUse).count();
+        (
+            out_of_use,
+            plain(&heading.label).contains("status"),
+            Reverse(column),
+        )
+    });
+    let (out_of_use, is_called_status, Reverse(column)) = fits.max()?;
+    (out_of_use > 0 || is_called_status).then_some(column)
+}
+
+/// Rows as columns. Only short sheets are candidates, since each of their rows would be a field.
+fn turn(rows: &Rows) -> Option<Rows> {
+    let width = rows
+        .iter()
+        .map(|(_, cells)| cells.len())
+        .max()
+        .filter(|width| rows.len() <= 100 && width * rows.len() <= MAX_TURNED_CELLS)?;
+    let columns = (0..width).zip(1..).map(|(column, number)| {
+        let cells = rows
+            .iter()
+            .map(|(_, cells)| cells.get(column).cloned().unwrap_or_default());
+        (number, Vec::from_iter(cells))
+    });
+    Some(
+        columns
+            .filter(|(_, cells)| cells.iter().any(|cell| !cell.is_empty()))
+            .collect(),
+    )
+}
+
+/// What a status column says about a system.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stage {
+    InUse,
+    Planned,
+    Retired,
+    Unknown,
+}
+
+impl Stage {
+    const RETIRED: &str = "retired|decommissioned|discontinued|inactive|not in use|no longer|no longer in use|\
+        out of use|archived|cancelled|canceled|buiten gebruik|außer betrieb";
+    const PLANNED: &str = "planned|planning|pre deployment|in development|development|under development|initiated|\
+        acquisition|implementation and assessment|proposed|idea|in ontwikkeling|geplant|in entwicklung";
+    const REFUSED: &str = "rejected|denied|refused|not approved|revoked|withdrawn|suspended";
+    const IN_USE: &str = "in use|active|deployed|live|production|in production|operational|in operation|\
+        operation and maintenance|running|pilot|approved|pending|in gebruik|in betrieb";
+
+    /// Only values that are known to mean "in use" lead to an approval. "Pilot ended" starts well and is unknown.
+    pub(crate) fn of(status: &str, in_use: &[String]) -> Self {
+        if status.is_empty() || in_use.iter().any(|value| plain(value) == plain(status)) {
+            return Self::InUse;
+        }
+        let text = words(status);
+        let is_start = |phrase: &str| text.starts_with(&format!("{phrase} "));
+        Self::named(status).unwrap_or_else(|| match () {
+            () if Self::RETIRED.split('|').any(is_start) => Self::Retired,
+            () if Self::PLANNED.split('|').any(is_start) => Self::Planned,
+            () => Self::Unknown,
+        })
+    }
+
+    /// The stage, and its name, that a yes or no under a heading such as "Retired" or "In use?" gives.
+    fn answered(heading: &str, cell: &str) -> Option<(Self, &'static str)> {
+        let is_yes = match cell.trim().to_lowercase().as_str() {
+            "yes" | "y" | "true" | "x" | "1" | "ja" => true,
+            "no" | "n" | "false" | "0" | "nee" | "nein" => false,
+            _ => return None,
+        };
+        let heading = words(&heading.replace('?', ""));
+        let asks_use = ["in use", "active", "in gebruik", "in betrieb"].contains(&heading.as_str());
+        match (Self::named(&heading)?, is_yes) {
+            (Self::Retired, true) => Some((Self::Retired, "retired")),
+            (Self::Planned, true) => Some((Self::Planned, "planned")),
+            (_, false) if asks_use => Some((Self::Retired, "not in use")),
+            _ => None,
+        }
+    }
+
+    /// Whether a yes or no under this heading would say that a system is out of use.
+    fn is_asked_by(heading: &str) -> bool {
+        ["yes", "no"]
+            .into_iter()
+            .any(|answer| Self::answered(heading, answer).is_some())
+    }
+
+    /// The cell or heading, if it suggests that a system is not in use.
+    fn doubt<'a>(heading: &'a str, cell: &'a str) -> Option<&'a str> {
+        let has_any = |wanted: &[&str]| {
+            let heading = plain(heading);
+            wanted.iter().any(|word| heading.contains(word))
+        };
+        let is_refusal = || Self::REFUSED.split('|').any(|phrase| phrase == words(cell));
+        if Self::named(cell) == Some(Self::Retired)
+            || cell.len() < 20 && is_refusal() && has_any(&["status", "approv", "decision"])
+        {
+            return Some(cell);
+        }
+        let is_date = cell.len() < 30 && cell.bytes().filter(u8::is_ascii_digit).count() >= 4;
+        (is_date && has_any(&["retired", "decommissioned", "discontinued"])).then_some(heading)
+    }
+
+    /// The stage whose name is all that a cell says.
+    fn named(cell: &str) -> Option<Self> {
+        // A form's lettered option explains itself after a dash: "c) Deployed – The use case is …".
+        let option = cell
+            .split_once(" – ")
+            .filter(|_| cell.get(1..2) == Some(")"));
+        let cell = option.map_or(cell, |(label, _)| label);
+        let text = (cell.len() < 50).then(|| words(cell))?;
+        let known = [
+            (Self::RETIRED, Self::Retired),
+            (Self::PLANNED, Self::Planned),
+            (Self::IN_USE, Self::InUse),
+        ];
+        let is_listed = |phrases: &str| phrases.split('|').any(|phrase| phrase == text);
+        let found = known.into_iter().find(|(phrases, _)| is_listed(phrases));
+        found.map(|(_, stage)| stage)
+    }
+}
+
+/// In lower case, without punctuation or a list marker such as "a)".
+fn words(cell: &str) -> String {
+    let cell = cell.to_lowercase();
+    let words = cell.split(|letter: char| !letter.is_alphanumeric() && letter != '?');
+    let words = words.filter(|word| !word.is_empty());
+    Vec::from_iter(words.skip_while(|word| word.len() == 1)).join(" ")
+}

@@ -1,0 +1,168 @@
+//! Facts that a proposal carries in its signed `parameters`. The rules never read them.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use crate::wording::words::shortened;
+use althing::Digest;
+use althing::values::label::{Label, Name};
+
+pub(crate) const SYSTEM: &str = "system";
+const MEMBER: &str = "member";
+const CITATIONS: &str = "citations";
+
+/// What the inventory says about a system. An empty text means "not stated".
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SystemFacts {
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub name: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub owner: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub purpose: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub risk: String,
+    /// `YYYY-MM-DD`.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub review_date: String,
+}
+
+impl SystemFacts {
+    /// Parameters are free-form, so any other shape counts as no facts.
+    pub fn of(parameters: &Map<String, Value>) -> Self {
+        let facts = parameters.get(SYSTEM).map(Self::deserialize);
+        facts.and_then(Result::ok).unwrap_or_default()
+    }
+
+    /// Takes over whatever `newer` states, so that a plain renewal keeps the facts.
+    pub fn update(&mut self, newer: Self) {
+        for (old, new) in [
+            (&mut self.name, newer.name),
+            (&mut self.owner, newer.owner),
+            (&mut self.purpose, newer.purpose),
+            (&mut self.risk, newer.risk),
+            (&mut self.review_date, newer.review_date),
+        ] {
+            if !new.is_empty() {
+                *old = new;
+            }
+        }
+    }
+
+    /// The facts that `newer` adds or changes.
+    pub fn changes_to(&self, newer: &Self) -> Vec<FactChange> {
+        let pairs = self.labelled().into_iter().zip(newer.labelled());
+        let changed = pairs.filter(|((_, old), (_, new))| !new.is_empty() && old != new);
+        let changes = changed.map(|((label, old), (_, new))| FactChange {
+            label,
+            old: old.clone(),
+            new: new.clone(),
+        });
+        changes.collect()
+    }
+
+    /// As [`changes_to`](Self::changes_to), but nothing if there were no facts to replace.
+    pub fn replaced_by(&self, newer: &Self) -> Vec<FactChange> {
+        if *self == Self::default() {
+            Vec::new()
+        } else {
+            self.changes_to(newer)
+        }
+    }
+
+    /// The facts that are stated, with their labels.
+    pub fn stated(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        self.labelled()
+            .into_iter()
+            .filter(|(_, value)| !value.is_empty())
+    }
+
+    fn labelled(&self) -> [(&'static str, &String); 5] {
+        [
+            ("Name", &self.name),
+            ("Owner", &self.owner),
+            ("Purpose", &self.purpose),
+            ("Risk class", &self.risk),
+            ("Review date", &self.review_date),
+        ]
+    }
+}
+
+/// One fact, before and after.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct FactChange {
+    pub label: &'static str,
+    pub old: String,
+    pub new: String,
+}
+
+impl fmt::Display for FactChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let old = if self.old.is_empty() {
+            "not stated"
+        } else {
+            &self.old
+        };
+        write!(
+            f,
+            "{}: {} → {}",
+            self.label,
+            shortened(old, 120),
+            shortened(&self.new, 120)
+        )
+    }
+}
+
+pub(crate) fn system_name(parameters: &Map<String, Value>) -> Option<&str> {
+    parameters
+        .get(SYSTEM)?
+        .get("name")?
+        .as_str()
+        .filter(|name| !name.is_empty())
+}
+
+/// The display name that a proposal about a member gives them.
+pub fn member_name(parameters: &Map<String, Value>) -> Option<Name> {
+    parameters
+        .get(MEMBER)?
+        .get("display_name")?
+        .as_str()?
+        .parse()
+        .ok()
+}
+
+pub(crate) fn set_member_name(parameters: &mut Map<String, Value>, name: &Name) {
+    parameters.insert(MEMBER.to_owned(), json!({"display_name": name}));
+}
+
+/// A file that a proposal cites. Althing stores its hash, never its contents.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Citation {
+    pub name: Label,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub link: String,
+    pub sha256: Digest,
+}
+
+impl Citation {
+    pub fn all(parameters: &Map<String, Value>) -> Vec<Self> {
+        let listed = parameters.get(CITATIONS).and_then(Value::as_array);
+        let citations = listed.into_iter().flatten().map(Self::deserialize);
+        citations.filter_map(Result::ok).collect()
+    }
+}
+
+/// The parameters that carry these facts and citations.
+pub fn parameters(facts: &SystemFacts, citations: &[Citation]) -> Map<String, Value> {
+    let mut parameters = Map::new();
+    if *facts != SystemFacts::default() {
+        parameters.insert(SYSTEM.to_owned(), json!(facts));
+    }
+    if !citations.is_empty() {
+        parameters.insert(CITATIONS.to_owned(), json!(citations));
+    }
+    parameters
+}

@@ -1,0 +1,507 @@
+//! One decision, shown the same way on pages, in mail and in the report.
+
+use maud::{Markup, html};
+
+use crate::SettledState;
+use crate::model::facts::{Citation, FactChange};
+use crate::model::outcome::Outcome;
+use crate::model::register::changed_facts;
+use crate::pages::markdown::markdown;
+use crate::pages::{LinkStyle, decision, parts};
+use crate::proposals::ProposalView;
+use crate::text::{distance, escaped, escaped_lines, plural};
+use crate::wording::consequences;
+use crate::wording::names::Names;
+use crate::wording::progress::{self, CANCELLED, OUTGROWN};
+use crate::wording::words::{self, shortened};
+use althing::rules::action::Matter;
+use althing::rules::state::ProposalState;
+use althing::values::time::Seconds;
+use althing::{Decision, NodeId, ProposalKind, State, Timestamp};
+
+/// What a card in a list shows of the reasons. The proposal's page has all of them.
+const BRIEF_REASONS: usize = 4;
+const BRIEF_CHARS: usize = 280;
+
+pub const NOT_ENFORCED: &str =
+    "A condition in a reason is not enforced. Only the signed terms are.";
+
+/// An objection, or a vote with a reason.
+struct Reason {
+    member: NodeId,
+    who: String,
+    decision: Decision,
+    text: String,
+    occasion: Occasion,
+    entry: u64,
+}
+
+#[derive(Clone, Copy)]
+enum Occasion {
+    InTime,
+    Late,
+    /// In a vote on the same terms that had too few voters.
+    Earlier,
+}
+
+impl Reason {
+    fn line(&self) -> String {
+        match self.text.as_str() {
+            "" => format!("{} {}", self.who, self.verb()),
+            text => format!(
+                "{} {}: {}",
+                self.who,
+                self.verb(),
+                shortened(text, 4 * BRIEF_CHARS)
+            ),
+        }
+    }
+
+    fn single_line(&self) -> String {
+        escaped_lines(&self.line()).join(" ")
+    }
+
+    fn verb(&self) -> &'static str {
+        match (self.decision, self.occasion) {
+            (Decision::Approve, Occasion::InTime) => "approves",
+            (Decision::Reject, Occasion::InTime) => "rejects",
+            (Decision::Abstain, Occasion::InTime) => "abstains",
+            (Decision::Approve, Occasion::Late) => "approved after the decision",
+            (Decision::Reject, Occasion::Late) => "objected after the decision",
+            (Decision::Abstain, Occasion::Late) => "abstained after the decision",
+            (_, Occasion::Earlier) => "rejected it in an earlier vote",
+        }
+    }
+}
+
+/// Everything that someone needs to know before voting on a proposal.
+pub struct Card {
+    /// With display names for the members.
+    pub view: ProposalView,
+    /// The proposer's title. The effect, which is made from the signed terms, always follows it.
+    pub heading: String,
+    pub effect: String,
+    /// The approved facts that it changes.
+    pub changes: Vec<FactChange>,
+    /// What stops if it passes, or what its failure has left running.
+    pub consequences: Vec<String>,
+    /// What Reject will do, while it is open.
+    pub if_rejected: Option<String>,
+    /// What becomes of it if nobody else votes, while it is open.
+    pub outlook: Option<String>,
+    needed: u64,
+    /// The approving weight that ends the vote at once, if any does.
+    decisive: Option<u64>,
+    /// What stands in its way, or who can remove that.
+    status: Option<String>,
+    reasons: Vec<Reason>,
+    now: Timestamp,
+    link: String,
+}
+
+impl Card {
+    pub fn of(state: &SettledState<'_>, names: &Names<'_>, proposal: &ProposalState) -> Self {
+        let (mut view, action) = (ProposalView::of(state, proposal), &proposal.content.action);
+        let voters = view.votes.iter_mut().map(|vote| &mut vote.voter);
+        for member in voters.chain([&mut view.summary.proposer]) {
+            member.name = names.person(member.id);
+        }
+        names.reword(&mut view.summary.preview);
+        view.summary.title = names.plain(&view.summary.title);
+        let mut consequences = Vec::from_iter(consequences::of_failure(state, proposal, state.at));
+        let mut if_rejected = None;
+        let mut outlook = None;
+        if proposal.ended.is_none() {
+            consequences = consequences::of_passing(state, action, state.at);
+            if_rejected = Some(names.plain(&consequences::of_rejecting(state, action, state.at)));
+            outlook = Some(progress::outlook(state, proposal));
+        }
+        let (needed, decisive) = progress::thresholds(state, proposal, view.summary.total_weight);
+        let is_cancelled = proposal.ended.is_none() && names.is_cancelled(action);
+        let mut all_reasons = earlier_rejections(state, names, proposal);
+        all_reasons.extend(reasons(&|node| names.person(node), proposal));
+        Self {
+            heading: view.summary.title.clone(),
+            effect: words::effect(state, names, proposal, &view.summary.preview.sentence),
+            changes: changed_facts(state, proposal),
+            consequences: consequences.iter().map(|text| names.plain(text)).collect(),
+            if_rejected,
+            outlook,
+            needed,
+            decisive,
+            status: progress::named_freeze_status(state, proposal, state.at, &|node| {
+                names.person(node)
+            })
+            .or_else(|| is_cancelled.then(|| CANCELLED.to_owned()))
+            .or_else(|| progress::is_outgrown(state, proposal).then(|| OUTGROWN.to_owned()))
+            .or_else(|| progress::caveat(state, proposal).map(|text| words::with_approval(&text))),
+            reasons: all_reasons,
+            now: state.at,
+            link: LinkStyle::Paths.proposal(proposal.id),
+            view,
+        }
+    }
+
+    /// The card with a status that knows more than the ledger, if there is one.
+    pub fn with_status(mut self, status: Option<String>) -> Self {
+        self.status = status.or(self.status);
+        self
+    }
+
+    /// For a proposal that has no page, because it is not recorded yet.
+    pub fn linking_to(self, link: String) -> Self {
+        Self { link, ..self }
+    }
+
+    /// The card for one member, who is told if the decision is up to them.
+    pub fn read_by(mut self, member: Option<NodeId>) -> Self {
+        let own = self
+            .view
+            .votes
+            .iter()
+            .find(|vote| Some(vote.voter.id) == member && vote.is_awaited);
+        let approving =
+            own.map(|own| self.view.summary.approve_weight + own.weight.min(own.weight_now));
+        if self.status.is_none()
+            && self.view.can_pass
+            && self.decisive.is_some()
+            && approving >= self.decisive
+        {
+            self.status = Some("your approving vote can decide it".to_owned());
+        }
+        self
+    }
+
+    pub fn waits_for(&self, member: Option<NodeId>) -> bool {
+        self.view
+            .votes
+            .iter()
+            .any(|vote| Some(vote.voter.id) == member && vote.is_awaited)
+    }
+
+    /// Whether it may be approved along with others, unread: never members or the policy, nor over an objection.
+    pub fn allows_bulk_approval(&self) -> bool {
+        self.view.action.matter() != Matter::Order
+            && self
+                .reasons
+                .iter()
+                .all(|reason| reason.decision != Decision::Reject)
+    }
+
+    fn count(&self) -> String {
+        let summary = &self.view.summary;
+        let against = match summary.reject_weight {
+            0 => String::new(),
+            weight => format!(", {weight} against"),
+        };
+        format!(
+            "{} for{against} · {} of {} needed",
+            summary.approve_weight, self.needed, summary.total_weight
+        )
+    }
+
+    /// The proposer's words are the only explanation of a freeze that nobody has voted on.
+    fn why(&self) -> Option<String> {
+        let is_urgent = self.view.summary.kind == ProposalKind::EmergencyFreeze;
+        (is_urgent && !self.view.description.is_empty())
+            .then(|| shortened(&self.view.description, BRIEF_CHARS))
+    }
+
+    /// The first explanation that anyone gave for it.
+    pub fn cause(&self) -> Option<String> {
+        let approval = self
+            .reasons
+            .iter()
+            .find(|reason| reason.decision == Decision::Approve);
+        let reason = approval.map(|reason| shortened(&reason.text, BRIEF_CHARS));
+        // Titles that a form made from the name explain nothing.
+        let starts = [
+            "Freeze ",
+            "Renew ",
+            "Revoke ",
+            "Review of ",
+            "Lift the freeze of ",
+        ];
+        let is_generated = starts.iter().any(|start| self.heading.starts_with(start));
+        self.why()
+            .or(reason)
+            .or_else(|| (!is_generated).then(|| self.heading.clone()))
+    }
+
+    /// The first reason that anyone gave against it.
+    pub fn objection(&self) -> Option<String> {
+        let mut objections = self
+            .reasons
+            .iter()
+            .filter(|reason| reason.decision == Decision::Reject);
+        let reason = objections.find(|reason| !reason.text.is_empty())?;
+        Some(shortened(&reason.line(), BRIEF_CHARS))
+    }
+
+    /// The card in a list of a server. `action` stands beside the tally.
+    pub fn brief(&self, action: &Markup) -> Markup {
+        let link = &self.link;
+        let more = self.reasons.len().saturating_sub(BRIEF_REASONS);
+        html! {
+            (self.head(&html! { a href=(link) { (parts::said(&self.heading)) } }))
+            @if let Some(why) = self.why() { p { (parts::prose(&why)) } }
+            div.standing { (self.tally()) (action) }
+            (self.said(BRIEF_REASONS, BRIEF_CHARS))
+            @if more > 0 { p { a href=(link) { (plural(more, "more reason")) } } }
+            (self.terms())
+        }
+    }
+
+    /// The card with every voter, reason and cited file, and without links.
+    pub fn complete(&self) -> Markup {
+        let voters = |decision| {
+            let votes = self
+                .view
+                .votes
+                .iter()
+                .filter(|vote| vote.decision == Some(decision));
+            let names = votes.map(|vote| match vote.remark {
+                Some(remark) => format!("{} ({remark})", vote.voter.name),
+                None => vote.voter.name.clone(),
+            });
+            Vec::from_iter(names).join(", ")
+        };
+        html! {
+            (self.head(&parts::said(&self.heading)))
+            @if !self.view.description.is_empty() { div.case { (markdown(&self.view.description)) } }
+            div.standing { (self.tally()) }
+            @for (decision, label) in [(Decision::Approve, "For"), (Decision::Reject, "Against"), (Decision::Abstain, "Abstained")] {
+                @let names = voters(decision);
+                @if !names.is_empty() { p.soft { (label) ": " (parts::said(&names)) } }
+            }
+            (self.said(usize::MAX, usize::MAX))
+            @for citation in Citation::all(&self.view.parameters) {
+                p.soft { "Cited file: " (parts::said(citation.name.as_str())) " " (parts::said(&citation.link)) " SHA-256 " (parts::hash(&citation.sha256)) }
+            }
+            (self.terms())
+        }
+    }
+
+    fn head(&self, heading: &Markup) -> Markup {
+        let summary = &self.view.summary;
+        let is_soon = summary.deadline < self.now.saturating_add(Seconds::days(3));
+        html! {
+            div.lede {
+                div {
+                    h4 { (heading) }
+                    p.effect { (self.verdict()) (escaped(&self.effect)) }
+                    @for change in &self.changes { p.soft { (escaped(&change.to_string())) } }
+                    @for consequence in &self.consequences { p.consequence { (escaped(consequence)) } }
+                }
+                @match summary.ended_at {
+                    Some(end) => p.when { (Outcome::of_summary(summary).badge()) small { (parts::utc(end)) } },
+                    None => p.when.soon[is_soon] { "closes " (distance(self.now, summary.deadline)) small { (parts::utc(summary.deadline)) } },
+                }
+            }
+        }
+    }
+
+    /// On its own, the effect of a proposal that has not passed would read as a fact.
+    pub fn verdict(&self) -> &'static str {
+        match Outcome::of_summary(&self.view.summary) {
+            Outcome::Open => "Proposed: ",
+            Outcome::Passed => "Decided: ",
+            _ => "Not adopted: ",
+        }
+    }
+
+    /// The outlook, if the count alone suggests that the vote should be over.
+    fn why_still_open(&self) -> Option<&str> {
+        let has_enough = self.view.summary.approve_weight >= self.needed;
+        self.outlook.as_deref().filter(|_| has_enough)
+    }
+
+    fn tally(&self) -> Markup {
+        let awaited = self
+            .view
+            .votes
+            .iter()
+            .filter(|vote| vote.is_awaited)
+            .count();
+        html! {
+            div {
+                (decision::bar(&self.view.summary, Some(self.needed)))
+                p.soft {
+                    (self.count())
+                    @if let Some(status) = &self.status { " · " strong { (escaped(status)) } }
+                    @else if awaited > 0 { " · " (awaited) " yet to vote" }
+                }
+                @if let Some(why) = self.why_still_open() { p.soft { (escaped(why)) } }
+            }
+        }
+    }
+
+    fn said(&self, most: usize, longest: usize) -> Markup {
+        html! {
+            @if !self.reasons.is_empty() {
+                ul.reasons {
+                    @for reason in self.reasons.iter().take(most) {
+                        li class=(reason.decision) {
+                            strong { (parts::said(&reason.who)) } " " (reason.verb())
+                            @if !reason.text.is_empty() { ": " (parts::prose(&shortened(&reason.text, longest))) }
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    fn terms(&self) -> Markup {
+        let summary = &self.view.summary;
+        html! {
+            details.terms {
+                summary { "Signed terms" }
+                p { (summary.preview.sentence) " Proposal " (summary.proposal_id.short()) ", by " (parts::said(&summary.proposer.name)) ". " (NOT_ENFORCED) }
+            }
+        }
+    }
+
+    /// The card as plain text, for mail.
+    pub fn text(&self) -> String {
+        let summary = &self.view.summary;
+        let mut lines = vec![
+            format!("“{}”, proposed by {}", self.heading, summary.proposer.name),
+            format!("{}{}", self.verdict(), self.effect),
+        ];
+        lines.extend(self.changes.iter().map(ToString::to_string));
+        lines.extend(self.consequences.iter().cloned());
+        lines.extend(self.why().map(|why| format!("Why: {why}")));
+        lines.push(match summary.ended_at {
+            Some(end) => format!(
+                "{} · {} on {}",
+                self.count(),
+                Outcome::of_summary(summary).name(),
+                words::moment(end)
+            ),
+            None => format!(
+                "{} · closes on {}",
+                self.count(),
+                words::moment(summary.deadline)
+            ),
+        });
+        lines.extend(self.status.clone().or_else(|| self.outlook.clone()));
+        lines.extend(self.if_rejected.clone());
+        lines.extend(
+            self.reasons
+                .iter()
+                .map(|reason| format!("- {}", reason.line())),
+        );
+        // Indenting keeps a member's line breaks from passing for lines of the card.
+        lines
+            .iter()
+            .map(|line| escaped_lines(line).join("\n    ") + "\n")
+            .collect()
+    }
+}
+
+/// A proposal's rejections in words, each with its member.
+pub fn objections(
+    proposal: &ProposalState,
+    name_of: &dyn Fn(NodeId) -> String,
+) -> Vec<(NodeId, String)> {
+    rejections(name_of, proposal)
+        .map(|reason| (reason.member, reason.single_line()))
+        .collect()
+}
+
+/// The rejections that were recorded after an entry, in words.
+pub fn objections_after(names: &Names<'_>, proposal: &ProposalState, entry: u64) -> Vec<String> {
+    rejections(&|node| names.person(node), proposal)
+        .filter(|reason| reason.entry > entry)
+        .map(|reason| reason.single_line())
+        .collect()
+}
+
+fn rejections(
+    name_of: &dyn Fn(NodeId) -> String,
+    proposal: &ProposalState,
+) -> impl Iterator<Item = Reason> + use<> {
+    let all = reasons(name_of, proposal).into_iter();
+    all.filter(|reason| reason.decision == Decision::Reject)
+}
+
+/// The objections that proposing it again would otherwise hide, in words.
+pub fn earlier_objections(
+    state: &State,
+    names: &Names<'_>,
+    proposal: &ProposalState,
+) -> Vec<String> {
+    let all = earlier_rejections(state, names, proposal).into_iter();
+    all.map(|reason| reason.single_line()).collect()
+}
+
+/// The rejections in earlier votes on the same terms that had too few voters, by members who have not voted since.
+fn earlier_rejections(state: &State, names: &Names<'_>, proposal: &ProposalState) -> Vec<Reason> {
+    let identical = Vec::from_iter(state.proposals.identical(&proposal.content.action));
+    let earlier = identical
+        .into_iter()
+        .rev()
+        .filter(|earlier| earlier.entry < proposal.entry && progress::lacks_voters(state, earlier));
+    let voters = |vote: &ProposalState| {
+        let electorate = vote.electorate.iter();
+        Vec::from_iter(
+            electorate.filter_map(|(node, elector)| elector.vote.as_ref().map(|_| *node)),
+        )
+    };
+    let (mut heard, mut found) = (voters(proposal), Vec::new());
+    for vote in earlier {
+        let rejections = reasons(&|node| names.person(node), vote)
+            .into_iter()
+            .filter(|reason| {
+                reason.decision == Decision::Reject && !heard.contains(&reason.member)
+            });
+        found.extend(rejections.map(|reason| Reason {
+            occasion: Occasion::Earlier,
+            ..reason
+        }));
+        heard.extend(voters(vote));
+    }
+    found
+}
+
+/// Objections first.
+fn reasons(name_of: &dyn Fn(NodeId) -> String, proposal: &ProposalState) -> Vec<Reason> {
+    let mut reasons = Vec::new();
+    for (node, elector) in &proposal.electorate {
+        let votes = [
+            (&elector.vote, Occasion::InTime),
+            (&elector.late_vote, Occasion::Late),
+        ];
+        for (vote, occasion) in votes {
+            let Some(vote) = vote else { continue };
+            let ballot = vote.ballot.content();
+            let decision = if vote.is_contradicted {
+                Decision::Reject
+            } else {
+                ballot.decision
+            };
+            let text = ballot.rationale.as_str().trim().to_owned();
+            if decision == Decision::Reject || !text.is_empty() {
+                reasons.push(Reason {
+                    member: *node,
+                    who: name_of(*node),
+                    decision,
+                    text,
+                    occasion,
+                    entry: vote.entry,
+                });
+            }
+        }
+    }
+    reasons.sort_by_key(|reason| objections_first(Some(reason.decision)));
+    reasons
+}
+
+pub(crate) const fn objections_first(decision: Option<Decision>) -> u8 {
+    match decision {
+        Some(Decision::Reject) => 0,
+        Some(Decision::Abstain) => 1,
+        Some(Decision::Approve) => 2,
+        None => 3,
+    }
+}

@@ -1,0 +1,158 @@
+//! A system's use by day, over a strip of when it was allowed, on one time axis.
+
+use maud::{Markup, html};
+
+use crate::SettledState;
+use crate::model::timeline::Standing;
+use crate::pages::uses::{TABLE, summary};
+use crate::uses::{ChartDay, chart_of};
+use crate::wording::words;
+use althing::Timestamp;
+use althing::records::{DailyUses, UsedName};
+use althing::values::time::Seconds;
+
+/// The width of the axis. Positions are drawn as percentages, so that text keeps its size on a phone.
+const WIDTH: u64 = 1_000;
+/// The room that a label takes on a phone.
+const LABEL_WIDTH: u64 = 440;
+
+// Heights, in pixels.
+const BARS: u64 = 96;
+const STRIP: u64 = 16;
+const LINE: u64 = 18;
+
+/// The latest changes that are drawn, and those that get a label.
+const DRAWN: usize = 200;
+const LABELLED: usize = 4;
+
+/// The start of a new standing.
+pub(crate) struct Change {
+    pub(crate) at: Timestamp,
+    pub(crate) standing: Standing,
+    /// One or two words, such as "revoked".
+    pub(crate) label: &'static str,
+}
+
+struct Axis {
+    start: Timestamp,
+    micros: u64,
+}
+
+impl Axis {
+    fn x(&self, at: Timestamp) -> u64 {
+        let passed = at.as_micros().saturating_sub(self.start.as_micros());
+        let x = u128::from(passed.min(self.micros)) * u128::from(WIDTH) / u128::from(self.micros);
+        u64::try_from(x).unwrap_or(WIDTH)
+    }
+}
+
+fn percent(x: u64) -> String {
+    format!("{}.{}%", x / 10, x % 10)
+}
+
+/// The figure; nothing for a system that was never approved or used.
+pub(crate) fn figure(
+    state: &SettledState<'_>,
+    changes: &[Change],
+    uses: Option<(&UsedName, &DailyUses)>,
+) -> Markup {
+    let days = uses.map_or_else(Vec::new, |(name, uses)| chart_of(state, name, uses));
+    let (start, end) = match (days.first(), days.last(), changes.first()) {
+        (Some(first), Some(last), _) => (first.day, last.day.saturating_add(Seconds::DAY)),
+        (_, _, Some(first)) => (first.at, state.at),
+        _ => return html! {},
+    };
+    let length = end.as_micros().saturating_sub(start.as_micros()).max(1);
+    // The margin shows the present, so that a system that has just stopped does not look allowed.
+    let axis = Axis {
+        start,
+        micros: length + length / 32,
+    };
+    let top = if days.is_empty() { 0 } else { LINE + BARS + 12 };
+    let (labels, lines) = labels(&axis, changes, top + STRIP);
+    let total = uses.map(|(name, uses)| summary(name.kind, uses));
+    html! {
+        figure.uses {
+            p.label { @if days.is_empty() { "When it was allowed" } @else { "Use by day, and whether it was allowed" } }
+            // The history and the caption say the same in words.
+            svg.strip width="100%" height=(top + STRIP + lines * LINE + 4) aria-hidden="true" {
+                (bars(&axis, &days))
+                (strip(&axis, changes, top))
+                (labels)
+            }
+            p.days { span { (words::day(start)) } span { "today" } }
+            figcaption {
+                @if let Some(total) = total { strong { (total) } " " a href=(TABLE) { "Download as CSV" } br; }
+                "The strip is green while it was allowed, red while it was frozen, and grey without an approval."
+            }
+        }
+    }
+}
+
+/// Use that was not allowed is stacked on top. The highest bar has its number.
+fn bars(axis: &Axis, days: &[ChartDay]) -> Markup {
+    let total = |day: &ChartDay| day.allowed.saturating_add(day.denied);
+    let Some(busiest) = days.iter().max_by_key(|day| total(day)) else {
+        return html! {};
+    };
+    let height = |count: u64| match count {
+        0 => 0,
+        _ => (count.saturating_mul(BARS - 2) / total(busiest)).max(2),
+    };
+    let day_width = axis.x(axis.start.saturating_add(Seconds::DAY));
+    let (width, base) = (percent(day_width * 4 / 5), LINE + BARS);
+    html! {
+        rect.all y=(base) width="100%" height="1" {}
+        @for day in days {
+            @let x = percent(axis.x(day.day));
+            @let allowed = height(day.allowed);
+            @let denied = height(day.denied);
+            @if allowed > 0 { rect.good x=(x) y=(base - allowed) width=(width) height=(allowed) {} }
+            @if denied > 0 { rect.bad x=(x) y=(base - allowed - denied) width=(width) height=(denied) {} }
+        }
+        text x=(percent(axis.x(busiest.day) + day_width * 2 / 5)) y=(LINE - 4) text-anchor="middle" { (total(busiest)) }
+    }
+}
+
+fn strip(axis: &Axis, changes: &[Change], top: u64) -> Markup {
+    let changes = &changes[changes.len().saturating_sub(DRAWN)..];
+    let ends = changes.iter().skip(1).map(|next| axis.x(next.at));
+    html! {
+        rect.all y=(top) width="100%" height=(STRIP) {}
+        @for (change, end) in changes.iter().zip(ends.chain([WIDTH])) {
+            @let x = axis.x(change.at);
+            @if change.standing != Standing::NotAllowed && end > 0 {
+                rect.good[change.standing == Standing::Allowed].bad[change.standing == Standing::Frozen]
+                    x=(percent(x)) y=(top) width=(percent(end.saturating_sub(x).max(4))) height=(STRIP) {}
+            }
+        }
+    }
+}
+
+/// The labels of the latest changes, each on the first line that has room for it, and the number of lines.
+fn labels(axis: &Axis, changes: &[Change], top: u64) -> (Markup, u64) {
+    let mut line_ends = [None; LABELLED];
+    let mut placed = Vec::new();
+    for change in &changes[changes.len().saturating_sub(LABELLED)..] {
+        let x = axis.x(change.at);
+        let is_leftwards = x + LABEL_WIDTH > WIDTH;
+        let left = if is_leftwards { x - LABEL_WIDTH } else { x };
+        let mut lines = line_ends.iter_mut().zip(1..);
+        if change.at >= axis.start
+            && let Some((end, line)) = lines.find(|(end, _)| end.is_none_or(|end| end <= left))
+        {
+            *end = Some(left + LABEL_WIDTH);
+            placed.push((change, x, is_leftwards, line));
+        }
+    }
+    let labels = html! {
+        @for (_, x, _, line) in &placed { rect.tick x=(percent(*x)) y=(top) width="1" height=(line * LINE) {} }
+        @for (change, x, is_leftwards, line) in &placed {
+            text x=(percent(*x)) y=(top + line * LINE - 2) dx=(if *is_leftwards { -4 } else { 5 }) text-anchor=[is_leftwards.then_some("end")] {
+                (change.label) ", " (words::short_day(change.at))
+            }
+        }
+    };
+    let lines = placed.iter().map(|(.., line)| *line).max();
+    (labels, lines.unwrap_or(0))
+}

@@ -1,0 +1,382 @@
+//! The report for an auditor: one period, in one printable file.
+
+use std::collections::BTreeMap;
+
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+
+use super::card::Card;
+use super::review::would_continue;
+use super::table::{COLUMNS, sort, table};
+use crate::SettledState;
+use crate::model::integrity::Integrity;
+use crate::model::inventory::{System, systems};
+use crate::model::outcome::Outcome;
+use crate::pages::parts::{self, said};
+use crate::pages::{self, STYLE};
+use crate::text::{escaped, plural, time};
+use crate::uses::{ChartDay, date, denied_of, in_words, sum};
+use crate::wording::names::Names;
+use crate::wording::words::with_approval;
+use althing::GrantKind;
+use althing::authorization::Authorizer;
+use althing::receipts::confirmation::{GroupOutcome, duration};
+use althing::records::{UseCounts, day_before};
+use althing::rules::action::FreezeTarget;
+use althing::rules::state::ProposalState;
+use althing::values::time::Seconds;
+use althing::{Action, ProposalId, ProposalStatus, Subject, Timestamp};
+
+/// Whole days in UTC, because uses are counted by day.
+#[derive(Debug, Clone, Copy)]
+pub struct Period {
+    pub first: Timestamp,
+    /// The last instant that belongs to it.
+    pub last: Timestamp,
+}
+
+impl Period {
+    /// Returns whether it includes an instant.
+    pub fn contains(self, at: Timestamp) -> bool {
+        (self.first..=self.last).contains(&at)
+    }
+
+    /// From the day of `since` through the day of `until`, but not beyond `now`.
+    ///
+    /// # Errors
+    /// A message if the period is empty.
+    pub fn new(since: Timestamp, until: Option<Timestamp>, now: Timestamp) -> Result<Self, String> {
+        let end_of = |day| {
+            Timestamp::from_micros(day_before(day, 0).saturating_add(Seconds::DAY).as_micros() - 1)
+        };
+        let (first, last) = (
+            day_before(since, 0),
+            until.and_then(end_of).map_or(now, |end| end.min(now)),
+        );
+        if first > last {
+            return Err(format!(
+                "the period starts on {}, which is after its end on {}",
+                date(first),
+                date(last)
+            ));
+        }
+        Ok(Self { first, last })
+    }
+}
+
+/// A report. `uses` covers its period, and is `None` if the records are not for the reader, or are not intact.
+pub struct Report<'a> {
+    pub authorizer: &'a Authorizer,
+    pub names: &'a Names<'a>,
+    pub period: Period,
+    pub uses: Option<&'a UseCounts>,
+    /// `None` if the reader may not see the records.
+    pub integrity: Option<&'a Integrity>,
+    /// What the members have confirmed of each stop in the period.
+    pub outcomes: BTreeMap<ProposalId, GroupOutcome>,
+}
+
+type Decided<'a> = (Timestamp, &'a ProposalState);
+
+impl Report<'_> {
+    pub fn title(&self) -> String {
+        format!(
+            "AI governance report, {} to {}",
+            date(self.period.first),
+            date(self.period.last)
+        )
+    }
+
+    /// A file that loads nothing and runs no script.
+    pub fn file(&self) -> String {
+        let group = escaped(self.authorizer.state().name.as_str());
+        let page = html! {
+            (DOCTYPE)
+            html lang="en" {
+                head {
+                    meta charset="utf-8";
+                    meta http-equiv="Content-Security-Policy" content=(pages::csp());
+                    meta name="viewport" content="width=device-width, initial-scale=1";
+                    title { (self.title()) " – " (group) }
+                    style { (PreEscaped(STYLE)) }
+                }
+                body {
+                    header { h1 { (group) } }
+                    main { h2 { (self.title()) } (self.body()) }
+                }
+            }
+        };
+        page.into_string()
+    }
+
+    pub fn body(&self) -> Markup {
+        let (state, last) = (self.authorizer.state(), self.period.last);
+        let ended = state
+            .proposals
+            .iter()
+            .filter_map(|proposal| Some((proposal.ended.as_ref()?.at, proposal)));
+        let mut decided: Vec<Decided<'_>> =
+            ended.filter(|(at, _)| self.period.contains(*at)).collect();
+        decided.sort_by_key(|(at, _)| *at);
+        let mut systems = systems(self.authorizer, self.uses, last, None);
+        sort(state, &mut systems, "name", false);
+        let settled =
+            SettledState::at_hand(&self.authorizer.view().state, state, self.authorizer.now());
+        let headings = html! { @for (_, heading) in COLUMNS { th scope="col" { (heading) } } };
+        html! {
+            div.report {
+                p { "Made on " (time(self.authorizer.now())) ". All times are UTC." }
+                @if let Some(warning) = self.authorizer.health().warning() { p.notice.bad { (escaped(&warning)) } }
+                @for problem in self.integrity.iter().flat_map(|it| it.failure.iter().chain(&it.warnings)) {
+                    p.notice.bad { strong { "Warning: " } (escaped(problem)) "." }
+                }
+                h3 { "Summary" }
+                (self.summary(&systems, &decided))
+                h3 { "Members" }
+                (self.members(&decided))
+                h3 { "Inventory on " (date(last)) }
+                (table(self.names, &systems, &headings, false))
+                h3 { "Decisions" }
+                @if decided.is_empty() { p { "None in this period." } } @else {
+                    div.cards { @for (_, proposal) in &decided { article { (Card::of(&settled, self.names, proposal).complete()) } } }
+                }
+                h3 { "Revocations and freezes" }
+                (listed("Revocations and freezes", &["System", "Proposed", "Decided", "Time to decide", "Time to stop", "Calls denied"], &self.stops(&decided)))
+                p.quiet { "Time to stop runs from the decision's entry in the ledger until the last enforcement point had ended. It comes from the members' signed confirmations, whose signatures were verified for this report. They show what each member signed, not that it is true." }
+                h3 { "Use" }
+                @match self.uses {
+                    Some(uses) => (usage(uses, self.names, self.period)),
+                    None if self.integrity.is_some() => p.notice.bad { "Use is not included, because the records fail verification." },
+                    None => p.notice.open { "Use is not included: your login can't read this server's records." },
+                }
+                @if let Some(integrity) = self.integrity { p.quiet { (integrity.coverage) } }
+                h3 { "Verifying this report" }
+                (self.head())
+            }
+        }
+    }
+
+    fn summary(&self, systems: &[System<'_>], decided: &[Decided<'_>]) -> Markup {
+        let last = self.period.last;
+        let passed = decided
+            .iter()
+            .filter(|(_, proposal)| proposal.status == ProposalStatus::Passed);
+        let stops = passed.filter_map(|(_, proposal)| match &proposal.content.action {
+            Action::EmergencyFreeze { .. } => Some("frozen"),
+            action => action.revokes().map(|_| "revoked"),
+        });
+        let statuses = systems.iter().map(|system| system.status.name());
+        let outcomes = decided
+            .iter()
+            .map(|(_, proposal)| Outcome::of(proposal).name());
+        let is_overdue = |system: &&System<'_>| {
+            let review = &system.approved.review_date;
+            !system.grants.is_empty() && !review.is_empty() && *review < date(last)
+        };
+        let failed = decided.iter().filter_map(|(_, proposal)| {
+            let (_, terms) = proposal.content.action.grants()?;
+            let has_failed = Outcome::of(proposal) == Outcome::Rejected
+                && would_continue(self.authorizer.state(), proposal);
+            has_failed.then(|| self.names.system(terms.subject.as_str()))
+        });
+        let failed = Vec::from_iter(failed);
+        html! {
+            dl.facts #summary {
+                dt { "Systems" } dd { (counted(statuses)) }
+                dt { "Decisions" } dd { (counted(outcomes)) }
+                dt { "Stops" } dd { (counted(stops)) }
+                dt { "Reviews failed" } dd { (failed.len()) @if !failed.is_empty() { ": " (parts::said(&failed.join(", "))) } }
+                dt { "Reviews overdue" } dd { (systems.iter().filter(is_overdue).count()) }
+            }
+        }
+    }
+
+    /// Everyone who was a member at some time in the period.
+    fn members(&self, decided: &[Decided<'_>]) -> Markup {
+        let Period { first, last } = self.period;
+        let members = self.authorizer.state().members.ever();
+        let members = members.filter(|(_, member)| {
+            member.joined_at <= last && member.left_at.is_none_or(|left| left >= first)
+        });
+        let rows = html! {
+            @for (node, member) in members {
+                @let seats = Vec::from_iter(decided.iter().filter_map(|(_, proposal)| proposal.electorate.get(&node)));
+                tr {
+                    th scope="row" { (said(&self.names.person(node))) }
+                    // Weights change, so this is the one that they last voted with.
+                    td { (seats.last().map_or(member.weight, |seat| seat.weight)) }
+                    td { (date(member.joined_at)) }
+                    td { @if let Some(left) = member.left_at.filter(|left| *left <= last) { (date(left)) } }
+                    td { (seats.iter().filter(|seat| seat.vote.is_some()).count()) " of " (plural(seats.len(), "decision")) }
+                }
+            }
+        };
+        listed(
+            "Members",
+            &["Member", "Weight", "Joined", "Left", "Voted on"],
+            &rows,
+        )
+    }
+
+    fn stops(&self, decided: &[Decided<'_>]) -> Markup {
+        let mut rows = Vec::new();
+        for (index, &(at, proposal)) in decided
+            .iter()
+            .enumerate()
+            .filter(|(_, (_, proposal))| proposal.status == ProposalStatus::Passed)
+        {
+            let action = &proposal.content.action;
+            let (target, cause, end) = match (action, action.revokes()) {
+                (_, Some((_, terms))) => {
+                    let state = self.authorizer.state();
+                    let state = SettledState::at_hand(state, state, Timestamp::MAX);
+                    let ids = GrantKind::ALL
+                        .iter()
+                        .flat_map(|kind| state.grants.of(*kind, &terms.subject));
+                    let mut endings =
+                        ids.filter_map(|id| state.ending(*id, state.grants.get(*id)?));
+                    let cause = match endings.any(|(by, _)| by == proposal.id) {
+                        true => "revoked",
+                        false => "the revocation ended no approval",
+                    };
+                    let target = FreezeTarget::Subject(terms.subject.clone());
+                    (target, cause, Timestamp::MAX)
+                }
+                (
+                    Action::EmergencyFreeze {
+                        target,
+                        duration_seconds,
+                    },
+                    _,
+                ) => (
+                    target.clone(),
+                    "frozen",
+                    at.saturating_add(*duration_seconds),
+                ),
+                _ => continue,
+            };
+            let undoes = |later: &Action| match (later, later.grants()) {
+                (Action::LiftFreeze { target: lifted }, _) => {
+                    action.revokes().is_none() && *lifted == target
+                }
+                (_, Some((_, terms))) => {
+                    action.revokes().is_some() && target.covers(&terms.subject)
+                }
+                _ => false,
+            };
+            let undone = decided[index..].iter().find(|(_, later)| {
+                later.status == ProposalStatus::Passed && undoes(&later.content.action)
+            });
+            let end = undone.map_or(end, |(undone, _)| end.min(*undone));
+            let denied = self.denied(|subject| target.covers(subject), at, end);
+            rows.push(html! {
+                tr {
+                    th scope="row" {
+                        @if target == FreezeTarget::Everything { "Everything" } @else { (said(&self.names.system(&target.to_string()))) }
+                        br; small { (cause) }
+                        // Receipts and logs name the system by this.
+                        details.terms { summary { "Identifier" } small { (target) } }
+                    }
+                    td { (time(proposal.opened_at)) }
+                    td { (time(at)) }
+                    td { (elapsed(proposal.opened_at, at)) }
+                    td { @if let Some(outcome) = self.outcomes.get(&proposal.id) { (escaped(&self.names.plain(&outcome.to_string()))) } }
+                    td { @if self.uses.is_some() { (denied) } @else { "not included" } }
+                }
+            });
+        }
+        html! { @for row in rows { (row) } }
+    }
+
+    /// The number of calls that this installation denied between two times.
+    fn denied(&self, covers: impl Fn(&Subject) -> bool, from: Timestamp, end: Timestamp) -> u64 {
+        let all = self.uses.into_iter().flat_map(|uses| uses.enforcements());
+        all.filter(|(subject, _)| covers(subject))
+            .map(|(_, events)| events.denied_since(from) - events.denied_since(end))
+            .fold(0, u64::saturating_add)
+    }
+
+    fn head(&self) -> Markup {
+        let view = self.authorizer.view();
+        html! {
+            dl.facts {
+                dt { "Ledger" } dd { code.hash { (view.state.ledger) } }
+                dt { "Entries" } dd { (view.head.seq) }
+                dt { "Head" } dd { (parts::hash(&view.head.hash)) }
+                dt { "Root hash" } dd { (parts::hash(&view.merkle.root())) }
+            }
+            p {
+                "This report is a summary and is not signed. On any member's ledger, " code { "althing verify" }
+                " checks every signature and decision, and " code { "althing replay --at " (view.head.seq) } " must show this head. "
+                "On this installation, " code { "althing records verify" } " checks the records of use."
+            }
+        }
+    }
+}
+
+/// "5 (2 lapsed, 3 passed)".
+fn counted<'a>(words: impl Iterator<Item = &'a str>) -> String {
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for word in words {
+        *counts.entry(word).or_default() += 1;
+    }
+    let parts = Vec::from_iter(counts.iter().map(|(word, count)| format!("{count} {word}")));
+    match counts.values().sum::<usize>() {
+        0 => "none".to_owned(),
+        total => format!("{total} ({})", parts.join(", ")),
+    }
+}
+
+fn listed(label: &str, headings: &[&str], rows: &Markup) -> Markup {
+    html! { @if rows.0.is_empty() { p { "None in this period." } } @else { (parts::table(label, headings, rows)) } }
+}
+
+fn usage(uses: &UseCounts, names: &Names<'_>, period: Period) -> Markup {
+    let mut by_day = BTreeMap::<Timestamp, (u64, u64)>::new();
+    for (day, reasons) in uses.names.values().flat_map(|used| &used.days) {
+        let (all, denied) = by_day.entry(*day).or_default();
+        *all += reasons.values().sum::<u64>();
+        *denied += denied_of(reasons).values().sum::<u64>();
+    }
+    let days = std::iter::successors(by_day.keys().next().copied(), |day| {
+        Some(day.saturating_add(Seconds::DAY))
+    });
+    let days = days.take_while(|day| *day < period.last).map(|day| {
+        let (all, denied) = by_day.get(&day).copied().unwrap_or_default();
+        ChartDay {
+            day,
+            allowed: all - denied,
+            denied,
+            standing: None,
+        }
+    });
+    let days: Vec<_> = days.collect();
+    let (all, denied) = by_day
+        .values()
+        .fold((0, 0), |sum, day| (sum.0 + day.0, sum.1 + day.1));
+    let summary = format!("Recorded uses: {all}. Not allowed: {denied}.");
+    let rows = html! {
+        @for (name, used) in &uses.names {
+            @let reasons = sum(used.days.values());
+            tr { th scope="row" { (said(&names.system(&name.name))) } td { (reasons.values().sum::<u64>()) } td { (with_approval(&in_words(&denied_of(&reasons)))) } }
+        }
+    };
+    html! {
+        p { strong { (summary) } " These come from this installation's records; other members keep their own." }
+        @if all > 0 {
+            figure.uses {
+                (pages::uses::chart(&days, &summary))
+                figcaption { "Uses per day." @if all > denied { " Those below the line were not allowed." } }
+            }
+            (parts::table("Use", &["System", "Uses", "Not allowed"], &rows))
+        }
+        (pages::uses::set_aside(uses))
+    }
+}
+
+fn elapsed(from: Timestamp, to: Timestamp) -> String {
+    duration(
+        to.as_micros()
+            .saturating_sub(from.as_micros())
+            .div_ceil(1_000),
+    )
+}

@@ -1,0 +1,403 @@
+//! What people call systems and each other.
+
+#![allow(clippy::disallowed_types, reason = "the names are only looked up")]
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::str::FromStr;
+use std::sync::OnceLock;
+
+use percent_encoding::percent_decode_str;
+use unicode_normalization::UnicodeNormalization as _;
+
+use super::progress::offered_key;
+use super::words;
+use crate::input;
+use crate::model::facts::{SYSTEM, member_name, system_name};
+use crate::model::inventory::short_name;
+use crate::model::subjects::subject_for;
+use althing::rules::preview::Preview;
+use althing::values::label::Name;
+use althing::values::slug::Slug;
+use althing::{
+    Action, Digest, GrantKind, NodeId, ProposalKind, ProposalStatus, State, Subject, Timestamp,
+};
+
+/// A person as an inviter types them: `Åsa Lind` is the member `asa-lind`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PersonName {
+    pub name: Slug,
+    pub display_name: Option<Name>,
+}
+
+impl FromStr for PersonName {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let typed = Vec::from_iter(text.split_whitespace()).join(" ");
+        let shown = String::from_iter(typed.nfc()).parse::<Name>();
+        let shown = shown.map_err(|error| error.to_string())?;
+        let ascii = ascii_letters(&typed);
+        // "Dr. 王芳" and "Dr. Ольга" have the same ASCII letters.
+        let loses_a_word = typed
+            .split([' ', '.', '-'])
+            .any(|word| word.contains(char::is_alphanumeric) && ascii_letters(word).is_empty());
+        let name = match input::name(&ascii) {
+            Ok(name) if !loses_a_word => name,
+            _ => with_hash(&ascii, &shown)?,
+        };
+        Ok(Self {
+            display_name: (shown.as_str() != name.as_str()).then_some(shown),
+            name,
+        })
+    }
+}
+
+impl PersonName {
+    /// The name as it was typed.
+    pub fn shown(&self) -> &str {
+        self.display_name
+            .as_ref()
+            .map_or(self.name.as_str(), Name::as_str)
+    }
+
+    /// Whether someone who is shown as `other` is this person, rather than a namesake without the accents.
+    pub fn is_shown_as(&self, other: &str) -> bool {
+        let [own, other] = [self.shown(), other].map(|name| name.replace(' ', "-"));
+        own.to_lowercase() == other.to_lowercase() || appearance(&own) == appearance(&other)
+    }
+
+    /// The same person under a member name of their own, for when someone else has the usual one.
+    #[must_use]
+    pub fn made_distinct(mut self) -> Self {
+        if let Some(shown) = &self.display_name
+            && let Ok(name) = with_hash(&ascii_letters(shown.as_str()), shown)
+        {
+            self.name = name;
+        }
+        self
+    }
+
+    /// Whether a member's name is one that an invitation derives from this display name.
+    pub fn spells(shown: &Name, name: &Slug) -> bool {
+        let Ok(person) = shown.as_str().parse::<Self>() else {
+            return false;
+        };
+        person.name == *name || person.made_distinct().name == *name
+    }
+}
+
+fn ascii_letters(text: &str) -> String {
+    let mut ascii = String::new();
+    for letter in text.nfd().flat_map(char::to_lowercase) {
+        // Unicode does not decompose these into a letter and an accent.
+        match letter {
+            'æ' => ascii += "ae",
+            'œ' => ascii += "oe",
+            'ß' => ascii += "ss",
+            'þ' => ascii += "th",
+            'ð' | 'đ' => ascii.push('d'),
+            'ħ' => ascii.push('h'),
+            'ı' => ascii.push('i'),
+            'ł' => ascii.push('l'),
+            'ø' => ascii.push('o'),
+            'a'..='z' | '0'..='9' | ' ' | '.' | '-' => ascii.push(letter),
+            _ => {}
+        }
+    }
+    ascii
+}
+
+fn with_hash(ascii: &str, shown: &Name) -> Result<Slug, String> {
+    let start = match ascii.trim_matches([' ', '.', '-']) {
+        "" => "member",
+        start => start,
+    };
+    let hash = Digest::of(shown.as_str().as_bytes()).short();
+    input::name(&format!("{start:.50}-{hash}"))
+}
+
+/// The display names of a group's systems and members.
+pub struct Names<'a> {
+    state: &'a State,
+    /// Collected on first use, since many pages name no system.
+    systems: OnceLock<Systems<'a>>,
+    people: BTreeMap<NodeId, String>,
+    /// The fingerprints of keys that no longer stand for the person who was invited.
+    cancelled_keys: BTreeSet<Digest>,
+}
+
+/// The systems that a proposal gives a name. All others go by their identifiers, and are looked up in the state.
+struct Systems<'a> {
+    names: HashMap<&'a str, &'a str>,
+    /// How many of them have a name of each [`appearance`].
+    namesakes: HashMap<Cow<'a, str>, usize>,
+}
+
+impl<'a> Systems<'a> {
+    fn of(state: &'a State) -> Self {
+        let mut systems = Self {
+            names: HashMap::new(),
+            namesakes: HashMap::new(),
+        };
+        for proposal in state.proposals.with_parameter(SYSTEM) {
+            if let Some((_, terms)) = proposal.content.action.grants()
+                && !systems.names.contains_key(terms.subject.as_str())
+            {
+                let id = terms.subject.as_str();
+                systems.add(
+                    id,
+                    given_name(state, &terms.subject).unwrap_or(short_name(id)),
+                );
+            }
+        }
+        systems
+    }
+
+    fn add(&mut self, id: &'a str, name: &'a str) {
+        self.names.insert(id, name);
+        *self.namesakes.entry(appearance(name)).or_default() += 1;
+    }
+}
+
+/// A system's latest name. A mere proposal can't rename a system that the group has approved.
+fn given_name<'a>(state: &'a State, subject: &Subject) -> Option<&'a str> {
+    let mut kinds = GrantKind::ALL.iter();
+    let is_approved = kinds.any(|kind| !state.grants.of(*kind, subject).is_empty());
+    let described = state.proposals.described_about(subject.as_str());
+    let counting = described.filter(|proposal| {
+        proposal.content.action.grants().is_some()
+            && (proposal.status == ProposalStatus::Passed || !is_approved)
+    });
+    let names = counting.filter_map(|proposal| system_name(&proposal.content.parameters));
+    names.last()
+}
+
+/// What a name looks like, in lower case: `chen` also if its first letter is Cyrillic (Unicode TS 39).
+///
+/// ASCII letters stand for themselves, which keeps this fast for a page that compares all names.
+pub(crate) fn appearance(name: &str) -> Cow<'_, str> {
+    if name.is_ascii() {
+        return match name.bytes().any(|byte| byte.is_ascii_uppercase()) {
+            true => name.to_ascii_lowercase().into(),
+            false => name.into(),
+        };
+    }
+    let mut shapes = String::new();
+    for letter in name.nfd() {
+        if letter.is_ascii() {
+            shapes.push(letter);
+            continue;
+        }
+        for shape in unicode_security::skeleton(letter.encode_utf8(&mut [0; 4])) {
+            // The standard files every capital I under the small L.
+            let is_capital_i = shape == 'l' && letter.is_uppercase();
+            shapes.push(if is_capital_i { 'i' } else { shape });
+        }
+    }
+    shapes.to_lowercase().into()
+}
+
+/// A text that keeps its identifiers, each followed by its letters if it is percent-encoded.
+pub fn spelled_out(text: &str) -> String {
+    let words = text.split(' ').map(|word| {
+        let id = word.trim_end_matches([',', '.', ':', ';']);
+        match percent_decode_str(short_name(id)).decode_utf8() {
+            Ok(name) if id.is_ascii() && short_name(id) != id && !name.is_ascii() => {
+                format!("{id} ({name}){}", &word[id.len()..])
+            }
+            _ => word.to_owned(),
+        }
+    });
+    Vec::from_iter(words).join(" ")
+}
+
+impl<'a> Names<'a> {
+    /// Names from signed proposals.
+    pub fn of(state: &'a State) -> Self {
+        let kinds = [ProposalKind::AddNode, ProposalKind::ChangeNode];
+        let proposals = state.proposals.of_kinds(&kinds).into_iter();
+        let passed = proposals.filter(|proposal| proposal.status == ProposalStatus::Passed);
+        let people = passed.filter_map(|proposal| {
+            let node = match &proposal.content.action {
+                Action::AddNode(new) => new.keys.node,
+                Action::ChangeNode(change) => change.node,
+                _ => return None,
+            };
+            Some((node, member_name(&proposal.content.parameters)?.to_string()))
+        });
+        Self {
+            state,
+            systems: OnceLock::new(),
+            people: people.collect(),
+            cancelled_keys: BTreeSet::new(),
+        }
+    }
+
+    fn systems(&self) -> &Systems<'a> {
+        self.systems.get_or_init(|| Systems::of(self.state))
+    }
+
+    /// Adds names that only this installation knows, because the founding statement has no room for them.
+    pub fn with_people(mut self, people: impl IntoIterator<Item = (NodeId, String)>) -> Self {
+        for (node, name) in people {
+            self.people.entry(node).or_insert(name);
+        }
+        self
+    }
+
+    /// Adds the keys whose invitations this installation has cancelled.
+    pub fn with_cancelled_keys(self, cancelled_keys: BTreeSet<Digest>) -> Self {
+        Self {
+            cancelled_keys,
+            ..self
+        }
+    }
+
+    /// Whether an action would admit a key whose invitation was cancelled.
+    pub fn is_cancelled(&self, action: &Action) -> bool {
+        offered_key(action).is_some_and(|key| self.cancelled_keys.contains(&key.fingerprint()))
+    }
+
+    /// Adds the name of a system that is only drafted so far.
+    pub fn propose(&mut self, id: &'a str, name: &'a str) {
+        let systems = self.systems.take();
+        let mut systems = systems.unwrap_or_else(|| Systems::of(self.state));
+        let is_known =
+            systems.names.contains_key(id) || self.state.proposals.has_grant_proposal(id);
+        if !name.is_empty() && !is_known {
+            systems.add(id, name);
+        }
+        self.systems = systems.into();
+    }
+
+    /// A member's display name. If another member's looks the same, the unique name follows.
+    pub fn person(&self, node: NodeId) -> String {
+        let unique = self.state.members.name_of(node);
+        let Some(name) = self.people.get(&node) else {
+            return unique;
+        };
+        if self.namesake(name, node).is_some() {
+            format!("{name} ({unique})")
+        } else {
+            name.clone()
+        }
+    }
+
+    /// A member other than `node` whose name looks like this one.
+    pub fn namesake(&self, name: &str, node: NodeId) -> Option<NodeId> {
+        let name = appearance(name);
+        let mut members = self.state.members.iter();
+        let found = members.find(|(other, member)| {
+            let shown = self
+                .people
+                .get(other)
+                .map_or(member.name.as_str(), String::as_str);
+            *other != node && appearance(shown) == name
+        });
+        found.map(|(other, _)| other)
+    }
+
+    /// Whether several systems have a name that looks like this one.
+    pub fn is_shared(&self, name: &str) -> bool {
+        let systems = self.systems();
+        let look = appearance(name);
+        // Identifiers are ASCII, so their appearance is their lower case.
+        let mut unnamed = BTreeSet::new();
+        for prefix in ["urn:model:", "urn:agent:", ""] {
+            let spellings = self
+                .state
+                .proposals
+                .spellings_of(&format!("{prefix}{look}"));
+            unnamed.extend(spellings.into_iter().map(Subject::as_str));
+        }
+        unnamed.retain(|id| !systems.names.contains_key(id) && appearance(short_name(id)) == look);
+        systems.namesakes.get(&*look).unwrap_or(&0) + unnamed.len() > 1
+    }
+
+    /// The name of a system that has been proposed or drafted.
+    fn known_name<'b>(&'b self, id: &'b str) -> Option<&'b str> {
+        if let Some(name) = self.systems().names.get(id) {
+            return Some(name);
+        }
+        let is_proposed = id.contains(':') && self.state.proposals.has_grant_proposal(id);
+        is_proposed.then(|| short_name(id))
+    }
+
+    /// The members' display names, to build other [`Names`] from.
+    pub fn people(&self) -> BTreeMap<NodeId, String> {
+        self.people.clone()
+    }
+
+    /// The display name for a word such as `asa-lind`. Without a hyphen, it may be an ordinary word.
+    fn person_named(&self, word: &str) -> Option<String> {
+        if !word.contains('-') {
+            return None;
+        }
+        let mut named = self
+            .state
+            .members
+            .ever()
+            .filter(|(_, member)| member.name.as_str() == word);
+        let (node, _) = self.state.members.named(word).or_else(|| named.next())?;
+        Some(self.person(node))
+    }
+
+    /// A system's name. Its identifier follows unless the name spells it, so that a name can't hide what is meant.
+    pub fn system(&self, id: &str) -> String {
+        let short = short_name(id);
+        let Some(name) = self.known_name(id) else {
+            return short.to_owned();
+        };
+        let is_shared = self.is_shared(name);
+        let kind = if id.starts_with("urn:agent:") {
+            GrantKind::Agent
+        } else {
+            GrantKind::Model
+        };
+        let spells_it = || subject_for(name, kind).is_ok_and(|subject| subject.as_str() == id);
+        match (name == short, is_shared) {
+            (true, false) => short.to_owned(),
+            (true, true) if short == id => id.to_owned(),
+            (false, false) if spells_it() => name.to_owned(),
+            (_, true) if short != id => format!("{name} ({kind} {short})"),
+            _ => format!("{name} ({short})"),
+        }
+    }
+
+    /// Puts the warnings and changes of a preview into [plain](Self::plain) words.
+    pub fn reword(&self, preview: &mut Preview) {
+        for warning in &mut preview.warnings {
+            *warning = self.explained(warning);
+        }
+        for change in &mut preview.changes {
+            change.what = self.explained(&change.what);
+        }
+    }
+
+    /// As [`plain`](Self::plain), and in the board's terms. Not for a text that a member wrote, such as a title.
+    pub fn explained(&self, sentence: &str) -> String {
+        self.plain(&words::with_approval(sentence))
+    }
+
+    /// A sentence of the library, with names for identifiers and members, and dates for timestamps.
+    pub fn plain(&self, sentence: &str) -> String {
+        let reworded = sentence.split(' ').map(|word| {
+            let core = match self.known_name(word).is_some() {
+                true => word,
+                false => word.strip_suffix([',', '.', ':', ';']).unwrap_or(word),
+            };
+            let end = &word[core.len()..];
+            if self.known_name(core).is_some() || short_name(core) != core {
+                self.system(core) + end
+            } else if let Ok(at) = core.parse::<Timestamp>() {
+                words::moment(at) + end
+            } else if let Some(person) = self.person_named(core) {
+                person + end
+            } else {
+                word.to_owned()
+            }
+        });
+        Vec::from_iter(reworded).join(" ")
+    }
+}

@@ -1,0 +1,460 @@
+//! What a vote still needs, and what voters should know before they sign.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use super::consequences;
+use crate::SettledState;
+use crate::model::outcome::Outcome;
+use crate::proposals::ProposalView;
+use crate::text::plural;
+use crate::uses::date;
+use althing::guards::{Hazard, has_own_server};
+use althing::ledger::signing::ProposalDraft;
+use althing::rules::action::FreezeTarget;
+use althing::rules::grants::CheckReason;
+use althing::rules::preview::percent;
+use althing::rules::state::ProposalState;
+use althing::rules::tally::{OtherVotes, Shortfall};
+use althing::values::share::Share;
+use althing::{
+    Action, Decision, GrantKind, Member, NodeId, ProposalKind, ProposalStatus, PublicKey, State,
+    Timestamp,
+};
+
+/// The least weight up to `total` that is enough.
+fn least_weight(total: u64, is_enough: impl Fn(u64) -> bool) -> u64 {
+    let (mut low, mut high) = (1, total);
+    while low < high {
+        let middle = low.midpoint(high);
+        if is_enough(middle) {
+            high = middle
+        } else {
+            low = middle + 1
+        }
+    }
+    low
+}
+
+/// The approving weight that a proposal needs at its deadline, given its rejections, and the weight that decides it at
+/// once, if any does.
+pub fn thresholds(state: &State, proposal: &ProposalState, total: u64) -> (u64, Option<u64>) {
+    let rejecting = match &proposal.ended {
+        Some(end) => end.decision.as_ref().map_or(0, |count| count.reject),
+        None => state.tally(proposal).reject,
+    };
+    thresholds_against(state, proposal, total, rejecting)
+}
+
+fn thresholds_against(
+    state: &State,
+    proposal: &ProposalState,
+    total: u64,
+    rejecting: u64,
+) -> (u64, Option<u64>) {
+    let mut rules = proposal.rules.clone();
+    if proposal.ended.is_none() {
+        rules.extend(
+            state
+                .constitution
+                .rules(&state.policy, &proposal.content.action),
+        );
+    }
+    let least = |share: Option<Share>| {
+        share.map_or(1, |share| {
+            least_weight(total, |weight| share.is_met(weight, total))
+        })
+    };
+    // Those who approve can't also reject.
+    let outweighs = |share: Share| {
+        least_weight(total, |weight| {
+            share.is_met(weight, total.min(weight + rejecting))
+        })
+    };
+    let needed = rules
+        .iter()
+        .map(|rule| least(rule.weight).max(rule.assent.map_or(1, outweighs)))
+        .fold(1, u64::max);
+    let early = rules
+        .iter()
+        .map(|rule| least(rule.assent))
+        .fold(needed, u64::max);
+    (
+        needed,
+        rules.iter().all(|rule| !rule.runs_in_full).then_some(early),
+    )
+}
+
+/// Whether an open vote can pass without another approval: as it stands, or once rejections are taken back.
+pub fn has_enough_approvals(state: &State, proposal: &ProposalState) -> bool {
+    let shortfalls = state.shortfalls(proposal, OtherVotes::AsCast);
+    shortfalls
+        .iter()
+        .all(|shortfall| matches!(shortfall, Shortfall::Assent { .. }))
+}
+
+/// The members whose votes an open proposal waits for.
+pub fn awaited(state: &State, proposal: &ProposalState) -> Vec<NodeId> {
+    let view = ProposalView::of(&SettledState::at_hand(state, state, state.now), proposal);
+    let awaited = view.votes.iter().filter(|vote| vote.is_awaited);
+    awaited.map(|vote| vote.voter.id).collect()
+}
+
+/// What becomes of an open vote if nobody else votes, and why it is still open if it has enough approvals.
+pub fn outlook(state: &State, proposal: &ProposalState) -> String {
+    let tally = state.tally(proposal);
+    let (needed, decisive) = thresholds(state, proposal, tally.total);
+    let shortfalls = state.shortfalls(proposal, OtherVotes::AsCast);
+    if shortfalls.is_empty() {
+        let why = match decisive {
+            Some(_) => "the members who have not approved could still defeat it",
+            None => "the policy requires the full voting period",
+        };
+        return format!(
+            "It has enough approving votes and passes at the deadline. It stays open because {why}."
+        );
+    }
+    if tally.approve >= needed {
+        let missing = Vec::from_iter(shortfalls.iter().map(ToString::to_string)).join("; ");
+        return format!("It has enough votes, but not from the members that it needs: {missing}.");
+    }
+    match Outcome::counted(ProposalStatus::Rejected, tally.approve, tally.reject) {
+        Outcome::Rejected => "As it stands, it is rejected at the deadline.".to_owned(),
+        _ => "Without more approving votes, it lapses at the deadline.".to_owned(),
+    }
+}
+
+/// Until when the member's approval of a freeze counts only as part of a majority.
+fn rests_until(member: &Member, at: Timestamp) -> Option<Timestamp> {
+    let end = member
+        .last_minority_freeze()?
+        .saturating_add(State::BRAKE_REST);
+    (at < end).then_some(end)
+}
+
+/// The fewest approvals that add up to `missing`, and everyone who can be one of so few.
+fn fewest(missing: u64, mut members: Vec<(NodeId, u64)>) -> Option<(usize, Vec<NodeId>)> {
+    members.sort_by_key(|(_, weight)| Reverse(*weight));
+    let mut heaviest = 0;
+    for (index, (_, weight)) in members.iter().enumerate() {
+        if heaviest + weight >= missing {
+            let enough = members
+                .iter()
+                .filter(|(_, weight)| heaviest + weight >= missing);
+            return Some((index + 1, enough.map(|(node, _)| *node).collect()));
+        }
+        heaviest += weight;
+    }
+    None
+}
+
+/// For an open freeze: "Not frozen yet: 1 more approval needed, from …".
+pub fn freeze_status(state: &State, proposal: &ProposalState, at: Timestamp) -> Option<String> {
+    named_freeze_status(state, proposal, at, &|node| state.members.name_of(node))
+}
+
+/// As [`freeze_status`], with other names for the members.
+pub fn named_freeze_status(
+    state: &State,
+    proposal: &ProposalState,
+    at: Timestamp,
+    name_of: &dyn Fn(NodeId) -> String,
+) -> Option<String> {
+    let target = frozen_target(proposal).filter(|_| proposal.ended.is_none())?;
+    let mut in_force = state.grants.freezes(at);
+    let is_frozen =
+        in_force.any(|(frozen, _)| frozen == target || *frozen == FreezeTarget::Everything);
+    if is_frozen {
+        return Some("Frozen already by another vote. This one could only extend that.".to_owned());
+    }
+    let needed = approvals_needed(state, proposal, name_of)?;
+    let twins = state.proposals.open();
+    let twins = twins.filter(|twin| twin.id != proposal.id && frozen_target(twin) == Some(target));
+    let notes = BTreeSet::from_iter(twins.filter_map(|twin| split_note(proposal, twin, name_of)));
+    Some(
+        notes
+            .into_iter()
+            .fold(needed, |status, note| format!("{status} {note}")),
+    )
+}
+
+fn frozen_target(proposal: &ProposalState) -> Option<&FreezeTarget> {
+    match &proposal.content.action {
+        Action::EmergencyFreeze { target, .. } => Some(target),
+        _ => None,
+    }
+}
+
+/// A member who joined after a freeze was proposed has to open another, and the approvals of the two don't add up.
+fn split_note(
+    proposal: &ProposalState,
+    twin: &ProposalState,
+    name_of: &dyn Fn(NodeId) -> String,
+) -> Option<String> {
+    let approves = |vote: &ProposalState, node: &NodeId| {
+        let cast = vote
+            .electorate
+            .get(node)
+            .and_then(|elector| elector.vote.as_ref());
+        cast.is_some_and(|cast| cast.ballot.content().decision == Decision::Approve)
+    };
+    let mut elsewhere = twin.electorate.keys().filter(|node| approves(twin, node));
+    if twin.entry > proposal.entry {
+        return elsewhere
+            .any(|node| !proposal.electorate.contains_key(node))
+            .then(|| "A new member has opened another freeze of it: sign Stop again.".to_owned());
+    }
+    let missing = elsewhere
+        .filter(|node| proposal.electorate.contains_key(*node) && !approves(proposal, node));
+    let names = Vec::from_iter(missing.map(|node| name_of(*node))).join(", ");
+    (!names.is_empty())
+        .then(|| format!("Ask {names}, who approved an earlier freeze of it, to sign Stop again."))
+}
+
+fn approvals_needed(
+    state: &State,
+    proposal: &ProposalState,
+    name_of: &dyn Fn(NodeId) -> String,
+) -> Option<String> {
+    let tally = state.tally(proposal);
+    let (mut approving, mut everyone, mut rested) = (0, Vec::new(), Vec::new());
+    for (node, elector) in &proposal.electorate {
+        let Some(member) = state.members.present(*node) else {
+            continue;
+        };
+        let weight = elector.weight.min(member.weight).get();
+        let vote = elector
+            .vote
+            .as_ref()
+            .filter(|vote| !vote.is_contradicted && vote.replacements == member.replacements);
+        if vote.is_some_and(|vote| vote.ballot.content().decision == Decision::Approve) {
+            approving += weight;
+            continue;
+        }
+        everyone.push((*node, weight));
+        if rests_until(member, proposal.opened_at).is_none() {
+            rested.push((*node, weight));
+        }
+    }
+    // Either a minority of members who have their freeze left, or any majority (CON-23).
+    let (minority, _) = thresholds(state, proposal, tally.total);
+    let ways = [
+        fewest(minority.saturating_sub(tally.approve), rested),
+        fewest((tally.total / 2 + 1).saturating_sub(approving), everyone),
+    ];
+    let Some(count) = ways.iter().flatten().map(|(count, _)| *count).min() else {
+        return Some(
+            "Not frozen: too few of this vote's members are left. Propose it again.".to_owned(),
+        );
+    };
+    let shortest = ways.iter().flatten().filter(|(needed, _)| *needed == count);
+    let names = shortest
+        .flat_map(|(_, nodes)| nodes)
+        .map(|node| name_of(*node));
+    let mut names = Vec::from_iter(names.collect::<BTreeSet<_>>());
+    let joint = if names.len() == count { "and" } else { "or" };
+    let last = names.pop()?;
+    let from = if names.is_empty() {
+        last
+    } else {
+        format!("{} {joint} {last}", names.join(", "))
+    };
+    Some(format!(
+        "Not frozen yet: {} needed, from {from}.",
+        plural(count, "more approving vote")
+    ))
+}
+
+pub const CANCELLED: &str =
+    "Its invitation was cancelled, so this key may be lost or someone else's. Reject it.";
+
+pub const OUTGROWN: &str =
+    "It can no longer pass, because the members admitted since it opened can't vote on it.";
+
+/// Whether those who may vote on a proposal are too few to pass it, or were at its end: others were admitted first.
+pub(crate) fn lacks_voters(state: &State, proposal: &ProposalState) -> bool {
+    // A freeze has a status of its own, and the Stop page opens a new one.
+    if proposal.content.action.kind() == ProposalKind::EmergencyFreeze {
+        return false;
+    }
+    let electorate = proposal
+        .electorate
+        .values()
+        .map(|elector| elector.weight.get())
+        .sum::<u64>();
+    match &proposal.ended {
+        None => {
+            state.tally(proposal).total > electorate
+                && !state.shortfalls(proposal, OtherVotes::Approve).is_empty()
+        }
+        Some(end) => end.decision.as_ref().is_some_and(|count| {
+            proposal.status == ProposalStatus::Rejected
+                && thresholds_against(state, proposal, count.total, 0).0 > electorate
+        }),
+    }
+}
+
+/// Whether a vote can't pass because others were admitted first, or could not although nobody objected.
+pub fn is_outgrown(state: &State, proposal: &ProposalState) -> bool {
+    let count = proposal
+        .ended
+        .as_ref()
+        .and_then(|end| end.decision.as_ref());
+    count.is_none_or(|count| count.reject == 0) && lacks_voters(state, proposal)
+}
+
+/// Whether an [outgrown](is_outgrown) vote still has to be proposed again. An admission's key claim stays valid.
+pub fn can_be_proposed_again(state: &State, proposal: &ProposalState) -> bool {
+    let action = &proposal.content.action;
+    let takes_its_place = |later: &ProposalState| {
+        let other = &later.content.action;
+        let is_alike = || other.kind() == action.kind() && other.subject() == action.subject();
+        match later.status {
+            ProposalStatus::Passed => is_alike() || other.overtakes(action),
+            _ => other == action || action.kind() == ProposalKind::AddNode && is_alike(),
+        }
+    };
+    let newest_first = state.proposals.iter().rev();
+    let mut later = newest_first.take_while(|later| later.entry > proposal.entry);
+    is_outgrown(state, proposal)
+        && offered_key(action).is_none_or(|key| !state.members.knows_key(key))
+        && !later.any(takes_its_place)
+}
+
+/// The same proposal under a title of its own, so that it does not count as the one that is still open.
+#[must_use]
+pub fn again(proposal: &ProposalState) -> ProposalDraft {
+    let content = proposal.content.clone();
+    ProposalDraft {
+        action: content.action,
+        title: format!("{}, again", content.title)
+            .parse()
+            .unwrap_or(content.title),
+        description: content.description,
+        parameters: content.parameters,
+    }
+}
+
+/// The voting key that a proposal would admit.
+pub fn offered_key(action: &Action) -> Option<&PublicKey> {
+    match action {
+        Action::AddNode(new) => Some(&new.keys.voting_key),
+        Action::ReplaceKey { keys } => Some(&keys.voting_key),
+        _ => None,
+    }
+}
+
+/// Why approvals of an open vote are refused, if they are.
+pub fn refusal(state: &State, proposal: &ProposalState) -> Option<String> {
+    let hazard = Hazard::check_approval(state, proposal).err()?;
+    Some(format!("Further approving votes are refused: {hazard}."))
+}
+
+/// Why an open vote would not do what its terms suggest.
+pub(crate) fn caveat(state: &State, proposal: &ProposalState) -> Option<String> {
+    let terms = proposal
+        .content
+        .action
+        .grants()
+        .filter(|_| proposal.ended.is_none());
+    refusal(state, proposal).or_else(|| crate::overlap::revived(state, terms?.1))
+}
+
+/// What to know before signing, beyond the preview of the action itself.
+pub fn warning(state: &State, action: &Action, at: Timestamp) -> Option<String> {
+    let mut sentences = consequences::of_passing(state, action, at);
+    sentences.extend(caution(state, action, at));
+    (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
+/// The part of [`warning`] that a card does not show by itself.
+pub fn caution(state: &State, action: &Action, at: Timestamp) -> Option<String> {
+    match action {
+        Action::EmergencyFreeze { .. } => Some(freeze_rule(state, at)),
+        _ => replica_warning(state, action)
+            .or_else(|| surviving_grant(state, action, at))
+            .or_else(|| crate::overlap::warning(state, action, at)),
+    }
+}
+
+/// A revocation ends grants of one kind only, although its sentence reads as if the subject stopped.
+fn surviving_grant(state: &State, action: &Action, at: Timestamp) -> Option<String> {
+    let (kind, terms) = action.revokes()?;
+    if terms.grant_id.is_some() {
+        return None;
+    }
+    let subject = &terms.subject;
+    let survives = |other: &GrantKind| {
+        let standing = state.grants.standing(*other, subject);
+        let mut grants = standing.filter_map(|id| state.grants.get(id));
+        *other != kind && grants.any(|grant| grant.state(at) != CheckReason::Expired)
+    };
+    let other = GrantKind::ALL.iter().copied().find(survives)?;
+    if (kind, other) == (GrantKind::Agent, GrantKind::Delegation) {
+        return Some(format!(
+            "This also stops {subject} from acting under its delegations, and those who act under them in turn."
+        ));
+    }
+    Some(format!(
+        "This does not end the {other} grant of {subject}. To end that, propose to revoke the {other}."
+    ))
+}
+
+fn freeze_rule(state: &State, at: Timestamp) -> String {
+    let rule = "A freeze needs more than a third of the votes. If it passes without a majority, everyone who approved \
+        has used their one such freeze in 30 days. A majority can always freeze.";
+    let resting = state.members.iter().filter_map(|(_, member)| {
+        Some(format!(
+            "{} (until {})",
+            member.name,
+            date(rests_until(member, at)?)
+        ))
+    });
+    match resting.collect::<Vec<_>>().join(", ").as_str() {
+        "" => rule.to_owned(),
+        names => format!("{rule} Already used by {names}."),
+    }
+}
+
+/// Passkey members have no machine key, so no replica signs for them.
+fn replica_warning(state: &State, action: &Action) -> Option<String> {
+    let present = |node| state.members.present(node);
+    let (node, weight, has_server) = match action {
+        Action::AddNode(new) => (
+            new.keys.node,
+            new.weight.get(),
+            new.keys.machine_key.is_some(),
+        ),
+        Action::ReplaceKey { keys } => (
+            keys.node,
+            present(keys.node)?.weight.get(),
+            keys.machine_key.is_some(),
+        ),
+        Action::ChangeNode(change) => (
+            change.node,
+            change.weight?.get(),
+            has_own_server(state, change.node),
+        ),
+        Action::RemoveNode { node } => (*node, 0, false),
+        _ => return None,
+    };
+    let others = state.members.iter().filter(|(other, _)| *other != node);
+    let after = others.map(|(other, member)| (member.weight.get(), has_own_server(state, other)));
+    let (mut without, mut total) = (0, 0);
+    for (weight, has_server) in after.chain([(weight, has_server)]) {
+        total += weight;
+        without += if has_server { 0 } else { weight };
+    }
+    let consequence = match without {
+        _ if without * 3 <= total => return None,
+        _ if without * 2 < total => {
+            "more than a third. If a few other members' servers fail, the rest can't"
+        }
+        _ => "half or more. The other members' servers alone can't",
+    };
+    Some(format!(
+        "Members without a server of their own would hold {} of the votes, which is {consequence} \
+         confirm the history, sign receipts or replace a failed host.",
+        percent(without, total)
+    ))
+}

@@ -1,0 +1,30 @@
+//! Reads other programs' logs: rows, mappings, previews, calls, paths, times and repeats.
+//!
+//! It turns a row into drafts of records, with a verdict from `usage` and a pseudonym from `privacy`. Only `store` puts
+//! drafts on the chain, so a dry run and a real import read a log with the same code.
+
+pub(crate) mod amounts;
+pub(crate) mod calls;
+pub(crate) mod governance_export;
+pub(crate) mod layout;
+pub(crate) mod log_form;
+pub(crate) mod log_line;
+pub(crate) mod log_reader;
+pub(crate) mod mapping;
+pub(crate) mod obstacles;
+pub(crate) mod older_log;
+pub(crate) mod options;
+pub(crate) mod paths;
+pub(crate) mod positions;
+pub(crate) mod presets;
+pub(crate) mod preview;
+pub(crate) mod repeats;
+pub(crate) mod report;
+pub(crate) mod reported;
+pub(crate) mod row;
+pub(crate) mod row_context;
+pub(crate) mod spelling;
+pub(crate) mod subject_keys;
+pub(crate) mod subjects;
+pub(crate) mod times;
+pub(crate) mod unmapped_names;

@@ -1,0 +1,471 @@
+//! Turns rows into drafts of records: map the fields, judge, replace the person, encrypt.
+
+use std::borrow::Cow;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::PoisonError;
+
+use serde::Serialize;
+
+use super::calls::CallReader;
+use super::log_form::short;
+use super::log_line::{lines_of, unquoted};
+use super::mapping;
+use super::repeats::Repeats;
+use super::report::{Problem, excerpt};
+use super::row::{Doubt, Row};
+use super::row_context::{ContextReader, Question};
+use super::subject_keys::RowValues;
+use crate::authorization::{Authorizer, Unavailable};
+use crate::records::LogMember::{About, Input, Model, Person, Request, Tool, Version};
+use crate::records::privacy::follow_ups::RequestIndex;
+use crate::records::privacy::persons::{PersonKey, PersonKeys};
+use crate::records::privacy::sealing::Sealer;
+use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedMembers};
+use crate::records::store::marks::Marks;
+use crate::records::store::settings::Settings;
+use crate::records::usage::judgement::{Judgement, RecentAnswers};
+use crate::records::{
+    CallGroup, LogOptions, LogReport, RecordKind, RecordMark, RecordsError, is_late,
+};
+use crate::rules::grants::CheckReason;
+use crate::values::digest::Digest;
+use crate::values::id::Subject;
+use crate::values::scope::ScopeKey;
+use crate::values::time::Timestamp;
+
+/// The most bytes of the records of one submission. With a batch that is nearly full they still fit into one write.
+const MAX_SUBMISSION_BYTES: usize = 56 << 20;
+
+/// Everything in a record that follows from its model, version, tool, context and marks.
+pub(crate) struct Judged {
+    fields: SharedMembers,
+    hidden_context: Option<String>,
+    reason: Option<CheckReason>,
+    is_unjudged: bool,
+    unavailable: Option<Unavailable>,
+}
+
+/// Everything that a call's verdict depends on, besides its time.
+type CallKey = (
+    [Option<String>; 4],
+    RowValues,
+    (Marks, RecordKind, Option<Doubt>),
+);
+
+/// Judges the calls of one submission.
+pub(crate) struct Judge<'a> {
+    options: &'a LogOptions,
+    authorizer: &'a Authorizer,
+    /// The id of the mapping that the records name.
+    mapping: Option<String>,
+    answers: RecentAnswers<CallKey, Judged>,
+}
+
+impl<'a> Judge<'a> {
+    pub(crate) const fn new(
+        options: &'a LogOptions,
+        authorizer: &'a Authorizer,
+        mapping: Option<String>,
+    ) -> Self {
+        Self {
+            options,
+            authorizer,
+            mapping,
+            answers: RecentAnswers::new(),
+        }
+    }
+
+    fn judge(&mut self, row: &mut Row<'_>, question: &Question, report: &mut LogReport) -> &Judged {
+        let index = self.answer(row, question);
+        let Some(cause) = self.answers.get(index).unavailable.clone() else {
+            return self.answers.get(index);
+        };
+        let now = self.authorizer.now();
+        // An outage of today says nothing about a call of last week.
+        if row.time.is_some_and(|time| is_late(time, now)) {
+            let why = format!("authorization is unavailable here: {cause}");
+            row.doubt(
+                Doubt::Subject,
+                Problem::Unavailable,
+                &why,
+                cause.hint(),
+                report,
+            );
+        } else {
+            report.note(Problem::Unavailable, "", || {
+                format!(
+                    "authorization was unavailable, which counts as frozen: {cause}; {}",
+                    cause.hint()
+                )
+            });
+        }
+        let index = self.answer(row, question);
+        self.answers.get(index)
+    }
+
+    /// Returns the index of a call's verdict among the recent answers.
+    fn answer(&mut self, row: &Row<'_>, question: &Question) -> usize {
+        let subject = question.keys.subject.as_ref().map(Subject::as_str);
+        let actor = [row.get(Model), row.get(Version), row.get(Tool), subject];
+        let facts = (
+            row.marks,
+            row.kind,
+            row.doubt.as_ref().map(|(doubt, _)| *doubt),
+        );
+        self.answers.index_of(
+            |(known_actor, known_values, known_facts)| {
+                *known_facts == facts
+                    && known_actor.each_ref().map(Option::as_deref) == actor
+                    && *known_values == question.values
+            },
+            row.time.unwrap_or(self.authorizer.now()),
+            || {
+                let key = (
+                    actor.map(|name| name.map(str::to_owned)),
+                    question.values.clone(),
+                    facts,
+                );
+                (
+                    key,
+                    judge(
+                        row,
+                        question,
+                        self.options,
+                        self.authorizer,
+                        self.mapping.as_deref(),
+                    ),
+                )
+            },
+        )
+    }
+
+    /// Says what would become of a call, and why.
+    pub(crate) fn explain(
+        &mut self,
+        kind: RecordKind,
+        row: &mut Row<'_>,
+        question: &Question,
+        report: &mut LogReport,
+    ) -> CallGroup {
+        let (keys, given) = (&question.keys, &self.options.form.context);
+        let at = row.time.unwrap_or(self.authorizer.now());
+        let judged = self.judge(row, question, report);
+        let (reason, why) = match (judged.reason, &row.doubt) {
+            (None, _) => (
+                "denied-attempt",
+                "the log says that the call was refused".to_owned(),
+            ),
+            (_, Some((_, why))) if judged.is_unjudged => ("unjudged", why.clone()),
+            (Some(reason @ CheckReason::OutOfScope), _) => {
+                let (context, _) = keys.merge(given, &question.values, false);
+                let outside = keys
+                    .keys_outside(&context, at)
+                    .min_by_key(Vec::len)
+                    .unwrap_or_default();
+                let outside =
+                    Vec::from_iter(outside.into_iter().map(ScopeKey::as_str)).join(" and ");
+                let tool = row
+                    .get(Tool)
+                    .map(|tool| format!(", in a call of {}", excerpt(&unquoted(tool))));
+                (
+                    reason.name(),
+                    format!("outside the grant's {outside}{}", tool.unwrap_or_default()),
+                )
+            }
+            (Some(reason @ CheckReason::NoGrant), _) => {
+                match keys.grants.iter().map(|grant| grant.granted_at).min() {
+                    Some(first) => (
+                        reason.name(),
+                        format!("the call predates the first grant, of {first}"),
+                    ),
+                    None => (reason.name(), "the group has never approved it".to_owned()),
+                }
+            }
+            (Some(reason), _) => (reason.name(), String::new()),
+        };
+        let logged = || name(row.get(Model).unwrap_or_default()).into_owned();
+        CallGroup {
+            kind,
+            subject: keys
+                .subject
+                .as_ref()
+                .map_or_else(logged, ToString::to_string),
+            reason,
+            why,
+        }
+    }
+}
+
+/// The state of one submission.
+struct Submission<'a> {
+    options: &'a LogOptions,
+    now: Timestamp,
+    contexts: ContextReader<'a>,
+    judge: Judge<'a>,
+}
+
+/// Reads logs while the write lock is held.
+pub(crate) struct LogReader<'a> {
+    ledger: &'a Path,
+    pub(crate) persons: PersonKeys,
+    pub(crate) drafts: RecordDrafts,
+    settings: Settings,
+    /// The last record on disk when the lock was taken.
+    written: u64,
+    requests: &'a mut RequestIndex,
+    sealer: Sealer,
+    output: String,
+}
+
+impl<'a> LogReader<'a> {
+    pub(crate) fn open(
+        ledger: &'a Path,
+        written: u64,
+        requests: &'a mut RequestIndex,
+    ) -> Result<Self, RecordsError> {
+        requests.begin_turn(written);
+        let settings = Settings::load(ledger)?;
+        Ok(Self {
+            ledger,
+            written,
+            persons: crate::records::privacy::erasures::keys_for_writing(ledger, &settings)?,
+            drafts: RecordDrafts::default(),
+            settings,
+            requests,
+            sealer: Sealer::default(),
+            output: String::new(),
+        })
+    }
+
+    /// Adds a draft for each call, or none at all. The drafts will follow the record `tip`.
+    pub(crate) fn read(
+        &mut self,
+        options: &LogOptions,
+        log: &[u8],
+        authorizer: &Authorizer,
+        tip: u64,
+    ) -> Result<LogReport, RecordsError> {
+        let (count, bytes) = (self.drafts.count(), self.drafts.bytes());
+        let mut repeats = (options.repeats.as_ref())
+            .map(|repeats| repeats.lock().unwrap_or_else(PoisonError::into_inner));
+        if let Some(repeats) = &mut repeats {
+            repeats.catch_up(tip + count as u64, self.written, &self.persons)?;
+        }
+        let (now, mut report) = (authorizer.now(), LogReport::default());
+        let text = options.mapping_text();
+        report.mapping = text
+            .map(|text| mapping::save(self.ledger, &text))
+            .transpose()?;
+        let mut submission = Submission {
+            options,
+            now,
+            contexts: ContextReader::judging(options, authorizer),
+            judge: Judge::new(options, authorizer, report.mapping.clone()),
+        };
+        let calls = CallReader::new(options, now);
+        let read = lines_of(log).try_for_each(|line| {
+            report.counts.latin1 += u64::from(matches!(line, Cow::Owned(_)));
+            calls.read(&line, &mut report, |row, report| {
+                self.add(row, &mut submission, repeats.as_deref_mut(), report)
+            })?;
+            if self.drafts.bytes() - bytes > MAX_SUBMISSION_BYTES {
+                return Err(RecordsError::TooMany(report.rows));
+            }
+            Ok(())
+        });
+        read.inspect_err(|_| self.drafts.truncate(count))?;
+        if let Some(repeats) = &mut repeats {
+            repeats.add_own(report.counts.recorded);
+        }
+        Ok(report)
+    }
+
+    /// Returns whether the call belongs to this import, even if it is a repeat.
+    fn add(
+        &mut self,
+        row: &mut Row<'_>,
+        submission: &mut Submission<'_>,
+        repeats: Option<&mut Repeats>,
+        report: &mut LogReport,
+    ) -> Result<bool, RecordsError> {
+        let (options, now) = (submission.options, submission.now);
+        let Some(question) = submission.contexts.read(row, report) else {
+            return Ok(false);
+        };
+        let owner = self.request_owner(row)?;
+        if let Some(repeats) = repeats
+            && repeats.take(row, &question, &options.form.context, &mut self.persons)?
+        {
+            report.repeated += 1;
+            return Ok(true);
+        }
+        row.count(report);
+        let (person, key) = self.protect(row, owner, options, now, report)?;
+        row.marks = row.marks.with(RecordMark::Erasable, key.is_some());
+        let (at, judged) = (
+            row.time.unwrap_or(now),
+            submission.judge.judge(row, &question, report),
+        );
+        let (about, request) = (row.get(About).map(name), row.get(Request).map(name));
+        let mut draft = RecordDraft {
+            kind: row.kind,
+            happened_at: at,
+            about: about.as_deref(),
+            input: row.get(Input).map(|input| Digest::of(input.as_bytes())),
+            person,
+            request: request.as_deref(),
+            shared: &judged.fields,
+            output: row.output(&mut self.output),
+        };
+        let mut is_kept = true;
+        if let Some(key) = &key {
+            is_kept = self
+                .sealer
+                .seal(&mut draft, judged.hidden_context.as_deref(), key)?;
+            self.requests.add(draft.request, key.slot);
+        }
+        is_kept &= self.drafts.push(&draft);
+
+        if judged.is_unjudged {
+            report.unjudged += 1;
+        } else if let Some(reason) = judged
+            .reason
+            .filter(|reason| *reason != CheckReason::Granted)
+        {
+            report.counts.denied += 1;
+            *report.counts.reasons.entry(reason).or_default() += 1;
+        }
+        report.counts.late += u64::from(is_late(at, now));
+        report.counts.cut += u64::from(!is_kept);
+        Ok(true)
+    }
+
+    /// Returns the key slot of the erasable request that a follow-up is about. The follow-up is as
+    /// personal as that request, and its `user` is then only its author.
+    fn request_owner(&mut self, row: &mut Row<'_>) -> Result<Option<u64>, RecordsError> {
+        let request = (row.kind == RecordKind::FollowUp && !row.is_event())
+            .then(|| row.get(About).or(row.get(Request)));
+        let owner = match request.flatten() {
+            None => return Ok(None),
+            Some(request) if self.settings.has_erasable => {
+                self.requests.owner_of(self.ledger, &unquoted(request))?
+            }
+            Some(_) => None,
+        };
+        match owner {
+            Some(owner) if !owner.is_shared && row.is_person_a_user() => row.release_person(),
+            _ => row.marks = row.marks.with(RecordMark::Authored, row.is_person_a_user()),
+        }
+        Ok(owner.map(|owner| owner.slot))
+    }
+
+    /// Returns a row's pseudonym and the key that its content is encrypted under, if any.
+    fn protect(
+        &mut self,
+        row: &Row<'_>,
+        owner: Option<u64>,
+        options: &LogOptions,
+        now: Timestamp,
+        report: &mut LogReport,
+    ) -> Result<(Option<Digest>, Option<PersonKey>), RecordsError> {
+        let is_wanted = options.is_erasable() || self.settings.erasable;
+        let person = row.get(Person).map(unquoted);
+        let inherited = owner.map(|slot| self.persons.key_in(slot)).transpose()?;
+        let is_about_erased = matches!(inherited, Some(None));
+        // A row without a reliable time may be an old one, unless a running program reports it.
+        // A time in the future is usually a local one that was taken for UTC.
+        let is_doubtful = row.marks.has(RecordMark::DoubtfulTime)
+            || row.time.is_some_and(|time| is_late(now, time));
+        let time = match row.time {
+            _ if is_about_erased || is_doubtful => Some(Timestamp::EARLIEST),
+            None => options.is_imported.then_some(Timestamp::EARLIEST),
+            time => time,
+        };
+        let is_erased =
+            |person: &str| time.is_some_and(|time| self.persons.is_forgotten_since(person, time));
+        let is_forgotten = match (&person, &row.hidden_person) {
+            (Some(person), _) => is_erased(person),
+            (None, Some(hidden)) => is_about_erased || is_erased(&unquoted(hidden)),
+            (None, None) => is_about_erased,
+        };
+        let (pseudonym, key) = match person {
+            _ if is_forgotten => {
+                let lost = owner.filter(|_| person.is_none() && is_about_erased);
+                let (field, message) = match lost
+                    .map(|slot| self.persons.was_destroyed(slot))
+                    .transpose()?
+                {
+                    Some(false) => (
+                        "key",
+                        "the key of this follow-up's request is missing, so its content is erased at once; restore the latest keys, then record it again, from a file with --again",
+                    ),
+                    _ => (
+                        "",
+                        "this row is about a forgotten person and is not known to be newer than the erasure, so its content is erased at once",
+                    ),
+                };
+                report.note(Problem::Forgotten, field, || message.into());
+                (None, Some(PersonKey::random(PersonKey::NO_SLOT)?))
+            }
+            Some(person) => {
+                let key = (is_wanted || owner.is_some()).then(|| self.persons.key(&person));
+                (Some(self.persons.pseudonym(&person)?), key.transpose()?)
+            }
+            None => (None, inherited.flatten()),
+        };
+        if key.is_some() && !self.settings.has_erasable {
+            let settings = Settings {
+                has_erasable: true,
+                ..self.settings.clone()
+            };
+            settings.save(self.ledger)?;
+            self.settings = settings;
+        }
+        row.check_privacy(is_wanted, key.is_some(), report);
+        Ok((pseudonym, key))
+    }
+}
+
+fn judge(
+    row: &Row<'_>,
+    Question { keys, values }: &Question,
+    options: &LogOptions,
+    authorizer: &Authorizer,
+    mapping: Option<&str>,
+) -> (Judged, Range<Timestamp>) {
+    let (form, subject) = (&options.form, keys.subject.as_ref());
+    let (context, hidden) = match row.is_event() {
+        true => Default::default(),
+        false => keys.merge(&form.context, values, row.marks.has(RecordMark::Erasable)),
+    };
+    let at = row.time.unwrap_or(authorizer.now());
+    let asked = subject.filter(|_| row.kind.is_judged());
+    let ruling = Judgement::authorize(authorizer, row.kind, asked, &context, at, row.marks);
+    let doubt = row.doubt.as_ref().filter(|_| row.kind.is_judged());
+    let ruling = ruling.with_doubt(doubt.map(|(doubt, _)| *doubt));
+    let judgement = row.kind.is_judged().then_some(ruling.judgement);
+    let judged = Judged {
+        fields: SharedMembers {
+            context: ruling.marks.encode_with(&context, mapping),
+            judgement: json(judgement),
+            model: json(row.get(Model).map(name)),
+            subject: json(subject),
+            tool: json(row.get(Tool).map(name)),
+            version: json(row.get(Version).map(name)),
+        },
+        hidden_context: Marks::default().encode(&hidden),
+        reason: judgement.map(|judgement| judgement.reason),
+        is_unjudged: ruling.marks.has(RecordMark::Unjudged),
+        unavailable: ruling.unavailable,
+    };
+    (judged, ruling.period)
+}
+
+fn json(value: Option<impl Serialize>) -> Option<String> {
+    serde_json::to_string(&value?).ok()
+}
+
+fn name(value: &str) -> Cow<'_, str> {
+    short(unquoted(value))
+}

@@ -1,0 +1,66 @@
+//! Finds a value that keeps a mapped path from being followed, such as a saved event stream where an object is expected.
+//!
+//! What lies behind such a value is unknown, so the call can't be granted.
+
+use super::log_line::{LoggedMember, unquoted};
+use super::paths::{children, select, step};
+
+/// Text that a path would have to enter, but that is not JSON.
+pub(crate) struct Text<'a> {
+    pub(crate) text: &'a str,
+    /// The part of the path that lies inside it.
+    pub(crate) rest: &'a str,
+}
+
+/// Returns whether a text starts like a printed object, cut-off JSON or an event stream, rather than like prose.
+pub(crate) fn is_serialized(text: &str) -> bool {
+    let start = text.trim_start_matches(|letter: char| letter == '[' || letter.is_whitespace());
+    let word = start.split_whitespace().next().unwrap_or_default();
+    word.contains(['{', '=']) || word.starts_with("data:") || word.starts_with("event:")
+}
+
+/// Returns whether a line that is not a JSON object seems to have been one.
+pub(crate) fn is_damaged(line: &str) -> bool {
+    line.contains("{\"") || line.ends_with('}')
+}
+
+/// Returns whether a value on the way to a path has the wrong shape. `counts` decides that for text.
+pub(crate) fn is_blocked(
+    fields: &[LoggedMember<'_>],
+    path: &str,
+    counts: &dyn Fn(Text<'_>) -> bool,
+) -> bool {
+    fields.iter().any(|field| match step(path, &field.name) {
+        None | Some("") => false,
+        Some(rest) => is_blocked_in(field.value, rest, counts),
+    })
+}
+
+/// As [`is_blocked`], for a path that starts inside a JSON value.
+pub(crate) fn is_blocked_in(json: &str, path: &str, counts: &dyn Fn(Text<'_>) -> bool) -> bool {
+    let text = unquoted(json);
+    let text = text.trim();
+    let Some(fields) = children(text) else {
+        let is_text = json.starts_with('"') && !text.is_empty();
+        return is_text && counts(Text { text, rest: path });
+    };
+    let is_list = text.starts_with('[');
+    let expects_list = path.starts_with(|letter: char| letter == '*' || letter.is_ascii_digit());
+    if is_list && !expects_list {
+        return fields.iter().any(|item| {
+            let item_text = unquoted(item.value);
+            match children(item_text.trim()) {
+                Some(inner) => !select(&inner, path).is_empty(),
+                None => is_blocked_in(item.value, path, counts),
+            }
+        });
+    }
+    // One item may stand in place of its list. JSON inside a string may just as well be a model's answer.
+    if json.starts_with('{')
+        && let Some(rest) = path.strip_prefix("*.")
+        && !select(&fields, rest).is_empty()
+    {
+        return true;
+    }
+    is_blocked(&fields, path, counts)
+}

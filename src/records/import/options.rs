@@ -1,0 +1,411 @@
+//! Options for reading the rows of a log.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::fmt;
+use std::sync::{Arc, Mutex};
+
+use toml::Spanned;
+
+use super::calls::CallReader;
+use super::layout::INPUT_NAMES;
+use super::log_line::{lines_of, unquoted};
+use super::log_reader::Judge;
+use super::mapping::rules::Rules;
+use super::mapping::values::{Constant, List};
+use super::paths::{is_named, step};
+use super::repeats::Repeats;
+use super::row::Row;
+use super::row_context::ContextReader;
+use super::times::{Offsets, TimeReader};
+use crate::authorization::Authorizer;
+use crate::ledger::Ledger;
+use crate::records::privacy::persons::PersonKeys;
+use crate::records::{LogForm, LogMember, LogReport, Mapping, Preset, RecordsError};
+use crate::rules::state::State;
+use crate::values::scope::ScopeKey;
+use crate::values::time::Timestamp;
+
+/// A [`LogForm`] with options for privacy, times and context.
+///
+/// Paths enter objects, arrays and JSON inside strings, as in `body.messages[0].content`.
+///
+/// ```
+/// use althing::records::{LogForm, LogOptions, RecordKind};
+///
+/// let form = LogForm::new(RecordKind::Prediction, "did:example:triage".parse().ok());
+/// let options = LogOptions::new(form).hash_input("prompt").drop_field("client.ip").erasable(true);
+/// ```
+#[derive(Clone)]
+pub struct LogOptions {
+    pub(crate) form: Arc<LogForm>,
+    /// The options, as entries that replace those of the preset or the mapping file.
+    pub(super) flags: Rules,
+    pub(crate) mapping: Option<Mapping>,
+    pub(crate) preset: Preset,
+    pub(crate) times: TimeReader,
+    /// The calls of both kinds in a trace are recorded, whether or not their subjects are known.
+    pub(crate) takes_all_calls: bool,
+    /// The rows come from a file or a pipe, so one without a time may be of any age.
+    pub(crate) is_imported: bool,
+    pub(crate) repeats: Option<Arc<Mutex<Repeats>>>,
+}
+
+impl fmt::Debug for LogOptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LogOptions")
+            .field("form", &self.form)
+            .finish_non_exhaustive()
+    }
+}
+
+impl LogOptions {
+    /// A program that states its tool reports one call, whatever that returned.
+    pub(crate) fn is_tool_given(&self) -> bool {
+        self.form.context.keys().any(|key| key.as_str() == "tool")
+    }
+
+    /// Starts with the defaults: detect the platform, assume UTC and encrypt nothing.
+    #[must_use]
+    pub fn new(form: impl Into<Arc<LogForm>>) -> Self {
+        let form: Arc<LogForm> = form.into();
+        Self {
+            flags: Rules::of_form(&form),
+            form,
+            mapping: None,
+            preset: Preset::Auto,
+            times: TimeReader::default(),
+            takes_all_calls: false,
+            is_imported: false,
+            repeats: None,
+        }
+    }
+
+    /// Reads rows with a mapping file instead of a preset. The other options take precedence over its entries.
+    #[must_use]
+    pub fn mapping(mut self, mapping: Mapping) -> Self {
+        let (rules, form) = (&mapping.rules, Arc::make_mut(&mut self.form));
+        if form.subject.is_none() {
+            form.subject = rules.default_subject(form.kind);
+        }
+        for (key, Constant(value)) in &rules.constants {
+            // This fails for a key that the options have set, and they take precedence.
+            let _ = form.context.set(key.as_str(), value);
+        }
+        self.times.format = self.times.format.or(rules.time_format.clone());
+        self.times.zone = self.times.zone.or(mapping.zone.clone());
+        self.mapping = Some(mapping);
+        self
+    }
+
+    /// Replaces a field with its hash. Several fields are hashed together, as a JSON array.
+    #[must_use]
+    pub fn hash_input(mut self, path: impl Into<String>) -> Self {
+        self.flags.input.push(path.into());
+        self
+    }
+
+    /// Leaves a field out.
+    #[must_use]
+    pub fn drop_field(mut self, path: impl Into<String>) -> Self {
+        self.flags.drop.push(path.into());
+        self
+    }
+
+    /// Keeps a field in the output, and leaves out all fields that are not kept.
+    #[must_use]
+    pub fn keep_field(mut self, path: impl Into<String>) -> Self {
+        self.flags.keep.push(path.into());
+        self
+    }
+
+    /// Takes the value of a context key from a field of each row.
+    #[must_use]
+    pub fn context_field(mut self, key: ScopeKey, path: impl Into<String>) -> Self {
+        self.flags.context.entry(key).or_default().push(path.into());
+        self
+    }
+
+    /// Skips rows in which a field does not have this value. Several values for one field are alternatives.
+    #[must_use]
+    pub fn filter(mut self, path: impl Into<String>, value: impl Into<String>) -> Self {
+        let values = self.flags.filter.0.entry(path.into()).or_default();
+        values.push(value.into());
+        self
+    }
+
+    /// Names the platform that wrote the log.
+    #[must_use]
+    pub const fn preset(mut self, preset: Preset) -> Self {
+        self.preset = preset;
+        self
+    }
+
+    /// Sets the time format: `day-first`, `month-first` or a `strftime` pattern.
+    #[must_use]
+    pub fn time_format(mut self, format: impl Into<String>) -> Self {
+        self.times.format = Some(format.into());
+        self.flags.time_format.clone_from(&self.times.format);
+        self
+    }
+
+    /// Sets the zone of times without an offset. `offsets` takes a local time in seconds since
+    /// 1970 and returns its UTC offset in seconds twice, or both candidates at a clock change.
+    #[must_use]
+    pub fn time_zone(mut self, offsets: impl Fn(i64) -> [i32; 2] + Send + Sync + 'static) -> Self {
+        self.times.zone = Some(Arc::new(offsets));
+        self
+    }
+
+    /// Encrypts each person's content, so that forgetting the person erases it.
+    #[must_use]
+    pub const fn erasable(mut self, is_erasable: bool) -> Self {
+        self.flags.erasable = is_erasable;
+        self
+    }
+
+    /// Returns the form that these options extend.
+    #[must_use]
+    pub fn form(&self) -> &LogForm {
+        &self.form
+    }
+
+    /// Returns whether a field name has a meaning, by default or through an option.
+    #[must_use]
+    pub fn recognizes(&self, name: &str) -> bool {
+        let usual = Preset::None.rules();
+        let mut own = [
+            Some(&self.flags),
+            self.mapping.as_ref().map(|file| &*file.rules),
+        ]
+        .into_iter()
+        .flatten();
+        let starts_at = |path: &String| step(path, name).is_some();
+        let is_own = own.any(|rules| {
+            let tools = rules.calls.iter().map(|rule| &rule.name);
+            let mut lists = rules
+                .lists()
+                .into_iter()
+                .map(|(_, paths)| paths)
+                .chain(tools);
+            lists.any(|paths| paths.iter().any(starts_at)) || rules.filter.0.keys().any(starts_at)
+        });
+        is_own
+            || [
+                &usual.time,
+                &usual.model_version,
+                &usual.request,
+                &usual.about,
+                &usual.person,
+            ]
+            .iter()
+            .any(|names| is_named(name, names))
+            || is_named(name, &["model", "model_name", "agent", "tool"])
+            || is_named(name, &INPUT_NAMES)
+            || Preset::is_trigger(name)
+    }
+
+    pub(crate) fn is_erasable(&self) -> bool {
+        self.flags.erasable
+            || self
+                .mapping
+                .as_ref()
+                .is_some_and(|file| file.rules.erasable)
+    }
+
+    /// Returns the text of the mapping that records name, or `None` if a program reports its own calls.
+    pub(crate) fn mapping_text(&self) -> Option<String> {
+        let options = || self.flags.to_toml(&BTreeMap::new());
+        let Some(file) = &self.mapping else {
+            let (preset, version) = (self.preset, env!("CARGO_PKG_VERSION"));
+            let text = || {
+                format!(
+                    "# Options, on top of the preset `{preset}` of Althing {version}.\nversion = 1\n{}",
+                    options()
+                )
+            };
+            return self.is_imported.then(text);
+        };
+        let mut text = file.text.to_string();
+        for line in options().lines().filter(|line| !line.is_empty()) {
+            text += &format!("\n# From an option: {line}");
+        }
+        Some(text)
+    }
+
+    /// Reads JSON Lines without recording or judging them, and reports any problems.
+    #[must_use]
+    pub fn inspect(&self, lines: &[u8], state: &State, now: Timestamp) -> LogReport {
+        let mut contexts = ContextReader::new(self, state, now);
+        self.each_call(lines, now, |row, report| {
+            contexts.read(row, report)?;
+            self.count_unwritten(row, report);
+            Some(())
+        })
+    }
+
+    /// As [`inspect`](Self::inspect), and also [totals](LogReport::totals) the verdicts that the calls would get.
+    #[must_use]
+    pub fn dry_run(&self, lines: &[u8], authorizer: &Authorizer) -> LogReport {
+        let mut contexts = ContextReader::judging(self, authorizer);
+        let mut judge = Judge::new(self, authorizer, None);
+        self.each_call(lines, authorizer.now(), |row, report| {
+            let kind = row.kind;
+            let question = contexts.read(row, report)?;
+            self.count_unwritten(row, report);
+            if kind.is_judged() {
+                let group = judge.explain(kind, row, &question, report);
+                report.unjudged += u64::from(group.reason == "unjudged");
+                *report.totals.entry(group).or_default() += 1;
+            }
+            Some(())
+        })
+    }
+
+    fn count_unwritten(&self, row: &Row<'_>, report: &mut LogReport) {
+        let is_encrypted = self.is_erasable() && row.get(LogMember::Person).is_some();
+        row.count(report);
+        row.check_privacy(self.is_erasable(), is_encrypted, report);
+    }
+
+    /// Shows each call in some JSON Lines. `see` returns `None` for one that it leaves out.
+    pub(crate) fn each_call(
+        &self,
+        lines: &[u8],
+        now: Timestamp,
+        mut see: impl FnMut(&mut Row<'_>, &mut LogReport) -> Option<()>,
+    ) -> LogReport {
+        let (calls, mut report) = (CallReader::new(self, now), LogReport::default());
+        for line in lines_of(lines) {
+            let Ok(()) = calls.read::<Infallible>(&line, &mut report, |row, report| {
+                Ok(see(row, report).is_some())
+            });
+        }
+        report
+    }
+
+    /// Shows how the first of some JSON Lines would be read: each extracted field, then `output`.
+    #[must_use]
+    pub fn preview(&self, lines: &[u8], now: Timestamp) -> Vec<(&'static str, Option<String>)> {
+        let line = lines_of(lines).next().unwrap_or_default();
+        let first = self.preview_calls(line.as_bytes(), now).into_iter().next();
+        first.unwrap_or_else(|| preview_of(|_| None, None, ""))
+    }
+
+    /// As [`preview`](Self::preview), for each call in some JSON Lines.
+    #[must_use]
+    pub fn preview_calls(
+        &self,
+        lines: &[u8],
+        now: Timestamp,
+    ) -> Vec<Vec<(&'static str, Option<String>)>> {
+        let mut previews = Vec::new();
+        self.each_call(lines, now, |row, _| {
+            let text = |role| row.get(role).map(|value| unquoted(value).into_owned());
+            previews.push(preview_of(text, row.time, row.output(&mut String::new())));
+            Some(())
+        });
+        previews
+    }
+}
+
+/// What `althing-logs` needs for its imports.
+#[doc(hidden)]
+impl LogOptions {
+    #[must_use]
+    pub const fn imported(mut self) -> Self {
+        self.is_imported = true;
+        self
+    }
+
+    #[must_use]
+    pub const fn taking_all_calls(mut self) -> Self {
+        self.takes_all_calls = true;
+        self
+    }
+
+    /// As [`time_zone`](Self::time_zone), with the name that a mapping would give.
+    #[must_use]
+    pub fn named_zone(mut self, name: String, offsets: Offsets) -> Self {
+        self.flags.timezone = Some(Spanned::new(0..0, name));
+        self.times.zone = Some(offsets);
+        self
+    }
+
+    #[must_use]
+    pub const fn has_mapping(&self) -> bool {
+        self.mapping.is_some()
+    }
+
+    /// Describes the filters; empty without any. Saved positions depend on this form.
+    #[must_use]
+    pub fn selection(&self) -> String {
+        let own = self.mapping.iter().flat_map(|file| &file.rules.filter.0);
+        let filters: BTreeMap<_, _> = own.chain(&self.flags.filter.0).collect();
+        let sorted = |values: &List| std::collections::BTreeSet::from_iter(values.to_vec());
+        let filters = filters
+            .into_iter()
+            .map(|(path, values)| serde_json::json!((path, sorted(values))));
+        filters.map(|filter| format!("{filter} ")).collect()
+    }
+
+    #[must_use]
+    pub fn has_preset(&self) -> bool {
+        self.preset != Preset::None
+    }
+
+    /// Returns options for the rest of one file, which skip the calls that are already on the chain.
+    /// `recorded` are the file's last rows before `next`; their records excuse no further call.
+    pub fn without_repeats(
+        &self,
+        ledger: &Ledger,
+        recorded: &[u8],
+        next: &[u8],
+        is_rewritten: bool,
+    ) -> Result<Self, RecordsError> {
+        let mut repeats = Repeats::new(ledger, is_rewritten)?;
+        let mut persons = PersonKeys::open(ledger.dir(), false)?;
+        let authorizer = ledger.authorizer_or_last();
+        let authorizer = authorizer.map_err(|error| RecordsError::Ledger(error.into()))?;
+        let now = authorizer.now();
+        let (mut contexts, mut result) = (ContextReader::judging(self, &authorizer), Ok(()));
+        self.each_call(recorded, now, |row, report| {
+            let question = contexts.read(row, report)?;
+            if result.is_ok() {
+                result = repeats
+                    .take(row, &question, &self.form.context, &mut persons)
+                    .map(drop);
+            }
+            Some(())
+        });
+        // Reading the chain now keeps the write lock free meanwhile.
+        self.each_call(next, now, |row, _| {
+            if result.is_ok() {
+                result = repeats.prepare(row);
+            }
+            Some(())
+        });
+        result.map(|()| Self {
+            repeats: Some(Arc::new(Mutex::new(repeats))),
+            ..self.clone()
+        })
+    }
+}
+
+fn preview_of(
+    text: impl Fn(LogMember) -> Option<String>,
+    time: Option<Timestamp>,
+    output: &str,
+) -> Vec<(&'static str, Option<String>)> {
+    vec![
+        ("time", time.map(|at| at.to_string())),
+        ("model", text(LogMember::Model)),
+        ("version", text(LogMember::Version)),
+        ("tool", text(LogMember::Tool)),
+        ("request", text(LogMember::Request)),
+        ("about", text(LogMember::About)),
+        ("person", text(LogMember::Person)),
+        ("input", text(LogMember::Input)),
+        ("output", Some(output.to_owned())),
+    ]
+}

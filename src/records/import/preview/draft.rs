@@ -1,0 +1,119 @@
+//! Drafts a mapping file for a log.
+
+mod names;
+mod paths;
+mod scopes;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::Survey;
+use crate::records::import::log_line::unquoted;
+use crate::records::import::mapping::rules::Rules;
+use crate::records::import::mapping::text::{Notes, entry, section};
+use crate::records::import::mapping::values::quoted;
+use crate::records::import::paths::children;
+use crate::records::{LogMember, LogOptions, Mapping, RecordKind};
+use crate::rules::state::State;
+use crate::values::time::Timestamp;
+
+/// The most names, and the most tools, that a draft lists.
+const MAX_LISTED: usize = 1_000;
+
+const HEADING: &str = "# A draft. Check each line that says \"guess\" or \"decide\".";
+
+/// A mapping in the making. A [`Survey`] gives it its paths; a second pass over the log gives it its names and tools.
+pub struct MappingDraft<'a> {
+    survey: &'a Survey,
+    state: &'a State,
+    now: Timestamp,
+    /// They read the log at the draft's paths.
+    options: LogOptions,
+    rules: Rules,
+    notes: Notes,
+    /// Lines above the entries.
+    remarks: Vec<String>,
+    /// The number of calls with each name. Calls without one have the empty name.
+    names: BTreeMap<(RecordKind, String), u64>,
+    /// The arguments of each tool.
+    tools: BTreeMap<String, Survey>,
+}
+
+impl<'a> MappingDraft<'a> {
+    /// Starts with the preset that fits the log, the options, and guesses for what these leave open.
+    #[must_use]
+    pub fn new(survey: &'a Survey, options: &LogOptions, state: &'a State, now: Timestamp) -> Self {
+        let layout = survey.layout(options);
+        let mut draft = Self {
+            survey,
+            state,
+            now,
+            options: options.clone(),
+            rules: layout.rules,
+            notes: Notes::new(),
+            remarks: Vec::new(),
+            names: BTreeMap::new(),
+            tools: BTreeMap::new(),
+        };
+        draft.choose_paths(layout.preset);
+        draft.options.mapping = Some(Mapping {
+            text: "".into(),
+            rules: Arc::new(draft.rules.clone()),
+            zone: None,
+        });
+        draft
+    }
+
+    /// Takes note of the names and tools in some JSON Lines.
+    pub fn add(&mut self, lines: &[u8]) {
+        self.options.each_call(lines, self.now, |row, _| {
+            let first = row.get(LogMember::Model).unwrap_or_default();
+            for name in row.other_names.iter().map(AsRef::as_ref).chain([first]) {
+                let key = (row.kind, unquoted(name).into_owned());
+                if self.names.len() < MAX_LISTED || self.names.contains_key(&key) {
+                    *self.names.entry(key).or_default() += 1;
+                }
+            }
+            if row.kind == RecordKind::Action
+                && let Some(tool) = row.get(LogMember::Tool).map(unquoted)
+                && (self.tools.len() < MAX_LISTED || self.tools.contains_key(&*tool))
+            {
+                let arguments = self.tools.entry(tool.into_owned()).or_default();
+                for json in &row.call.arguments {
+                    let text = unquoted(json);
+                    arguments.add_fields("", &children(text.trim()).unwrap_or_default(), 0);
+                }
+            }
+            Some(())
+        });
+    }
+
+    /// Returns the text of the mapping file.
+    #[must_use]
+    pub fn finish(mut self) -> String {
+        let names = self.list_names();
+        let scopes = self.list_scopes(&names.subjects);
+        let given = &self.options.form.context;
+        let mut constants = Vec::new();
+        for key in given.keys() {
+            constants.push(entry(key, quoted(given.get(key).unwrap_or_default())));
+        }
+        constants.extend(scopes.constants);
+        // They are among the lines of `names`.
+        self.rules.names.clear();
+
+        let mut text = format!("{HEADING}\n");
+        for remark in &self.remarks {
+            text += &format!("# {remark}\n");
+        }
+        text += "version = 1\n";
+        for line in &names.defaults {
+            text += &format!("{line}\n");
+        }
+        text += &self.rules.to_toml(&self.notes);
+        text += &section("constants", &constants);
+        text += &section("names", &names.lines);
+        text += &section("tools", &scopes.tools);
+        text
+    }
+}

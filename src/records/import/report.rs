@@ -1,0 +1,310 @@
+//! What was found while reading a log.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::Serialize;
+
+use crate::chain::line::Head;
+use crate::records::{RecordKind, RecordedLog};
+use crate::rules::grants::CheckReason;
+
+/// Names come from the log, so the number of warnings of one kind must be bounded.
+const MAX_WARNINGS: usize = 64;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Problem {
+    Malformed,
+    TooDeep,
+    /// A mapped path leads into a value that it can't enter.
+    Shape,
+    MissingField,
+    /// Like a missing field, but normal unless every row lacks it.
+    UnusedOption,
+    Time,
+    Conflict,
+    Amount,
+    /// A tool call has no amount at a preset's paths.
+    NoAmount,
+    /// A mapping file lacks a name or a value that a verdict needs.
+    Unjudged,
+    /// A name is not listed, and there is no mapping file.
+    Name,
+    /// A tool call's agent may be named in a part of its trace that is missing.
+    Orphan,
+    NoSubject,
+    /// A row is judged under the subject that it names, not under that of the log.
+    OtherSubject,
+    /// Calls were skipped that another command would record.
+    OtherKind,
+    /// A copy of a span was skipped.
+    RepeatedSpan,
+    /// A row without any known field. It matters only among rows that have times.
+    Stray,
+    NoPerson,
+    Readable,
+    Forgotten,
+    Unavailable,
+}
+
+impl Problem {
+    const fn code(self) -> &'static str {
+        match self {
+            Self::Malformed | Self::Shape => "record.malformed",
+            Self::TooDeep => "record.too-deep",
+            Self::MissingField | Self::UnusedOption | Self::NoAmount => "record.missing-field",
+            Self::Stray => "record.stray-row",
+            Self::Time => "record.time",
+            Self::Unjudged => "record.unjudged",
+            Self::Name => "record.name",
+            Self::Conflict => "record.conflict",
+            Self::Amount => "record.amount",
+            Self::NoSubject => "record.subject",
+            Self::OtherSubject => "record.other-subject",
+            Self::OtherKind => "record.other-kind",
+            Self::RepeatedSpan => "record.repeated-span",
+            Self::Orphan => "record.missing-parent",
+            Self::NoPerson => "record.not-erasable",
+            Self::Readable => "record.readable",
+            Self::Forgotten => "record.forgotten",
+            Self::Unavailable => "record.unavailable",
+        }
+    }
+}
+
+/// A problem in one or more rows. Its text describes the first of them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct LogWarning {
+    code: &'static str,
+    message: String,
+    first_row: u64,
+    rows: u64,
+}
+
+impl LogWarning {
+    /// Returns the stable code.
+    #[must_use]
+    pub const fn code(&self) -> &'static str {
+        self.code
+    }
+
+    /// Returns the number of rows that have this problem.
+    #[must_use]
+    pub const fn rows(&self) -> u64 {
+        self.rows
+    }
+}
+
+impl fmt::Display for LogWarning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "row {}: {}", self.first_row, self.message)
+    }
+}
+
+/// Calls of a dry run that have the same subject and outcome, for the same reason.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[non_exhaustive]
+pub struct CallGroup {
+    /// The kind of their records.
+    pub kind: RecordKind,
+    /// Their subject, or their name in the log if they have none.
+    pub subject: String,
+    /// A verdict such as `granted` or `revoked`, `unjudged`, or `denied-attempt`.
+    pub reason: &'static str,
+    /// Why they are not granted, unless the verdict says it all.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub why: String,
+}
+
+/// The counts and warnings for some rows of a log.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct LogReport {
+    pub(crate) counts: RecordedLog,
+    /// The rows that were read. Each holds any number of calls.
+    pub(crate) rows: u64,
+    pub(crate) skipped: u64,
+    pub(crate) repeated: u64,
+    pub(crate) unjudged: u64,
+    pub(crate) attempts: u64,
+    pub(crate) first_record: Option<u64>,
+    pub(crate) mapping: Option<String>,
+    pub(crate) last_record: Option<Head>,
+    /// Only a dry run fills this.
+    pub(crate) totals: BTreeMap<CallGroup, u64>,
+    problems: BTreeMap<Problem, BTreeMap<String, LogWarning>>,
+}
+
+impl From<RecordedLog> for LogReport {
+    fn from(counts: RecordedLog) -> Self {
+        Self {
+            counts,
+            ..Self::default()
+        }
+    }
+}
+
+impl LogReport {
+    /// Returns the counts.
+    #[must_use]
+    pub const fn counts(&self) -> &RecordedLog {
+        &self.counts
+    }
+
+    /// Returns the number of rows that were left out: they are no calls of this kind, or fail a filter.
+    #[must_use]
+    pub const fn skipped(&self) -> u64 {
+        self.skipped
+    }
+
+    /// Returns the number of calls that were left out because the log already had them.
+    #[must_use]
+    pub const fn repeated(&self) -> u64 {
+        self.repeated
+    }
+
+    /// Returns the number and hash of the last record that was written.
+    #[must_use]
+    pub const fn last_record(&self) -> Option<Head> {
+        self.last_record
+    }
+
+    /// Returns the number of the first record that was written.
+    #[must_use]
+    pub const fn first_record(&self) -> Option<u64> {
+        self.first_record
+    }
+
+    /// Returns the number of calls that could not be judged. [`counts`](Self::counts) has them as recorded, but not as denied.
+    #[must_use]
+    pub const fn unjudged(&self) -> u64 {
+        self.unjudged
+    }
+
+    /// Returns the number of calls that had been refused, and were recorded as denied attempts.
+    #[must_use]
+    pub const fn denied_attempts(&self) -> u64 {
+        self.attempts
+    }
+
+    /// Returns the id of the mapping that the records carry.
+    #[must_use]
+    pub fn mapping(&self) -> Option<&str> {
+        self.mapping.as_deref()
+    }
+
+    /// Returns the number of calls for each kind, subject and verdict of a [`dry_run`](crate::records::LogOptions::dry_run).
+    /// A call without a subject is listed under its name in the log. Only [`totals`](Self::totals) has the calls without a verdict.
+    pub fn verdicts(&self) -> impl Iterator<Item = (RecordKind, &str, CheckReason, u64)> {
+        let mut verdicts = BTreeMap::new();
+        for (group, count) in self.totals() {
+            if let Ok(reason) = group.reason.parse::<CheckReason>() {
+                *verdicts
+                    .entry((group.kind, group.subject.as_str(), reason))
+                    .or_default() += count;
+            }
+        }
+        verdicts
+            .into_iter()
+            .map(|((kind, name, reason), count)| (kind, name, reason, count))
+    }
+
+    /// Returns all calls of a [`dry_run`](crate::records::LogOptions::dry_run) in groups, each with its size.
+    pub fn totals(&self) -> impl Iterator<Item = (&CallGroup, u64)> {
+        self.totals.iter().map(|(group, count)| (group, *count))
+    }
+
+    fn problems(&self) -> impl Iterator<Item = (Problem, &LogWarning)> {
+        (self.problems.iter())
+            .flat_map(|(problem, warnings)| warnings.values().map(|warning| (*problem, warning)))
+    }
+
+    /// Returns the problems that were found.
+    pub fn warnings(&self) -> impl Iterator<Item = &LogWarning> {
+        self.problems().filter_map(|(problem, warning)| {
+            let applies = match problem {
+                Problem::UnusedOption => warning.rows >= self.counts.recorded + self.repeated,
+                Problem::Stray => self.counts.undated < self.counts.recorded,
+                _ => true,
+            };
+            applies.then_some(warning)
+        })
+    }
+
+    /// Returns a problem for which a file should be refused. Unless the report `is_complete`,
+    /// a missing field may still turn up in a later row.
+    #[must_use]
+    pub fn refusal(&self, is_complete: bool) -> Option<&LogWarning> {
+        let found = self.problems().find(|(problem, warning)| match problem {
+            Problem::Malformed
+            | Problem::TooDeep
+            | Problem::Shape
+            | Problem::Time
+            | Problem::Conflict
+            | Problem::Amount
+            | Problem::Orphan
+            | Problem::Unjudged
+            | Problem::Unavailable
+            | Problem::NoSubject => true,
+            Problem::Stray => self.counts.undated < self.counts.recorded,
+            Problem::MissingField | Problem::UnusedOption | Problem::NoPerson => {
+                is_complete && warning.rows >= self.counts.recorded
+            }
+            Problem::Readable
+            | Problem::NoAmount
+            | Problem::Name
+            | Problem::Forgotten
+            | Problem::OtherSubject
+            | Problem::RepeatedSpan
+            | Problem::OtherKind => false,
+        });
+        found.map(|(_, warning)| warning)
+    }
+
+    /// Adds the report for the rows that follow.
+    pub fn add(&mut self, next: Self) {
+        for (problem, warnings) in next.problems {
+            let known = self.problems.entry(problem).or_default();
+            for (key, mut warning) in warnings {
+                warning.first_row += self.rows;
+                if let Some(known) = known.get_mut(&key) {
+                    known.rows += warning.rows;
+                } else if known.len() < MAX_WARNINGS {
+                    known.insert(key, warning);
+                }
+            }
+        }
+        self.counts.add(&next.counts);
+        self.rows += next.rows;
+        self.skipped += next.skipped;
+        self.repeated += next.repeated;
+        self.unjudged += next.unjudged;
+        self.attempts += next.attempts;
+        self.first_record = self.first_record.or(next.first_record);
+        self.last_record = next.last_record.or(self.last_record);
+        self.mapping = next.mapping.or(self.mapping.take());
+        for (key, count) in next.totals {
+            *self.totals.entry(key).or_default() += count;
+        }
+    }
+
+    /// Notes a problem with the row that was counted last. Rows with the same `key` share a warning.
+    pub(crate) fn note(&mut self, problem: Problem, key: &str, message: impl FnOnce() -> String) {
+        let warnings = self.problems.entry(problem).or_default();
+        if let Some(known) = warnings.get_mut(key) {
+            known.rows += 1;
+        } else if warnings.len() < MAX_WARNINGS {
+            let warning = LogWarning {
+                code: problem.code(),
+                message: message(),
+                first_row: self.rows,
+                rows: 1,
+            };
+            warnings.insert(key.to_owned(), warning);
+        }
+    }
+}
+
+/// Quotes the start of a text from a log for use in a message.
+pub(crate) fn excerpt(text: &str) -> String {
+    format!("{:?}", text.chars().take(80).collect::<String>())
+}

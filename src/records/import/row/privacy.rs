@@ -1,0 +1,68 @@
+//! Warnings about the parts of a row that no erasure can reach.
+
+use std::borrow::Cow;
+
+use super::{Row, SEARCHED_ROWS};
+use crate::records::import::layout::INPUT_NAMES;
+use crate::records::import::paths;
+use crate::records::import::report::{Problem, excerpt};
+use crate::records::{LogReport, RecordKind, RecordMark};
+
+impl Row<'_> {
+    /// Warns of content that will stay readable although the caller may not expect it.
+    pub(in crate::records) fn check_privacy(
+        &self,
+        wants_erasable: bool,
+        is_encrypted: bool,
+        report: &mut LogReport,
+    ) {
+        if self.is_event() {
+            return;
+        }
+        if is_encrypted {
+            if self.marks.has(RecordMark::Authored) {
+                report.note(Problem::Readable, "user", || {
+                    "this follow-up's request is not one person's erasable record, so it is erased only with its user; name the person with --person".into()
+                });
+            }
+            return;
+        }
+        if wants_erasable && self.options.form.kind == RecordKind::FollowUp {
+            report.note(Problem::Readable, "", || {
+                "this follow-up names no person and no erasable request, so it cannot be erased"
+                    .into()
+            });
+        } else if wants_erasable {
+            report.note(Problem::NoPerson, "", || "no person was found, so this row cannot be erased; name the field with --person".into());
+        }
+        let looks_structured = |text: &str| {
+            !text.starts_with(['{', '[']) && text.contains("{\"")
+                || text.starts_with("20") && text.contains(':')
+        };
+        if self.fields.is_empty()
+            && report.counts.recorded <= SEARCHED_ROWS
+            && looks_structured(self.text)
+        {
+            report.note(Problem::Readable, "", || "this is neither a JSON object nor a row under a header, so its time is not read and names in it stay readable".into());
+        }
+        let is_input = |name: &str, value: &str| {
+            INPUT_NAMES.contains(&name) && value.starts_with(['"', '[', '{'])
+        };
+        let path = match self.readable {
+            _ if !self.filter.keep.is_empty() => None,
+            Some(index) => Some(self.fields[index].name.clone()),
+            None if report.counts.recorded <= SEARCHED_ROWS => {
+                paths::search(self.output(&mut String::new()), 3, &is_input).map(Cow::Owned)
+            }
+            None => None,
+        };
+        if let Some(path) = path {
+            report.note(Problem::Readable, &path, || {
+                format!(
+                    "the field {} stays readable permanently; see --input, --drop and --erasable",
+                    excerpt(&path)
+                )
+            });
+        }
+    }
+}

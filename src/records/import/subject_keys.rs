@@ -1,0 +1,525 @@
+//! The context keys that matter for a subject, and a call's values for them.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use super::amounts;
+use super::log_line::unquoted;
+use super::mapping::rules::ContextPaths;
+use super::mapping::values::List;
+use super::obstacles::{Text, is_blocked, is_blocked_in, is_serialized};
+use super::paths::{list_of, select, select_in};
+use super::report::{Problem, excerpt};
+use super::row::{Doubt, Row};
+use crate::records::usage::judgement::grant_kinds;
+use crate::records::{LogMember, LogOptions, LogReport, RecordKind, RecordMark};
+use crate::rules::grants::{CheckReason, Grant};
+use crate::rules::state::State;
+use crate::values::id::Subject;
+use crate::values::scope::{Context, ScopeKey};
+use crate::values::time::Timestamp;
+
+/// Replaces a value that is missing or that a context cannot hold. Leaving it out would satisfy every limit.
+pub(crate) const INVALID: &str = "(invalid)";
+
+/// The values that a row adds to the log's context, or replaces in it.
+pub(crate) type RowValues = Vec<(ScopeKey, String)>;
+
+/// A subject and the context keys that matter for it.
+pub(crate) struct SubjectKeys {
+    pub(crate) subject: Option<Subject>,
+    pub(crate) grants: Vec<Grant>,
+    /// The keys in the scopes of its grants, each with the time of its first grant.
+    granted: BTreeMap<ScopeKey, Timestamp>,
+    sources: BTreeMap<ScopeKey, Source>,
+}
+
+/// Where a call may have the value of a key.
+#[derive(Default)]
+struct Source {
+    role: Option<LogMember>,
+    /// The paths that the mapping gives for the key.
+    paths: List,
+    /// The key's names among a call's arguments and in the objects with context.
+    names: Vec<String>,
+    is_limit: bool,
+    /// A grant allows only certain values, so a call needs one.
+    is_required: bool,
+}
+
+/// Returns what a key is about: `amount` for both `amount` and `max_amount`.
+pub(crate) fn bare_name(key: &ScopeKey) -> &str {
+    key.as_str().strip_prefix("max_").unwrap_or(key.as_str())
+}
+
+fn is_live(grant: &Grant, at: Timestamp) -> bool {
+    grant.granted_at <= at && grant.state(at) == CheckReason::Granted
+}
+
+pub(crate) fn paths_for<'a>(table: &'a ContextPaths, key: &ScopeKey) -> Option<&'a List> {
+    let found = table
+        .iter()
+        .find(|(other, _)| bare_name(other) == bare_name(key));
+    found.map(|(_, paths)| paths)
+}
+
+impl Source {
+    /// Returns the JSON of every value at the key's paths. `is_closed` leaves a tool's arguments to `[tools]`.
+    fn find(&self, row: &mut Row<'_>, is_closed: bool, report: &mut LogReport) -> Vec<String> {
+        let mut values = Vec::new();
+        for path in self.paths.iter() {
+            let found = if is_closed {
+                select(row.fields, path)
+            } else {
+                row.require(path, Problem::MissingField, report)
+            };
+            values.extend(found.into_iter().map(Cow::into_owned));
+        }
+        // For a limit the named paths add to the usual ones, or one amount would hide another.
+        if self.paths.is_empty() || self.is_limit {
+            match self.role.and_then(|role| row.get(role)) {
+                Some(value) => values.push(value.to_owned()),
+                None => self.find_by_name(row, is_closed, &mut values),
+            }
+            // The context is readable, so it must not give away whom the pseudonym stands for.
+            values.retain(|value| self.is_limit || row.get(LogMember::Person) != Some(value));
+        }
+        values.retain(|value| value != "null" && value != "\"\"");
+        values
+    }
+
+    fn find_by_name(&self, row: &Row<'_>, is_closed: bool, values: &mut Vec<String>) {
+        for name in &self.names {
+            if !(is_closed && self.is_limit) {
+                for json in &row.call.arguments {
+                    values.extend(select_in(json, name));
+                }
+            }
+            if row.rules().context_objects.iter().any(|path| path == ".") {
+                values.extend(select(row.fields, name).into_iter().map(Cow::into_owned));
+            }
+            for object in &row.shape().context_objects {
+                for json in object.values(row.fields) {
+                    values.extend(select_in(&json, name));
+                }
+            }
+        }
+    }
+
+    fn read(
+        &self,
+        key: &ScopeKey,
+        options: &LogOptions,
+        row: &mut Row<'_>,
+        report: &mut LogReport,
+    ) -> Option<String> {
+        let values = self.find(row, options.mapping.is_some(), report);
+        if self.is_limit {
+            return read_amount(key, values, options, row, report);
+        }
+        let value = unquoted(values.first()?).into_owned();
+        if options.mapping.is_some() && values.iter().any(|json| json.starts_with(['[', '{'])) {
+            let why = format!("the {key} is a list or an object");
+            let advice = "give the path of one value under `context`";
+            row.doubt(Doubt::Scope, Problem::Shape, &why, advice, report);
+        }
+        if values.iter().any(|other| unquoted(other) != value) {
+            let why = format!("the call has several values for {key}");
+            let advice = format!(
+                "name the one that counts, with --context-field {key}=FIELD or under `context` in a mapping"
+            );
+            row.marks = row.marks.with(RecordMark::Conflict, true);
+            row.doubt(Doubt::Grant, Problem::Conflict, &why, &advice, report);
+        }
+        Some(value)
+    }
+
+    fn agrees(&self, key: &ScopeKey, given: &str, logged: &str) -> bool {
+        match (given.parse::<f64>(), logged.parse::<f64>()) {
+            (Ok(given), Ok(logged)) if key.is_limit() => logged <= given,
+            (Ok(given), Ok(logged)) if self.is_limit => logged == given,
+            _ => given == logged,
+        }
+    }
+}
+
+/// Returns the largest of a call's amounts, because a limit applies to each of them.
+fn read_amount(
+    key: &ScopeKey,
+    mut values: Vec<String>,
+    options: &LogOptions,
+    row: &mut Row<'_>,
+    report: &mut LogReport,
+) -> Option<String> {
+    let name = bare_name(key);
+    let is_given = options.form.context.get(key).is_some();
+    let mut doubt = match options.mapping {
+        Some(_) if !is_given => add_tool_amounts(key, row, &mut values).err(),
+        _ => None,
+    };
+    if !is_given && is_amount_hidden(key, options, row) {
+        let why = format!(
+            "the arguments are cut off, incomplete or of another shape, so the {name} is unknown"
+        );
+        doubt = Some((why, "log them whole, and hide them with --input".to_owned()));
+    }
+    let mut largest: Option<(f64, String)> = None;
+    for value in &values {
+        let Some(amount) = amounts::read(value) else {
+            let advice = format!(
+                "instead of {}, export a plain number in the grant's unit, without a currency, a thousands separator or other text",
+                excerpt(&unquoted(value))
+            );
+            doubt = Some((format!("the {name} cannot be read with certainty"), advice));
+            continue;
+        };
+        // No limit admits a negative amount.
+        let size = amount
+            .parse()
+            .ok()
+            .filter(|size| *size >= 0.0)
+            .unwrap_or(f64::INFINITY);
+        if largest.as_ref().is_none_or(|(known, _)| size > *known) {
+            largest = Some((size, amount.into_owned()));
+        }
+    }
+    let largest = largest.map(|(_, amount)| amount);
+    if let Some((why, advice)) = doubt {
+        row.marks = row.marks.with(RecordMark::DoubtfulAmount, true);
+        row.doubt(Doubt::Grant, Problem::Amount, &why, &advice, report);
+        return largest.or_else(|| Some(INVALID.to_owned()));
+    }
+    if largest.is_none()
+        && !is_given
+        && options.mapping.is_none()
+        && options.is_imported
+        && row.kind == RecordKind::Action
+    {
+        let tool = unquoted(row.get(LogMember::Tool).unwrap_or_default());
+        report.note(Problem::NoAmount, &tool, || {
+            let call = match &*tool {
+                "" => "this call".to_owned(),
+                tool => format!("a call of {}", excerpt(tool)),
+            };
+            format!(
+                "a grant limits {name}, but none was found in {call}, which therefore satisfies the limit; \
+                 if it is logged, draft a mapping with --mapping FILE --dry-run"
+            )
+        });
+    }
+    largest
+}
+
+/// Returns whether a value on the way to a limited key has the wrong shape.
+fn is_amount_hidden(key: &ScopeKey, options: &LogOptions, row: &Row<'_>) -> bool {
+    let is_closed = options.mapping.is_some();
+    let name = bare_name(key);
+    let counts = |found: Text<'_>| {
+        is_closed
+            || found.text.starts_with('{')
+            || is_serialized(found.text) && found.text.contains(name)
+    };
+    let is_in_arguments = |path: &str| {
+        let mut arguments = row.call.arguments.iter();
+        path != "." && arguments.any(|json| is_blocked_in(json, path, &counts))
+    };
+    let rules = row.rules();
+    if let Some(paths) = paths_for(&rules.context, key)
+        && paths
+            .iter()
+            .any(|path| is_blocked(row.fields, path, &counts))
+    {
+        return true;
+    }
+    if !is_closed {
+        return is_in_arguments(name);
+    }
+    let tool = unquoted(row.get(LogMember::Tool).unwrap_or_default());
+    let paths = rules
+        .tools
+        .get(&*tool)
+        .and_then(|entry| paths_for(entry, key));
+    paths.is_some_and(|paths| {
+        paths.iter().any(|path| {
+            let mut arguments = row.call.arguments.iter();
+            is_in_arguments(path) || arguments.any(|json| has_item_without(json, path))
+        })
+    })
+}
+
+/// Returns whether an item of a path's list has no value at the rest of the path.
+fn has_item_without(json: &str, path: &str) -> bool {
+    let Some(list) = list_of(path) else {
+        return false;
+    };
+    let rest = path[list.len()..].strip_prefix('.').unwrap_or(".");
+    let is_empty = |value: &String| value == "null" || value == "\"\"";
+    let items = select_in(json, list);
+    items
+        .iter()
+        .any(|item| select_in(item, rest).iter().all(is_empty))
+}
+
+/// Adds the amounts that a mapping file gives for a call's tool. An error says what the file leaves open, and how to settle it.
+fn add_tool_amounts(
+    key: &ScopeKey,
+    row: &Row<'_>,
+    values: &mut Vec<String>,
+) -> Result<(), (String, String)> {
+    let (rules, name) = (row.rules(), bare_name(key));
+    let is_mapped = paths_for(&rules.context, key).is_some();
+    if let Some(tool) = row
+        .get(LogMember::Tool)
+        .map(unquoted)
+        .filter(|_| row.kind == RecordKind::Action)
+    {
+        let shown = excerpt(&tool);
+        let Some(entry) = rules.tools.get(&*tool) else {
+            let advice = format!(
+                "under [tools], write {shown} = {{ {name} = \"PATH\" }}, or {shown} = {{}} if it has none"
+            );
+            return Err((
+                format!("a grant limits {name}, and the tool {shown} is not listed"),
+                advice,
+            ));
+        };
+        if let Some(paths) = paths_for(entry, key).filter(|paths| !paths.is_empty()) {
+            let arguments = || row.call.arguments.iter();
+            let found = paths
+                .iter()
+                .flat_map(|path| arguments().flat_map(|json| select_in(json, path)));
+            values.extend(found.filter(|value| value != "null" && value != "\"\""));
+            if values.is_empty() {
+                let advice = "correct the path under [tools], which starts at the call's arguments"
+                    .to_owned();
+                return Err((
+                    format!("a call of {shown} has no {name} at {paths}"),
+                    advice,
+                ));
+            }
+        }
+    }
+    if !is_mapped
+        && !rules
+            .tools
+            .values()
+            .any(|entry| paths_for(entry, key).is_some())
+    {
+        let advice = format!(
+            "give its path under [tools] or `context`, or write context = {{ {name} = [] }} if no call has one"
+        );
+        return Err((
+            format!("a grant limits {name}, which the mapping does not mention"),
+            advice,
+        ));
+    }
+    Ok(())
+}
+
+impl SubjectKeys {
+    pub(crate) fn new(
+        options: &LogOptions,
+        row: &Row<'_>,
+        state: &State,
+        subject: Option<Subject>,
+    ) -> Self {
+        let given = &options.form.context;
+        let kinds = grant_kinds(row.kind).iter();
+        let ids = kinds.filter_map(|kind| Some(state.grants.of(*kind, subject.as_ref()?)));
+        let grants = Vec::from_iter(
+            ids.flatten()
+                .filter_map(|id| state.grants.get(*id))
+                .cloned(),
+        );
+        let mut granted = BTreeMap::new();
+        for grant in &grants {
+            for (key, _) in grant.terms.scope.dimensions() {
+                let since = granted.entry(key.clone()).or_insert(grant.granted_at);
+                *since = grant.granted_at.min(*since);
+            }
+        }
+        let mut sources: BTreeMap<ScopeKey, Source> = BTreeMap::new();
+        for key in granted.keys().filter(|_| row.kind.is_judged()) {
+            let name = bare_name(key);
+            // A value under `max_amount` hides one under `amount`, so it is the one to replace.
+            let target = name.parse().ok().filter(|_| given.get(key).is_none());
+            let source = sources
+                .entry(target.unwrap_or_else(|| key.clone()))
+                .or_default();
+            let is_given = given.about(key).is_some();
+            // A bare `version` is often that of the log's schema.
+            if !(is_given && name == "version") {
+                source.names.push(name.to_owned());
+            }
+            source.names.extend(key.is_limit().then(|| key.to_string()));
+            source.is_limit |= key.is_limit();
+            source.is_required |= !key.is_limit() && !is_given;
+        }
+        for (name, role) in [("version", LogMember::Version), ("tool", LogMember::Tool)] {
+            if let Ok(key) = name.parse() {
+                sources.entry(key).or_default().role = Some(role);
+            }
+        }
+        for (key, paths) in &row.rules().context {
+            let limited = (sources.iter())
+                .find(|(known, source)| source.is_limit && bare_name(known) == bare_name(key));
+            let key = limited.map_or(key, |(known, _)| known).clone();
+            let source = sources.entry(key).or_default();
+            source.paths = source.paths.and(paths);
+        }
+        Self {
+            subject,
+            grants,
+            granted,
+            sources,
+        }
+    }
+
+    /// Reads the values that matter for this subject, and notes any doubt about them.
+    pub(crate) fn values(
+        &self,
+        options: &LogOptions,
+        row: &mut Row<'_>,
+        now: Timestamp,
+        report: &mut LogReport,
+    ) -> RowValues {
+        let (mut values, mut is_incomplete) = (Vec::new(), false);
+        for (key, source) in &self.sources {
+            let is_absent = source.names.is_empty()
+                && source.paths.is_empty()
+                && source.role.is_none_or(|role| row.get(role).is_none());
+            let Some(value) = (!is_absent)
+                .then(|| source.read(key, options, row, report))
+                .flatten()
+            else {
+                is_incomplete |= source.is_required;
+                continue;
+            };
+            is_incomplete |= value == INVALID;
+            match options.form.context.get(key) {
+                Some(given) if source.agrees(key, given, &value) => continue,
+                Some(given) => {
+                    let why = format!(
+                        "the logged {key} conflicts with {key}={given}, which was given for all calls"
+                    );
+                    let advice = format!(
+                        "it is {}; omit that --context or constant to judge each row by its own value",
+                        excerpt(&value)
+                    );
+                    row.marks = row.marks.with(RecordMark::Conflict, true);
+                    row.doubt(Doubt::Grant, Problem::Conflict, &why, &advice, report);
+                }
+                None => {}
+            }
+            values.push((key.clone(), value));
+        }
+        if is_incomplete {
+            self.check_scope(options, row, &values, now, report);
+        }
+        values
+    }
+
+    /// Notes a doubt if nothing but a missing or unreadable value keeps a call outside a grant.
+    fn check_scope(
+        &self,
+        options: &LogOptions,
+        row: &mut Row<'_>,
+        values: &RowValues,
+        now: Timestamp,
+        report: &mut LogReport,
+    ) {
+        let (context, _) = self.merge(&options.form.context, values, false);
+        let is_open = |key: &&ScopeKey| {
+            context
+                .about(key)
+                .is_none_or(|value| key.is_limit() && value == INVALID)
+        };
+        let outside = self.keys_outside(&context, row.time.unwrap_or(now));
+        let Some(open) = outside
+            .filter(|keys| keys.iter().all(is_open))
+            .min_by_key(Vec::len)
+        else {
+            return;
+        };
+        let is_from_a_log = options.is_imported || options.mapping.is_some() || row.is_span();
+        match open.iter().find(|key| !key.is_limit()) {
+            // A program that reports its own call states the whole context, as in a check.
+            Some(_) if !is_from_a_log => {}
+            Some(key) => {
+                let why = format!(
+                    "without a value for {key}, which the grant names, the call would be out-of-scope"
+                );
+                let advice = match key.as_str() {
+                    "artifact" => {
+                        "pass --artifact, or set it under [constants] in a mapping".to_owned()
+                    }
+                    "tool" => {
+                        "name its field with --tool, or under [[calls]] in a mapping".to_owned()
+                    }
+                    _ => format!(
+                        "pass --context {key}=VALUE, or set it under [constants] or `context` in a mapping"
+                    ),
+                };
+                let problem = if options.mapping.is_some() {
+                    Problem::Unjudged
+                } else {
+                    Problem::MissingField
+                };
+                row.doubt(Doubt::Scope, problem, &why, &advice, report);
+            }
+            // The amount has been reported already.
+            None if !open.is_empty() => row
+                .doubt
+                .iter_mut()
+                .for_each(|(doubt, _)| *doubt = Doubt::Scope.max(*doubt)),
+            None => {}
+        }
+    }
+
+    /// Returns, for each grant in force at a time, the keys for which a context is outside its scope.
+    pub(crate) fn keys_outside<'a>(
+        &'a self,
+        context: &'a Context,
+        at: Timestamp,
+    ) -> impl Iterator<Item = Vec<&'a ScopeKey>> {
+        let live = self.grants.iter().filter(move |grant| is_live(grant, at));
+        live.map(|grant| grant.terms.scope.keys_outside(context).collect())
+    }
+
+    pub(crate) fn has_grant_at(&self, at: Timestamp) -> bool {
+        self.grants.iter().any(|grant| is_live(grant, at))
+    }
+
+    /// Returns whether a record written at `at` must have the row's value for a key, because a grant named the key by then.
+    pub(crate) fn was_read(&self, key: &ScopeKey, at: Timestamp) -> bool {
+        (self.granted.iter()).any(|(granted, since)| granted.covers(key) && *since <= at)
+    }
+
+    /// Merges a row's values into the log's context. Returns the part that stays readable and
+    /// the part to encrypt, which cannot affect a verdict.
+    pub(crate) fn merge(
+        &self,
+        given: &Context,
+        values: &RowValues,
+        is_encrypted: bool,
+    ) -> (Context, Context) {
+        let logged = values.iter().map(|(key, value)| (key, value.as_str()));
+        let given = given.keys().filter_map(|key| Some((key, given.get(key)?)));
+        let (mut readable, mut hidden) = (Context::default(), Context::default());
+        for (key, value) in logged.chain(given) {
+            // An artifact counts even where no grant names one.
+            let counts = key.as_str() == "artifact"
+                || self.granted.keys().any(|granted| granted.covers(key));
+            let context = if is_encrypted && !counts {
+                &mut hidden
+            } else {
+                &mut readable
+            };
+            // Both calls fail for a key that the row has already set.
+            if context.set(key.as_str(), value).is_err() && counts {
+                let _ = context.set(key.as_str(), INVALID);
+            }
+        }
+        (readable, hidden)
+    }
+}

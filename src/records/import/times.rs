@@ -1,0 +1,449 @@
+//! Times as databases, web servers, programming languages and spreadsheets write them.
+
+use std::sync::Arc;
+
+use chrono::format::{Parsed, StrftimeItems};
+use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime};
+
+use super::log_line::{fields_of, unquoted};
+use super::paths::first;
+use crate::values::time::{Seconds, Timestamp};
+
+const MICROS: i64 = 1_000_000;
+const YEAR_2000: u64 = 946_684_800_000_000;
+const MAX_AHEAD: Seconds = Seconds::days(3_653);
+const MAX_BYTES: usize = 128;
+
+const MONTHS: [&str; 12] = [
+    "january",
+    "february",
+    "march",
+    "april",
+    "may",
+    "june",
+    "july",
+    "august",
+    "september",
+    "october",
+    "november",
+    "december",
+];
+const WEEKDAYS: [&str; 7] = [
+    "monday",
+    "tuesday",
+    "wednesday",
+    "thursday",
+    "friday",
+    "saturday",
+    "sunday",
+];
+
+/// Why a time cannot be relied on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Doubt {
+    #[error("is not a known time format; pass --time-format, or name another field with --time")]
+    Unreadable,
+    #[error(
+        "has an ambiguous day and month; pass --time-format day-first, month-first or a pattern"
+    )]
+    Order,
+    #[error("has an implausible year (before 2000, or far in the future); pass --time-format")]
+    Year,
+    #[error("has an ambiguous time zone abbreviation; pass --timezone")]
+    Zone,
+    /// Holds one of the two readings.
+    #[error("is repeated or skipped by daylight saving time; add UTC offsets to the log")]
+    ClockChange(Timestamp),
+}
+
+/// A time as written, before the log's time zone is applied.
+enum Written {
+    Instant(i64),
+    Local(NaiveDateTime),
+}
+
+impl Written {
+    fn new(time: NaiveDateTime, offset: Option<i32>) -> Self {
+        let instant =
+            |offset| Self::Instant(time.and_utc().timestamp_micros() - i64::from(offset) * MICROS);
+        offset.map_or(Self::Local(time), instant)
+    }
+}
+
+/// Returns the possible UTC offsets of a local time.
+pub type Offsets = Arc<dyn Fn(i64) -> [i32; 2] + Send + Sync>;
+
+#[derive(Clone, Default)]
+pub(crate) struct TimeReader {
+    pub(crate) format: Option<String>,
+    pub(crate) zone: Option<Offsets>,
+}
+
+/// Returns whether a field's name, in lower case and without separators, suggests a time.
+pub(crate) fn is_time_name(name: &str) -> bool {
+    let words = ["time", "date", "datum", "created", "start"];
+    words.iter().any(|word| name.contains(word))
+        || name.ends_with("at")
+        || name.ends_with("ts")
+        || matches!(name, "day" | "t" | "epoch")
+}
+
+impl TimeReader {
+    /// Returns whether an unmapped field looks like the time of a call.
+    pub(crate) fn may_be_time(&self, name: &str, json: &str, now: Timestamp) -> bool {
+        if name.contains("birth") || !is_time_name(name) && !json.contains(':') {
+            return false;
+        }
+        let read = self.read(json, name == "date", now);
+        !matches!(read, Err(Doubt::Unreadable | Doubt::Year))
+    }
+
+    /// Reads a JSON value. `allows_serial` accepts a spreadsheet's day number, which could
+    /// otherwise be a duration.
+    pub(crate) fn read(
+        &self,
+        value: &str,
+        allows_serial: bool,
+        now: Timestamp,
+    ) -> Result<Timestamp, Doubt> {
+        if value.len() > MAX_BYTES {
+            return Err(Doubt::Unreadable);
+        }
+        if let Some(fields) = fields_of(value) {
+            // MongoDB's extended JSON, and protocol buffers.
+            let inner = ["$date", "$numberLong", "seconds"]
+                .iter()
+                .find_map(|name| first(&fields, name));
+            let at = self.read(&inner.ok_or(Doubt::Unreadable)?, false, now)?;
+            let nanos = first(&fields, "nanos").and_then(|nanos| nanos.parse::<u32>().ok());
+            return Timestamp::from_micros(at.as_micros() + u64::from(nanos.unwrap_or(0) / 1_000))
+                .ok_or(Doubt::Year);
+        }
+        let (micros, is_certain) = match self.parse(unquoted(value).trim(), allows_serial, now)? {
+            Written::Instant(micros) => (micros, true),
+            Written::Local(time) => {
+                let time = time.and_utc();
+                let [one, other] = self
+                    .zone
+                    .as_ref()
+                    .map_or([0; 2], |zone| zone(time.timestamp()));
+                (
+                    time.timestamp_micros() - i64::from(one) * MICROS,
+                    one == other,
+                )
+            }
+        };
+        // Simulations may set the clock before 2000.
+        let earliest = if now.as_micros() < YEAR_2000 {
+            0
+        } else {
+            YEAR_2000
+        };
+        let plausible = earliest..=now.saturating_add(MAX_AHEAD).as_micros();
+        let micros = u64::try_from(micros)
+            .ok()
+            .filter(|micros| plausible.contains(micros));
+        let at = micros.and_then(Timestamp::from_micros).ok_or(Doubt::Year)?;
+        if is_certain {
+            Ok(at)
+        } else {
+            Err(Doubt::ClockChange(at))
+        }
+    }
+
+    fn parse(&self, text: &str, allows_serial: bool, now: Timestamp) -> Result<Written, Doubt> {
+        let is_day_first = match self.format.as_deref() {
+            None => None,
+            Some("day-first") => Some(true),
+            Some("month-first") => Some(false),
+            Some(pattern) => return by_pattern(text, pattern).ok_or(Doubt::Unreadable),
+        };
+        if let Ok(time) = DateTime::parse_from_rfc3339(text) {
+            return Ok(Written::Instant(time.timestamp_micros()));
+        }
+        // .NET writes /Date(milliseconds+offset)/, where the offset is only informative.
+        let dotnet = text
+            .strip_prefix("/Date(")
+            .and_then(|rest| rest.split(['+', '-', ')']).next());
+        if let Some(time) = by_number(dotnet.unwrap_or(text), allows_serial, now) {
+            return Ok(time);
+        }
+        let parts = Parts::scan(text).ok_or(Doubt::Unreadable)?;
+        let offset = parts.offset.or(parts.named_offset);
+        if parts.has_unknown_zone && offset.is_none() && self.zone.is_none() {
+            return Err(Doubt::Zone);
+        }
+        let clock = parts.time_of_day().ok_or(Doubt::Unreadable)?;
+        Ok(Written::new(
+            parts.date(is_day_first)?.and_time(clock),
+            offset,
+        ))
+    }
+}
+
+fn by_pattern(text: &str, pattern: &str) -> Option<Written> {
+    // Python's %f is a fraction, whereas chrono's is a number of nanoseconds.
+    let (pattern, mut parsed) = (
+        pattern.replace(".%f", "%.f").replace(",%f", ",%3f"),
+        Parsed::new(),
+    );
+    chrono::format::parse(&mut parsed, text, StrftimeItems::new(&pattern)).ok()?;
+    if parsed.timestamp().is_some() {
+        return Some(Written::new(
+            parsed.to_naive_datetime_with_offset(0).ok()?,
+            Some(0),
+        ));
+    }
+    if parsed.hour_mod_12().is_none() {
+        parsed.set_hour(0).ok()?;
+    }
+    if parsed.minute().is_none() {
+        parsed.set_minute(0).ok()?;
+    }
+    // chrono skips zone names, and a literal Z means nothing to it.
+    let is_utc = text.ends_with('Z') || text.contains("UTC") || text.contains("GMT");
+    let offset = parsed.offset().or(is_utc.then_some(0));
+    if offset.is_none() && pattern.contains("%Z") {
+        return None;
+    }
+    Some(Written::new(
+        parsed.to_naive_datetime_with_offset(0).ok()?,
+        offset,
+    ))
+}
+
+/// Reads a Unix time, whose size gives its unit, or a spreadsheet's day number.
+fn by_number(text: &str, allows_serial: bool, now: Timestamp) -> Option<Written> {
+    if let Some((mantissa, _)) = text.split_once(['e', 'E']) {
+        // Spreadsheets round to 1.77262E+12, which is hours away from the real time.
+        let number: f64 = text
+            .parse()
+            .ok()
+            .filter(|_| text.contains('e') || mantissa.len() > 8)?;
+        return by_number(&number.to_string(), false, now);
+    }
+    let (whole, fraction) = text.split_once(['.', ',']).unwrap_or((text, ""));
+    if !whole
+        .bytes()
+        .chain(fraction.bytes())
+        .all(|byte| byte.is_ascii_digit())
+    {
+        return None;
+    }
+    let number: i64 = whole.parse().ok()?;
+    let micros = match whole.len() {
+        5 if allows_serial => {
+            let seconds = (scaled(fraction, 9) * 86_400 + 500_000_000) / 1_000_000_000;
+            let time = DateTime::from_timestamp((number - 25_569) * 86_400 + seconds, 0)?;
+            return Some(Written::Local(time.naive_utc()));
+        }
+        // 2026030410 is more likely an hour in 2026 than a second in 2034.
+        10 if whole.starts_with("20")
+            && number.unsigned_abs() > now.as_micros() / 1_000_000 + 86_400 =>
+        {
+            return None;
+        }
+        10 => number * MICROS + scaled(fraction, 6),
+        13 => number * 1_000 + scaled(fraction, 3),
+        16 => number,
+        19 => number / 1_000,
+        _ => return None,
+    };
+    Some(Written::Instant(micros))
+}
+
+/// Returns the first `places` digits of a fraction as an integer.
+fn scaled(fraction: &str, places: usize) -> i64 {
+    let digits = fraction.bytes().chain(std::iter::repeat(b'0')).take(places);
+    digits.fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0'))
+}
+
+/// The pieces of a written date and time, in whatever order they came.
+#[derive(Default)]
+struct Parts<'a> {
+    rest: &'a str,
+    numbers: Vec<&'a str>,
+    has_dots: bool,
+    month: Option<u32>,
+    /// Hour, minute, second and fraction.
+    clock: Option<[&'a str; 4]>,
+    is_afternoon: Option<bool>,
+    offset: Option<i32>,
+    named_offset: Option<i32>,
+    has_unknown_zone: bool,
+}
+
+impl<'a> Parts<'a> {
+    fn scan(text: &'a str) -> Option<Self> {
+        let mut parts = Self {
+            rest: text,
+            ..Self::default()
+        };
+        while let Some(next) = parts.rest.chars().next() {
+            match next {
+                // After the offset, Go adds its monotonic clock, and Java and JavaScript a zone name.
+                'm' | '[' | '(' if parts.offset.or(parts.named_offset).is_some() => break,
+                '0'..='9' => parts.number()?,
+                'a'..='z' | 'A'..='Z' => parts.word()?,
+                '+' | '-' if parts.clock.is_some() => parts.offset()?,
+                _ if "-/.,:_[]".contains(next) || next.is_whitespace() => {
+                    parts.rest = &parts.rest[next.len_utf8()..]
+                }
+                _ => return None,
+            }
+        }
+        Some(parts)
+    }
+
+    fn take(&mut self, test: impl Fn(&u8) -> bool) -> &'a str {
+        let (taken, rest) = self
+            .rest
+            .split_at(self.rest.bytes().take_while(test).count());
+        self.rest = rest;
+        taken
+    }
+
+    /// Takes a separator and the digits after it, or nothing.
+    fn digits_after(&mut self, separators: &[char]) -> &'a str {
+        self.rest = self.rest.strip_prefix(separators).unwrap_or(self.rest);
+        self.take(u8::is_ascii_digit)
+    }
+
+    fn number(&mut self) -> Option<()> {
+        let mut digits = self.take(u8::is_ascii_digit);
+        if self.numbers.is_empty() && matches!(digits.len(), 8 | 12 | 14 | 17) {
+            self.numbers = vec![&digits[..4], &digits[4..6], &digits[6..8]];
+            digits = &digits[8..];
+        }
+        let has_date = self.numbers.len() + usize::from(self.month.is_some()) == 3;
+        let clock = match digits.len() {
+            0 => return Some(()),
+            1 | 2 if has_date || self.rest.starts_with(':') => {
+                let [minute, second] = [(); 2].map(|()| self.digits_after(&[':', '.']));
+                (minute.len() == 2).then_some([
+                    digits,
+                    minute,
+                    second,
+                    self.digits_after(&['.', ',', ':']),
+                ])?
+            }
+            4 | 6 if has_date => [
+                &digits[..2],
+                &digits[2..4],
+                &digits[4..],
+                self.digits_after(&['.', ',']),
+            ],
+            9 if has_date => [&digits[..2], &digits[2..4], &digits[4..6], &digits[6..]],
+            _ => {
+                self.has_dots |= self.rest.starts_with('.');
+                self.numbers.push(digits);
+                return Some(());
+            }
+        };
+        self.clock.replace(clock).is_none().then_some(())
+    }
+
+    fn word(&mut self) -> Option<()> {
+        let word = self.take(u8::is_ascii_alphabetic).to_ascii_lowercase();
+        let abbreviates = |name: &str| word.len() >= 3 && name.starts_with(&word);
+        if let Some((month, _)) = (1..).zip(MONTHS).find(|(_, name)| abbreviates(name)) {
+            return self.month.replace(month).is_none().then_some(());
+        }
+        match (word.as_str(), zone_hours(&word)) {
+            (_, Some(hours)) => self.named_offset = Some(hours * 3_600),
+            ("am" | "pm", _) => self.is_afternoon = Some(word == "pm"),
+            ("t" | "at" | "st" | "nd" | "rd" | "th", _) => {}
+            _ if WEEKDAYS.into_iter().any(abbreviates) => {}
+            _ if self.clock.is_some() && word.len() >= 3 => self.has_unknown_zone = true,
+            _ => return None,
+        }
+        Some(())
+    }
+
+    fn offset(&mut self) -> Option<()> {
+        let sign = if self.rest.starts_with('-') { -1 } else { 1 };
+        let digits = self.digits_after(&['+', '-']);
+        let (hours, minutes) = match digits.len() {
+            1 | 2 => (digits, self.digits_after(&[':'])),
+            4 => digits.split_at(2),
+            _ => return None,
+        };
+        let hours = or_zero(hours).filter(|hours| *hours <= 14)?;
+        let minutes = or_zero(minutes).filter(|minutes| *minutes < 60)?;
+        let offset = sign * i32::try_from(hours * 3_600 + minutes * 60).ok()?;
+        // Go repeats the offset in place of a missing zone name.
+        (*self.offset.get_or_insert(offset) == offset).then_some(())
+    }
+
+    fn time_of_day(&self) -> Option<NaiveTime> {
+        let [hour, minute, second, fraction] = self.clock.unwrap_or_default();
+        let hour = match (or_zero(hour)?, self.is_afternoon) {
+            (hour, None) => hour,
+            (hour @ 1..=12, Some(is_afternoon)) => hour % 12 + 12 * u32::from(is_afternoon),
+            _ => return None,
+        };
+        NaiveTime::from_hms_micro_opt(
+            hour,
+            or_zero(minute)?,
+            or_zero(second)?,
+            scaled(fraction, 6).try_into().ok()?,
+        )
+    }
+
+    fn date(&self, is_day_first: Option<bool>) -> Result<NaiveDate, Doubt> {
+        let number = |digits| or_zero(digits).ok_or(Doubt::Unreadable);
+        let (year, month, day) = match (self.numbers.as_slice(), self.month) {
+            (&[year, day], Some(month)) if year.len() == 4 => (year, month, number(day)?),
+            (&[day, year], Some(month)) => (year, month, number(day)?),
+            (&[year, month, day], None) if year.len() == 4 => (year, number(month)?, number(day)?),
+            (&[one, other, year], None) => {
+                let (one, other) = (number(one)?, number(other)?);
+                // With a two-digit year, 26/03/04 could also start with the year.
+                let starts_with_day =
+                    self.has_dots || year.len() == 4 && (one > 12 || one == other);
+                let evident = if other > 12 {
+                    Some(false)
+                } else {
+                    starts_with_day.then_some(true)
+                };
+                if is_day_first.or(evident).ok_or(Doubt::Order)? {
+                    (year, other, one)
+                } else {
+                    (year, one, other)
+                }
+            }
+            _ => return Err(Doubt::Unreadable),
+        };
+        let century = if year.len() == 2 { 2000 } else { 0 };
+        let date = year
+            .parse::<i32>()
+            .ok()
+            .and_then(|year| NaiveDate::from_ymd_opt(century + year, month, day));
+        date.ok_or(Doubt::Unreadable)
+    }
+}
+
+fn or_zero(digits: &str) -> Option<u32> {
+    if digits.is_empty() {
+        Some(0)
+    } else {
+        digits.parse().ok()
+    }
+}
+
+/// Returns the offset of an abbreviation. CST, IST and BST each name several zones.
+fn zone_hours(name: &str) -> Option<i32> {
+    Some(match name {
+        "z" | "ut" | "utc" | "gmt" => 0,
+        "cet" => 1,
+        "cest" | "eet" => 2,
+        "eest" => 3,
+        "jst" => 9,
+        "edt" => -4,
+        "est" => -5,
+        "mdt" => -6,
+        "mst" | "pdt" => -7,
+        "pst" => -8,
+        _ => return None,
+    })
+}

@@ -1,0 +1,11 @@
+//! Persons in records: pseudonyms, encryption, erasures and tombstones.
+//!
+//! A hash chain can't lose a line, so a person is forgotten by destroying a key that is kept beside the chain. This
+//! folder owns those keys. It uses `store` for files, and to recover tombstones from the records.
+
+pub(crate) mod erasures;
+pub(crate) mod follow_ups;
+pub(crate) mod persons;
+pub(crate) mod restored;
+pub(crate) mod sealing;
+pub(crate) mod tombstones;

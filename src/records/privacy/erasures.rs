@@ -1,0 +1,140 @@
+//! The records' copy of the tombstones, from which lost ones are recovered (REC-10).
+
+use std::path::Path;
+
+use super::persons::{PersonKey, PersonKeys};
+use super::tombstones::Tombstone;
+use crate::records::store::book::RecordBook;
+use crate::records::store::search::{has_any, reader, scan};
+use crate::records::store::settings::Settings;
+use crate::records::{EventKind, RecordEvent, RecordsError, StoredRecord};
+use crate::values::digest::Digest;
+use crate::values::time::Timestamp;
+
+/// A recorded erasure.
+pub(crate) struct Erasure {
+    pub(crate) at: Timestamp,
+    /// Empty if an earlier release recorded it, or it belongs to another key file.
+    pub(crate) tombstones: Vec<Tombstone>,
+}
+
+impl Erasure {
+    pub(crate) fn event_of(record: &StoredRecord<'_>) -> Option<RecordEvent> {
+        record
+            .event()
+            .filter(|event| event.kind() == EventKind::Erased)
+    }
+
+    pub(crate) fn read(event: &RecordEvent, keys: &PersonKeys) -> Self {
+        let tombstones = event.detail().and_then(|detail| decode(detail, keys));
+        Self {
+            at: event.at(),
+            tombstones: tombstones.unwrap_or_default(),
+        }
+    }
+
+    /// Returns whether the file of tombstones lacks it.
+    pub(crate) fn is_lost(&self, keys: &PersonKeys) -> bool {
+        self.tombstones
+            .iter()
+            .any(|stone| !keys.tombstones().has(stone))
+    }
+}
+
+/// Destroys a person's keys and records that. Returns whether there were any.
+pub(crate) fn erase(
+    ledger: &Path,
+    book: &mut RecordBook,
+    person: &str,
+    (now, until): (Timestamp, Timestamp),
+) -> Result<bool, RecordsError> {
+    let (keys, stones) = destroy(ledger, person, until)?;
+    let event = RecordEvent::new(EventKind::Erased, now).with_detail(encode(&stones, &keys));
+    event.write(book, now)?;
+    let settings = Settings {
+        last_erasure: keys.applied(),
+        ..Settings::load(ledger)?
+    };
+    settings.save(ledger)?;
+    Ok(stones.iter().any(|stone| stone.slot != PersonKey::NO_SLOT))
+}
+
+/// Destroys a person's keys, and returns the key file and the new tombstones. The caller holds the write lock.
+pub(crate) fn destroy(
+    ledger: &Path,
+    person: &str,
+    until: Timestamp,
+) -> Result<(PersonKeys, Vec<Tombstone>), RecordsError> {
+    let mut keys = PersonKeys::open(ledger, true)?;
+    // The new tombstone must not hide that others are missing. Damaged records must not prevent an erasure.
+    let _ = recover(ledger, &mut keys);
+    let last = Settings::load(ledger).map_or(0, |settings| settings.last_erasure);
+    let stones = keys.destroy(person, until, last)?;
+    Ok((keys, stones))
+}
+
+/// Opens the keys for recording. It fails if tombstones are missing and can't be recovered, because erased rows would
+/// then be recorded in readable form again.
+pub(crate) fn keys_for_writing(
+    ledger: &Path,
+    settings: &Settings,
+) -> Result<PersonKeys, RecordsError> {
+    let mut keys = PersonKeys::open(ledger, true)?;
+    let expected = keys.applied().max(settings.last_erasure);
+    if keys.tombstones().last_number() < expected {
+        recover(ledger, &mut keys)?;
+        keys.tombstones().check_has(expected)?;
+    }
+    Ok(keys)
+}
+
+/// Adds and applies the recorded tombstones that the file lacks. The caller holds the write lock.
+pub(crate) fn recover(ledger: &Path, keys: &mut PersonKeys) -> Result<(), RecordsError> {
+    let files = match reader(ledger) {
+        Err(RecordsError::None(_)) => return Ok(()),
+        files => files?,
+    };
+    let mut lost = Vec::new();
+    scan::<RecordsError>(&files, has_any(&[EventKind::Erased.name()]), |record| {
+        let erasure = Erasure::event_of(record).map(|event| Erasure::read(&event, keys));
+        lost.extend(erasure.into_iter().flat_map(|erasure| erasure.tombstones));
+        Ok(())
+    })?;
+    lost.retain(|stone| !keys.tombstones().has(stone));
+    if lost.is_empty() {
+        return Ok(());
+    }
+    keys.add_tombstones(&lost)
+}
+
+/// `NUMBER TIME TAG… MAC`. Any program can record an event, so only the holder of the key file must be able to make one
+/// that counts. The slots are left out, because they would show whose records were erased.
+fn encode(stones: &[Tombstone], keys: &PersonKeys) -> String {
+    let Some(first) = stones.first() else {
+        return String::new();
+    };
+    let tags = stones
+        .iter()
+        .map(|stone| format!(" {}", Digest::from_bytes(stone.tag)));
+    let text = format!("{} {}{}", first.number, first.at, String::from_iter(tags));
+    format!("{text} {}", keys.authenticate(&text))
+}
+
+fn decode(detail: &str, keys: &PersonKeys) -> Option<Vec<Tombstone>> {
+    let (text, mac) = detail.rsplit_once(' ')?;
+    if mac != keys.authenticate(text).to_string() {
+        return None;
+    }
+    let mut words = text.split(' ');
+    let (number, at) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+    let stone = |tag: &str| {
+        let tag = *tag.parse::<Digest>().ok()?.as_bytes();
+        Some(Tombstone {
+            tag,
+            number,
+            at,
+            slot: PersonKey::NO_SLOT,
+        })
+    };
+    words.map(stone).collect()
+}

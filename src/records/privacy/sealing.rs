@@ -1,0 +1,271 @@
+//! Encrypts a record's content under a key derived from its person's key (REC-8).
+//!
+//! AES-GCM alone is not key-committing: a member could prepare one ciphertext that opens to two
+//! outputs and choose later which to disclose. So each record also holds a hash of its key.
+
+use std::borrow::Cow;
+use std::fmt::{self, Write as _};
+
+use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use indexmap::IndexMap;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::{Map, Value};
+use sha2::{Digest as _, Sha256};
+use zeroize::Zeroizing;
+
+use super::persons::{PersonKey, PersonKeys};
+use crate::keys::secret::{self, SecretBytes};
+use crate::records::store::draft::RecordDraft;
+use crate::records::{RecordMark, RecordsError, StoredRecord};
+use crate::storage::AppendError;
+use crate::values::digest::Digest;
+
+/// The longest output that still fits into a record after encoding.
+const MAX_OUTPUT_BYTES: usize = 600 << 10;
+
+/// The header is the key's slot, a salt and the commitment.
+const SALT: std::ops::Range<usize> = 8..24;
+const HEADER_BYTES: usize = 56;
+
+/// The key of one erasable record. It reveals nothing about the person's key or other records.
+#[derive(Clone)]
+pub struct RecordKey(SecretBytes);
+
+impl fmt::Debug for RecordKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("RecordKey(..)")
+    }
+}
+
+impl Serialize for RecordKey {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        Digest::from_bytes(*self.0).serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for RecordKey {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(Self(Zeroizing::new(
+            *Digest::deserialize(deserializer)?.as_bytes(),
+        )))
+    }
+}
+
+/// Every input has a fixed length for its label, so length extension does not apply.
+fn derive(label: &[u8; 7], key: &SecretBytes, salt: &[u8]) -> SecretBytes {
+    let hash = Sha256::new_with_prefix(label)
+        .chain_update(key.as_slice())
+        .chain_update(salt);
+    Zeroizing::new(hash.finalize().into())
+}
+
+impl RecordKey {
+    fn of(person: &PersonKey, salt: &[u8]) -> Self {
+        Self(derive(b"record1", &person.secret, salt))
+    }
+
+    fn commitment(&self) -> SecretBytes {
+        derive(b"commit1", &self.0, &[])
+    }
+
+    /// Each key encrypts one message, so the nonce can be constant.
+    fn cipher(&self) -> Option<(LessSafeKey, Nonce)> {
+        let key =
+            UnboundKey::new(&AES_256_GCM, derive(b"cipher1", &self.0, &[]).as_slice()).ok()?;
+        Some((LessSafeKey::new(key), Nonce::assume_unique_for_key([0; 12])))
+    }
+
+    /// Decrypts a record. Returns `None` unless this is the one key that it was encrypted with.
+    #[must_use]
+    pub fn open<'a>(&self, record: &StoredRecord<'a>) -> Option<OpenedRecord<'a>> {
+        let mut bytes = STANDARD
+            .decode(&*record.output())
+            .ok()
+            .filter(|_| record.has(RecordMark::Erasable))?;
+        let (header, sealed) = bytes.split_at_mut_checked(HEADER_BYTES)?;
+        if header[SALT.end..] != *self.commitment() {
+            return None;
+        }
+        let (cipher, nonce) = self.cipher()?;
+        let plain = cipher.open_in_place(nonce, Aad::empty(), sealed).ok()?;
+        let (fields, output) = str::from_utf8(plain).ok()?.split_once('\n')?;
+        let content = Content {
+            key: self.clone(),
+            fields: serde_json::from_str(fields).ok()?,
+            output: output.to_owned(),
+        };
+        Some(OpenedRecord {
+            stored: *record,
+            content: Some(content),
+        })
+    }
+}
+
+/// Returns the slot and the salt of an erasable record.
+fn locator(record: &StoredRecord<'_>) -> Option<(u64, [u8; 16])> {
+    let output = record.has(RecordMark::Erasable).then(|| record.output())?;
+    let bytes = STANDARD.decode(output.get(..SALT.end / 3 * 4)?).ok()?;
+    Some((
+        u64::from_be_bytes(*bytes.first_chunk()?),
+        bytes.get(SALT)?.try_into().ok()?,
+    ))
+}
+
+pub(crate) fn slot_of(record: &StoredRecord<'_>) -> Option<u64> {
+    locator(record).map(|(slot, _)| slot)
+}
+
+/// Encrypts drafts, reusing its buffers.
+#[derive(Default)]
+pub(crate) struct Sealer {
+    /// Salts count up from a random start. They only need to be unique.
+    salt: Option<u128>,
+    bytes: Vec<u8>,
+    text: String,
+}
+
+impl Sealer {
+    /// Replaces a draft's output and content hashes with their ciphertext. Returns whether the
+    /// output was short enough to keep.
+    pub(crate) fn seal<'a>(
+        &'a mut self,
+        draft: &mut RecordDraft<'a>,
+        context: Option<&str>,
+        person: &PersonKey,
+    ) -> Result<bool, RecordsError> {
+        let salt = match self.salt {
+            Some(last) => last.wrapping_add(1),
+            None => u128::from_be_bytes(secret::random()?.as_chunks().0[0]),
+        };
+        self.salt = Some(salt);
+        let is_kept = draft.output.len() <= MAX_OUTPUT_BYTES;
+        let cut = (!is_kept).then(|| Digest::of(std::mem::take(&mut draft.output).as_bytes()));
+        // An overlong id was replaced by its hash, which would confirm a guess of its content.
+        let hashed =
+            |id: &mut Option<&str>| id.take_if(|id| id.starts_with("sha256:")).map(Value::from);
+        let quoted = |hash: Digest| Value::from(hash.to_string());
+        self.text.clear();
+        for (name, value) in [
+            ("about", hashed(&mut draft.about)),
+            ("cut", cut.map(quoted)),
+            ("input", draft.input.take().map(quoted)),
+            ("request", hashed(&mut draft.request)),
+        ] {
+            if let Some(value) = value {
+                let _ = write!(self.text, ",\"{name}\":{value}");
+            }
+        }
+        self.text.extend(
+            context
+                .into_iter()
+                .flat_map(|context| [",\"context\":", context]),
+        );
+
+        let key = RecordKey::of(person, &salt.to_be_bytes());
+        self.bytes.clear();
+        self.bytes.extend(person.slot.to_be_bytes());
+        self.bytes.extend(salt.to_be_bytes());
+        self.bytes.extend(*key.commitment());
+        for part in ["{", self.text.trim_start_matches(','), "}\n", draft.output] {
+            self.bytes.extend_from_slice(part.as_bytes());
+        }
+        let plain = &mut self.bytes[HEADER_BYTES..];
+        let tag = key.cipher().and_then(|(cipher, nonce)| {
+            cipher
+                .seal_in_place_separate_tag(nonce, Aad::empty(), plain)
+                .ok()
+        });
+        let tag = tag.ok_or_else(|| AppendError::Io(std::io::Error::other("encryption failed")))?;
+        self.bytes.extend_from_slice(tag.as_ref());
+        self.text.clear();
+        STANDARD.encode_string(&self.bytes, &mut self.text);
+        draft.output = &self.text;
+        Ok(is_kept)
+    }
+}
+
+/// A record with its content decrypted, unless that was erased.
+#[derive(Debug, Clone)]
+pub struct OpenedRecord<'a> {
+    stored: StoredRecord<'a>,
+    content: Option<Content>,
+}
+
+#[derive(Debug, Clone)]
+struct Content {
+    key: RecordKey,
+    fields: Map<String, Value>,
+    output: String,
+}
+
+impl<'a> OpenedRecord<'a> {
+    pub(crate) fn new(
+        stored: &StoredRecord<'a>,
+        persons: Option<&PersonKeys>,
+    ) -> Result<Self, RecordsError> {
+        if let (Some((slot, salt)), Some(persons)) = (locator(stored), persons)
+            && let Some(person) = persons.key_in(slot)?
+            && let Some(opened) = RecordKey::of(&person, &salt).open(stored)
+        {
+            return Ok(opened);
+        }
+        Ok(Self {
+            stored: *stored,
+            content: None,
+        })
+    }
+
+    /// Returns the record as it is on the chain.
+    #[must_use]
+    pub const fn stored(&self) -> &StoredRecord<'a> {
+        &self.stored
+    }
+
+    /// Returns whether the content is encrypted under a key that no longer exists here.
+    #[must_use]
+    pub const fn is_erased(&self) -> bool {
+        self.content.is_none() && self.stored.has(RecordMark::Erasable)
+    }
+
+    /// Returns the key that discloses this record and no other.
+    #[must_use]
+    pub fn key(&self) -> Option<&RecordKey> {
+        self.content.as_ref().map(|content| &content.key)
+    }
+
+    /// Returns the output, which is empty if it was erased.
+    #[must_use]
+    pub fn output(&self) -> Cow<'_, str> {
+        match &self.content {
+            Some(content) => Cow::Borrowed(&content.output),
+            None if self.is_erased() => Cow::Borrowed(""),
+            None => self.stored.output(),
+        }
+    }
+
+    /// Returns [`StoredRecord::to_json`] with the decrypted content, or with `"erased": true`.
+    #[must_use]
+    pub fn to_json(&self) -> String {
+        let stored = self.stored.to_json();
+        if !self.stored.has(RecordMark::Erasable) {
+            return stored;
+        }
+        let mut fields: IndexMap<&str, Value> = serde_json::from_str(&stored).unwrap_or_default();
+        fields.insert("output", self.output().into());
+        fields.extend(self.is_erased().then_some(("erased", true.into())));
+        // Encrypted fields only add to the record; they cannot replace its verdict or context.
+        for (name, hidden) in self.content.iter().flat_map(|content| &content.fields) {
+            let shown = fields.entry(name).or_insert_with(|| hidden.clone());
+            if let ("context", Value::Object(shown), Value::Object(hidden)) =
+                (name.as_str(), shown, hidden)
+            {
+                for (key, value) in hidden {
+                    shown.entry(key).or_insert_with(|| value.clone());
+                }
+            }
+        }
+        serde_json::to_string(&fields).unwrap_or_default()
+    }
+}

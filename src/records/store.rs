@@ -1,0 +1,20 @@
+//! The record log on disk: its writer, anchors, search, verification, deletions and restores.
+//!
+//! It builds on `storage`, so records get the ledger's crash recovery. One thread writes (`writer`), which lets many
+//! records share an fsync, and every reader parses lines through `stored`.
+
+pub(crate) mod anchors;
+pub(crate) mod book;
+pub(crate) mod deletion;
+pub(crate) mod disk;
+pub(crate) mod draft;
+pub(crate) mod log;
+pub(crate) mod marks;
+pub(crate) mod proof;
+pub(crate) mod restores;
+pub(crate) mod retraction;
+pub(crate) mod search;
+pub(crate) mod settings;
+pub(crate) mod stored;
+pub(crate) mod verifying;
+pub(crate) mod writer;

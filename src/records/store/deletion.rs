@@ -1,0 +1,166 @@
+//! Deleting old records, and saying so (REC-5).
+
+#![allow(clippy::disallowed_types, reason = "records are in files")]
+
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::book::{RecordBook, records_dir};
+use super::search::{has_any, reader, scan};
+use crate::chain::line::{Head, Line};
+use crate::chain::lines::{LineReader, ReadLineError};
+use crate::chain::verify::{ChainVerifier, DatedHead};
+use crate::keys::MlDsaVerifier;
+use crate::ledger::{LedgerError, LedgerView};
+use crate::records::{RecordKind, RecordsError, StoredRecord};
+use crate::storage::{LedgerFiles, LedgerReader, LockTimeout, OpenError};
+use crate::values::digest::Digest;
+use crate::values::merkle::{MerkleAccumulator, peak_sizes};
+use crate::values::time::Timestamp;
+
+/// The end of a file that is deleted: with it, all that came later still verifies.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct FileEnd {
+    /// The hash of its last record.
+    hash: Digest,
+    /// The number of its last record.
+    last: u64,
+    /// The perfect subtrees over all records up to there, the largest first: the root of each, and its number of leaves.
+    tree: Vec<(Digest, u64)>,
+}
+
+impl FileEnd {
+    /// Returns whether its subtrees are those that so many records have.
+    fn is_well_formed(&self) -> bool {
+        let leaves = self.tree.iter().map(|(_, leaves)| *leaves);
+        leaves.eq(peak_sizes(self.last))
+    }
+}
+
+/// Old records that can be deleted: whole files, of which there is one for each month or more.
+pub struct RecordDeletion {
+    book: RecordBook,
+    files: Vec<FileEnd>,
+    /// The number of records.
+    pub records: u64,
+    /// The time of the last of them.
+    pub until: Option<Timestamp>,
+}
+
+impl RecordDeletion {
+    /// Finds the files in which every record was recorded before a time, and verifies the log as [`verify`](crate::records::verify) does.
+    ///
+    /// # Errors
+    /// [`RecordsError`].
+    pub fn find(
+        ledger: &Path,
+        before: Timestamp,
+        now: Timestamp,
+        wait: LockTimeout,
+    ) -> Result<Self, RecordsError> {
+        reader(ledger)?;
+        // Pruning past an anchor would hide that the records no longer match it.
+        match LedgerView::open(ledger, &MlDsaVerifier) {
+            Ok(view) => drop(crate::records::verify(ledger, &view.state)?),
+            // The directory holds only records.
+            Err(LedgerError::Open(
+                OpenError::NotFound { .. } | OpenError::NotInitialized { .. },
+            )) => {}
+            Err(error) => return Err(RecordsError::Ledger(error.into())),
+        }
+        let mut book = RecordBook::open(ledger, wait)?;
+        book.begin_month(now)?;
+        // Somebody may be asked next, and no writer waits for the answer.
+        book.release();
+        let files = reader(ledger)?;
+        let (tip, mut tree) = start_of_rest(&files)?;
+        let mut found = Self {
+            book,
+            files: Vec::new(),
+            records: 0,
+            until: None,
+        };
+        let mut chain = ChainVerifier::resume(tip);
+        let mut lines = LineReader::new(files.reader());
+        for (last, time) in ends_before(ledger, before)? {
+            while chain.head().seq < last
+                && let Some(raw) = lines.next_line()?
+            {
+                tree.push(&chain.read(raw.bytes)?.entry_hash);
+            }
+            found.files.push(FileEnd {
+                hash: chain.head().hash,
+                last,
+                tree: tree.peaks().collect(),
+            });
+            found.records = last - tip.head.seq;
+            found.until = Some(time);
+        }
+        Ok(found)
+    }
+
+    /// Records what is deleted, and deletes it.
+    ///
+    /// # Errors
+    /// [`RecordsError`]. What a crash leaves undone can be done again.
+    pub fn carry_out(mut self, now: Timestamp) -> Result<(), RecordsError> {
+        let Some(last) = self.files.last().map(|it| it.last) else {
+            return Ok(());
+        };
+        self.book.take_turn()?;
+        // Each is short, so that a record of them is never cut.
+        for some in self.files.chunks(32) {
+            self.book
+                .write_note(RecordKind::Deletion, None, &some, now)?;
+        }
+        self.book.delete_files_before(last + 1)
+    }
+}
+
+/// The last records of the files that ended before a time.
+fn ends_before(ledger: &Path, before: Timestamp) -> Result<Vec<(u64, Timestamp)>, RecordsError> {
+    let files = LedgerFiles::of_dir(&records_dir(ledger));
+    let mut ends = Vec::new();
+    for next in files.segments().map_err(ReadLineError::Io)?.iter().skip(1) {
+        let last = next.first_seq.saturating_sub(1);
+        let found = files.find(last).map_err(ReadLineError::Io)?;
+        let Some((_, line)) = found else {
+            return Err(RecordsError::Missing { seq: last });
+        };
+        let time = StoredRecord::read(&line)?.line.timestamp;
+        if time >= before {
+            break;
+        }
+        ends.push((last, time));
+    }
+    Ok(ends)
+}
+
+/// Returns where the records begin that are still there: at the first, or behind what a record says was deleted.
+pub(crate) fn start_of_rest(
+    files: &LedgerReader,
+) -> Result<(DatedHead, MerkleAccumulator), RecordsError> {
+    let mut lines = LineReader::new(files.reader());
+    let first = lines.next_line()?.map(|raw| Line::decode(raw.bytes));
+    let Some(Ok(Line { seq, prev_hash, .. })) =
+        first.filter(|it| !matches!(it, Ok(it) if it.seq == 1))
+    else {
+        return Ok(Default::default());
+    };
+    let mut end = None;
+    let is_it = |it: &FileEnd| (it.last, it.hash) == (seq - 1, prev_hash) && it.is_well_formed();
+    scan::<RecordsError>(files, has_any(&[RecordKind::Deletion.name()]), |record| {
+        if record.kind == RecordKind::Deletion && end.is_none() {
+            let ends: Vec<FileEnd> = serde_json::from_str(&record.output()).unwrap_or_default();
+            end = ends.into_iter().find(is_it);
+        }
+        Ok(())
+    })?;
+    let FileEnd { hash, last, tree } = end.ok_or(RecordsError::Missing { seq: seq - 1 })?;
+    let tip = DatedHead {
+        head: Head { seq: last, hash },
+        timestamp: None,
+    };
+    Ok((tip, MerkleAccumulator::from_peaks(tree)))
+}

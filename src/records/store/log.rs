@@ -1,0 +1,279 @@
+//! One machine's record log: verifying, searching with decryption, and erasing.
+
+use std::path::PathBuf;
+
+use super::anchors::AnchorMemory;
+use super::book::RecordBook;
+use super::restores::Restores;
+use super::settings::Settings;
+use super::verifying::verify_chain;
+use crate::records::import::spelling;
+use crate::records::privacy::erasures;
+use crate::records::privacy::persons::PersonKeys;
+use crate::records::privacy::restored;
+use crate::records::{
+    LOG, OpenedRecord, RecordAudit, RecordMark, RecordQuery, RecordRestore, RecordsError,
+    StoredRecord, VerifiedRecords,
+};
+use crate::rules::state::State;
+use crate::rules::statements::RecordsAnchor;
+use crate::side_files::FORMER_ANCHORS;
+use crate::storage::{AppendError, LockTimeout};
+use crate::values::digest::Digest;
+use crate::values::id::NodeId;
+use crate::values::slug::Slug;
+use crate::values::time::Timestamp;
+
+/// Why a record log failed verification.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum VerifyLogError {
+    /// The chain is damaged or cannot be read.
+    #[error(transparent)]
+    Records(#[from] RecordsError),
+    /// The chain is intact, but it was truncated or replaced after this anchor was signed.
+    #[error("these records do not match the {} that were anchored as `{}` at {}", .0.size, .0.log, .0.anchored_at)]
+    Anchor(Box<RecordsAnchor>),
+}
+
+/// The records in a ledger directory. To add to them, use [`Records`](crate::records::Records).
+#[derive(Debug, Clone)]
+pub struct RecordLog {
+    pub(crate) ledger: PathBuf,
+}
+
+impl RecordLog {
+    /// Refers to the log in `ledger/records`, which need not exist yet.
+    #[must_use]
+    pub fn at(ledger: impl Into<PathBuf>) -> Self {
+        Self {
+            ledger: ledger.into(),
+        }
+    }
+
+    /// Returns the log's name: the one that was set, that of its latest anchor, or [`LOG`]. After a restore, it ends
+    /// with the time of the restore.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the settings cannot be read.
+    pub fn name(&self, state: &State) -> Result<Slug, RecordsError> {
+        let anchored = || {
+            Some(
+                AnchorMemory::load(&self.ledger)
+                    .latest(state, &[])?
+                    .log
+                    .clone(),
+            )
+        };
+        let name = Settings::load(&self.ledger)?.name.or_else(anchored);
+        let name = name
+            .map_or_else(|| LOG.parse(), Ok)
+            .map_err(|error| AppendError::Io(std::io::Error::other(error)))?;
+        Restores::load(&self.ledger)?.current_name(&name)
+    }
+
+    /// As [`name`](Self::name), for a log that the user may have called `given`.
+    #[doc(hidden)]
+    pub fn name_or(&self, given: Option<&Slug>, state: &State) -> Result<Slug, RecordsError> {
+        match given {
+            Some(given) => Restores::load(&self.ledger)?.current_name(given),
+            None => self.name(state),
+        }
+    }
+
+    /// Notes that the directory was restored from a backup of `backup_at`, or from a snapshot. Anchors of records that
+    /// it lacks are then reported as a loss, and no longer fail verification.
+    #[doc(hidden)]
+    pub fn note_restore(
+        &self,
+        backup_at: Option<Timestamp>,
+        wait: LockTimeout,
+        now: Timestamp,
+    ) -> Result<RecordRestore, RecordsError> {
+        Restores::add(&self.ledger, backup_at, wait, now)
+    }
+
+    /// Names the log. Each machine of a member needs its own name, so that anchors do not collide.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the settings cannot be saved.
+    pub fn set_name(&self, name: Slug, wait: LockTimeout) -> Result<(), RecordsError> {
+        self.configure(wait, |settings| settings.name = Some(name))
+    }
+
+    /// Sets whether all future records about a person are erasable, whichever program writes them.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the settings cannot be saved.
+    pub fn set_erasable(&self, is_erasable: bool, wait: LockTimeout) -> Result<(), RecordsError> {
+        self.configure(wait, |settings| settings.erasable = is_erasable)
+    }
+
+    fn configure(
+        &self,
+        wait: LockTimeout,
+        change: impl FnOnce(&mut Settings),
+    ) -> Result<(), RecordsError> {
+        let _lock = RecordBook::open(&self.ledger, wait)?;
+        let mut settings = Settings::load(&self.ledger)?;
+        change(&mut settings);
+        settings.save(&self.ledger)
+    }
+
+    /// Verifies the chain, and checks it against the anchors that `owners` signed under `name`
+    /// (by default the log's own) and against the anchor that this directory remembers.
+    ///
+    /// Anyone who can rewrite the records can also delete the remembered anchor, so an auditor should name the owner.
+    ///
+    /// # Errors
+    /// [`VerifyLogError`].
+    pub fn verify(
+        &self,
+        state: &State,
+        owners: &[NodeId],
+        name: Option<&Slug>,
+    ) -> Result<VerifiedRecords, VerifyLogError> {
+        Ok(self.audit(state, owners, name)?.verified)
+    }
+
+    /// As [`verify`](Self::verify), and also counts the records that are neither granted nor violations, and
+    /// reports what restores have lost.
+    ///
+    /// # Errors
+    /// [`VerifyLogError`].
+    pub fn audit(
+        &self,
+        state: &State,
+        owners: &[NodeId],
+        name: Option<&Slug>,
+    ) -> Result<RecordAudit, VerifyLogError> {
+        let mut audit = verify_chain(&self.ledger, state)?;
+        let (verified, memory) = (&audit.verified, AnchorMemory::load(&self.ledger));
+        let mut restores = Restores::load(&self.ledger)?;
+        let own = self.name_or(name, state)?;
+        let is_own = |anchor: &&RecordsAnchor| restores.is_same_log(&own, &anchor.log);
+        let remembered = memory.latest(state, &verified.anchors);
+        let remembered = remembered.filter(|anchor| name.is_none() || is_own(anchor));
+        let logs = owners.iter().filter_map(|node| state.records.get(node));
+        let signed = logs.flat_map(|logs| logs.values()).filter(is_own);
+        let inherited = self.inherited(state)?;
+        let unmatched: Vec<_> = signed
+            .chain(remembered)
+            .chain(inherited.iter().filter(is_own))
+            .filter(|anchor| !verified.continues(anchor))
+            .collect();
+        for anchor in unmatched {
+            if !restores.explain(anchor) {
+                return Err(VerifyLogError::Anchor(Box::new(anchor.clone())));
+            }
+        }
+        memory.update(&self.ledger, state, verified);
+        audit.restores = restores.0;
+        Ok(audit)
+    }
+
+    /// Keeps this directory's records bound to a member's anchors after it has passed to another member.
+    #[doc(hidden)]
+    pub fn inherit(&self, state: &State, member: NodeId) -> Result<(), RecordsError> {
+        let mut anchors = self.inherited(state)?;
+        anchors.retain(|anchor| anchor.node != member);
+        let logs = state.records.get(&member).into_iter();
+        anchors.extend(logs.flat_map(|logs| logs.values().cloned()));
+        Ok(FORMER_ANCHORS
+            .store(&self.ledger, &anchors)
+            .map_err(AppendError::Io)?)
+    }
+
+    /// The anchors from [`inherit`](Self::inherit), unless their members have anchored other records since.
+    #[doc(hidden)]
+    pub fn inherited(&self, state: &State) -> Result<Vec<RecordsAnchor>, RecordsError> {
+        let stored = FORMER_ANCHORS.load(&self.ledger).map_err(AppendError::Io)?;
+        let mut anchors: Vec<RecordsAnchor> = stored.unwrap_or_default();
+        anchors.retain(|anchor| {
+            let logs = state.records.get(&anchor.node);
+            logs.and_then(|logs| logs.get(&anchor.log)) == Some(anchor)
+        });
+        Ok(anchors)
+    }
+
+    /// Returns a person's pseudonyms. There are several if an earlier version recorded another
+    /// spelling of the name.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the keys cannot be read.
+    pub fn pseudonyms(&self, person: &str) -> Result<Vec<Digest>, RecordsError> {
+        Ok(PersonKeys::open(&self.ledger, false)?.pseudonyms(person)?)
+    }
+
+    /// Calls `see` with each matching record, decrypted and in order. `person` is a name in any
+    /// spelling, and replaces the query's pseudonym.
+    ///
+    /// # Errors
+    /// As [`RecordQuery::search`], or if the keys are needed and cannot be read.
+    pub fn search<E: From<RecordsError>>(
+        &self,
+        query: &RecordQuery,
+        person: Option<&str>,
+        mut see: impl FnMut(&OpenedRecord<'_>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let pseudonyms = match person.map(|person| self.pseudonyms(person)).transpose()? {
+            Some(pseudonyms) if pseudonyms.is_empty() => return Ok(()),
+            Some(pseudonyms) => pseudonyms,
+            None => Vec::from_iter(query.person),
+        };
+        let mut keys = None;
+        query.search_fields(&self.ledger, &pseudonyms, |record| {
+            let record = self.open_with(record, &mut keys)?;
+            let has_text = |text: &String| spelling::contains(&record.output(), text);
+            if query.text.as_ref().is_none_or(has_text) {
+                see(&record)
+            } else {
+                Ok(())
+            }
+        })
+    }
+
+    /// Decrypts one record of this log.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the keys are needed and cannot be read.
+    pub fn open<'a>(&self, record: &StoredRecord<'a>) -> Result<OpenedRecord<'a>, RecordsError> {
+        self.open_with(record, &mut None)
+    }
+
+    fn open_with<'a>(
+        &self,
+        record: &StoredRecord<'a>,
+        keys: &mut Option<PersonKeys>,
+    ) -> Result<OpenedRecord<'a>, RecordsError> {
+        if keys.is_none() && record.has(RecordMark::Erasable) {
+            *keys = Some(PersonKeys::open(&self.ledger, false)?);
+        }
+        OpenedRecord::new(record, keys.as_ref())
+    }
+
+    /// Checks for the effects of a restored backup of the keys, and returns a sentence for each.
+    /// Erasures that the backup predates are applied again.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the keys or the records cannot be read.
+    pub fn check_keys(&self, wait: LockTimeout) -> Result<Vec<String>, RecordsError> {
+        restored::check(&self.ledger, wait)
+    }
+
+    /// Destroys a person's keys, then records the erasure with a copy of its tombstones, but not the name or the pseudonym.
+    /// Returns whether there was a key. Either way, rows from before `now` are erased when they arrive.
+    ///
+    /// # Errors
+    /// [`RecordsError`]. On a full disk, the keys may be destroyed without the record.
+    pub fn forget(
+        &self,
+        person: &str,
+        wait: LockTimeout,
+        now: Timestamp,
+    ) -> Result<bool, RecordsError> {
+        let until = crate::records::privacy::persons::erased_until(&self.ledger, person, now);
+        let mut book = RecordBook::open(&self.ledger, wait)?;
+        erasures::erase(&self.ledger, &mut book, person, (now, until))
+    }
+}

@@ -1,0 +1,182 @@
+//! A record log that goes on after a restore (REC-13).
+//!
+//! The ledger may hold an anchor of records that the backup lacks, and takes no shorter anchor under the same name. So
+//! after each restore the log is anchored under a new name, which ends with the time of the restore. The old anchor
+//! stays in the ledger, and shows what was lost.
+
+use std::fmt;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::book::{RecordBook, records_dir};
+use super::disk::{self, PrivateDisk, failed};
+use crate::records::{EventKind, RecordEvent, RecordsError};
+use crate::rules::statements::RecordsAnchor;
+use crate::storage::backend::Storage as _;
+use crate::storage::{AppendError, LockTimeout};
+use crate::values::slug::Slug;
+use crate::values::time::Timestamp;
+
+const FILE: &str = "restores.json";
+
+/// A name after a restore ends with this, and the time in seconds.
+const MARK: &str = "-r";
+const DIGITS: usize = 10;
+
+/// A restore of a record log, and what is known to have been lost in it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordRestore {
+    restored_at: Timestamp,
+    /// `None` if the directory was put back by other means, and may have been written to since.
+    backup_at: Option<Timestamp>,
+    kept: u64,
+    #[serde(skip)]
+    lost_anchors: Vec<RecordsAnchor>,
+}
+
+impl RecordRestore {
+    /// When the log was restored.
+    #[must_use]
+    pub const fn restored_at(&self) -> Timestamp {
+        self.restored_at
+    }
+
+    /// When the backup was made; `None` for a snapshot of the disk.
+    #[must_use]
+    pub const fn backup_at(&self) -> Option<Timestamp> {
+        self.backup_at
+    }
+
+    /// The number of records at the restore.
+    #[must_use]
+    pub const fn kept(&self) -> u64 {
+        self.kept
+    }
+
+    /// The anchors from before the restore that cover lost records. They no longer prove anything about the others.
+    #[must_use]
+    pub fn lost_anchors(&self) -> &[RecordsAnchor] {
+        &self.lost_anchors
+    }
+
+    fn seconds(&self) -> u64 {
+        self.restored_at.as_micros() / 1_000_000
+    }
+}
+
+impl fmt::Display for RecordRestore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the records were restored at {}", self.restored_at)?;
+        match self.backup_at {
+            Some(at) => write!(f, " from a backup of {at}")?,
+            None => write!(f, " from a snapshot")?,
+        }
+        write!(f, ", and whatever was recorded after it is lost")?;
+        let Some(anchor) = self.lost_anchors.iter().max_by_key(|anchor| anchor.size) else {
+            return Ok(());
+        };
+        if anchor.size > self.kept {
+            write!(
+                f,
+                ", including records {} to {}",
+                self.kept + 1,
+                anchor.size
+            )?;
+        }
+        write!(
+            f,
+            "; the anchor of {} can no longer be checked",
+            anchor.anchored_at
+        )
+    }
+}
+
+/// The restores of a log, oldest first.
+pub(crate) struct Restores(pub(crate) Vec<RecordRestore>);
+
+impl Restores {
+    pub(crate) fn load(ledger: &Path) -> Result<Self, RecordsError> {
+        let stored = disk::load(&records_dir(ledger).join(FILE))?;
+        Ok(Self(stored.unwrap_or_default()))
+    }
+
+    /// Adds a restore, and puts it on the chain if there is one.
+    pub(crate) fn add(
+        ledger: &Path,
+        backup_at: Option<Timestamp>,
+        wait: LockTimeout,
+        now: Timestamp,
+    ) -> Result<RecordRestore, RecordsError> {
+        let dir = records_dir(ledger);
+        let mut book = None;
+        if dir.join("ledger").exists() {
+            book = Some(RecordBook::open(ledger, wait)?);
+        } else if let Err(error) = PrivateDisk.create_dir(&dir)
+            && error.kind() != ErrorKind::AlreadyExists
+        {
+            return Err(failed(&dir)(error));
+        }
+        let restore = RecordRestore {
+            restored_at: now,
+            backup_at,
+            kept: book.as_ref().map_or(0, |book| book.tip().head.seq),
+            lost_anchors: Vec::new(),
+        };
+        let Self(mut all) = Self::load(ledger)?;
+        all.push(restore.clone());
+        disk::save(&dir.join(FILE), &all)?;
+        if let Some(book) = &mut book {
+            let event = RecordEvent::new(EventKind::Restored, now).with_detail(restore.to_string());
+            event.write(book, now)?;
+        }
+        Ok(restore)
+    }
+
+    /// The name under which the log called `name` is anchored now.
+    pub(crate) fn current_name(&self, name: &Slug) -> Result<Slug, RecordsError> {
+        let Some(last) = self.0.last() else {
+            return Ok(name.clone());
+        };
+        let (stem, _) = split(name);
+        let name = format!("{stem}{MARK}{:0DIGITS$}", last.seconds());
+        name.parse()
+            .map_err(|error| AppendError::Io(io::Error::other(error)).into())
+    }
+
+    /// Returns whether `other` is the [current name](Self::current_name) `own`, or one from before a restore.
+    pub(crate) fn is_same_log(&self, own: &Slug, other: &Slug) -> bool {
+        let (own_stem, own_time) = split(own);
+        let (stem, time) = split(other);
+        own == other || !self.0.is_empty() && stem == own_stem && time < own_time
+    }
+
+    /// Attributes an anchor that the records don't match to the first restore after it. Returns false if no restore
+    /// explains it, which means that the records were altered.
+    pub(crate) fn explain(&mut self, anchor: &RecordsAnchor) -> bool {
+        let (_, named_at) = split(&anchor.log);
+        let mut restores = self.0.iter_mut();
+        let Some(restore) = restores.find(|restore| restore.seconds() > named_at) else {
+            return false;
+        };
+        let is_lost = restore.backup_at.is_none() || anchor.size > restore.kept;
+        if is_lost && !restore.lost_anchors.contains(anchor) {
+            restore.lost_anchors.push(anchor.clone());
+        }
+        is_lost
+    }
+}
+
+/// The part of a name that restores keep, and the time of the restore that it names, or 0.
+fn split(name: &Slug) -> (&str, u64) {
+    let name = name.as_str();
+    if let Some((stem, digits)) = name.rsplit_once(MARK)
+        && digits.len() == DIGITS
+        && let Ok(seconds) = digits.parse()
+    {
+        return (stem, seconds);
+    }
+    let longest = Slug::MAX_BYTES - MARK.len() - DIGITS;
+    (name.get(..longest).unwrap_or(name), 0)
+}

@@ -1,0 +1,230 @@
+//! Finding records. Only lines in which the wanted bytes occur are read as records.
+
+use std::collections::BTreeSet;
+use std::ops::Bound::{Included, Unbounded};
+use std::path::Path;
+
+use memchr::memmem::Finder;
+use serde_json::json;
+
+use super::book::records_dir;
+use crate::chain::lines::LineReader;
+use crate::records::import::log_form::short;
+use crate::records::import::spelling;
+use crate::records::{RecordKind, RecordMark, RecordsError, StoredRecord};
+use crate::rules::grants::CheckReason;
+use crate::storage::{LedgerReader, OpenError};
+use crate::values::digest::Digest;
+use crate::values::id::{GrantId, Subject};
+use crate::values::time::Timestamp;
+
+/// Conditions that a record has to meet, all of them. The default finds every record.
+#[derive(Debug, Clone, Default)]
+pub struct RecordQuery {
+    /// The request: its own records, and follow-ups about it.
+    pub request: Option<String>,
+    /// The pseudonym of a person: their records, and follow-ups about requests that are theirs alone.
+    pub person: Option<Digest>,
+    /// The model or agent, as the group calls it.
+    pub subject: Option<Subject>,
+    /// The model or agent, as its log calls it.
+    pub model: Option<String>,
+    /// The grant that allowed it.
+    pub grant: Option<GrantId>,
+    /// A text that stands in the output, however it is escaped or composed.
+    pub text: Option<String>,
+    /// The earliest time at which it happened.
+    pub since: Option<Timestamp>,
+    /// The time before which it happened.
+    pub until: Option<Timestamp>,
+}
+
+impl RecordQuery {
+    /// Shows each record beside a ledger that meets the conditions, once and in order. Erasable content stays
+    /// encrypted; [`RecordLog::search`](crate::records::RecordLog::search) decrypts it.
+    ///
+    /// # Errors
+    /// [`RecordsError`] where they can't be read or one that is found was changed, or the first error of `see`.
+    pub fn search<E: From<RecordsError>>(
+        &self,
+        ledger: &Path,
+        mut see: impl FnMut(&StoredRecord<'_>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.search_fields(ledger, self.person.as_slice(), |record| {
+            let has_text = |text: &String| {
+                !record.has(RecordMark::Erasable) && spelling::contains(&record.output(), text)
+            };
+            if self.text.as_ref().is_none_or(has_text) {
+                see(record)
+            } else {
+                Ok(())
+            }
+        })
+    }
+
+    /// Applies every condition except the text. `persons` are the pseudonyms of one person, if any.
+    pub(crate) fn search_fields<E: From<RecordsError>>(
+        &self,
+        ledger: &Path,
+        persons: &[Digest],
+        mut see: impl FnMut(&StoredRecord<'_>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let files = match reader(ledger) {
+            Err(RecordsError::None(_)) => return Ok(()),
+            files => files?,
+        };
+        let wanted = WantedMembers::of(self, persons, &files)?;
+        scan(&files, has_any(&wanted.needles()), |record| {
+            let is_in_time = self.since.is_none_or(|it| it <= record.happened_at)
+                && self.until.is_none_or(|it| record.happened_at < it);
+            if is_in_time && wanted.are_in(record) {
+                see(record)?;
+            }
+            Ok(())
+        })
+    }
+}
+
+/// The values of a query as they stand in lines.
+struct WantedMembers {
+    request: Option<String>,
+    persons: Vec<String>,
+    subject: Option<String>,
+    model: Option<String>,
+    grant: Option<String>,
+    /// The person's requests. A follow-up names only these, and may be recorded before them.
+    requests: BTreeSet<Vec<u8>>,
+}
+
+impl WantedMembers {
+    fn of(
+        query: &RecordQuery,
+        persons: &[Digest],
+        files: &LedgerReader,
+    ) -> Result<Self, RecordsError> {
+        let name = |it: &String| json!(short(it.into())).to_string();
+        let persons: Vec<_> = persons
+            .iter()
+            .map(|person| json!(person).to_string())
+            .collect();
+        let quoted: Vec<_> = persons.iter().map(String::as_str).collect();
+        let requests = (!quoted.is_empty()).then(|| own_requests(&quoted, files));
+        Ok(Self {
+            request: query.request.as_ref().map(name),
+            persons,
+            subject: query.subject.as_ref().map(|it| json!(it).to_string()),
+            model: query.model.as_ref().map(name),
+            grant: query.grant.map(|it| json!(it).to_string()),
+            requests: requests.transpose()?.unwrap_or_default(),
+        })
+    }
+
+    /// Texts of which every wanted line has one.
+    fn needles(&self) -> Vec<&str> {
+        if !self.persons.is_empty() && self.request.is_none() {
+            return self
+                .persons
+                .iter()
+                .map(String::as_str)
+                .chain([RecordKind::FollowUp.name()])
+                .collect();
+        }
+        let rarest_first = [&self.request, &self.grant, &self.model, &self.subject];
+        let rarest = rarest_first.into_iter().find_map(Option::as_deref);
+        vec![rarest.unwrap_or_default()]
+    }
+
+    fn are_in(&self, record: &StoredRecord<'_>) -> bool {
+        let is = |wanted: &Option<String>, found| wanted.is_none() || wanted.as_deref() == found;
+        let is_granted = record.reason == Some(CheckReason::Granted);
+        // A follow-up that names another person is never shown to this one, unless that may be its author.
+        let follows_person = record.kind == RecordKind::FollowUp
+            && (record.person.is_none() || record.has(RecordMark::Authored))
+            && record
+                .about
+                .is_some_and(|it| self.requests.contains(it.as_bytes()));
+        (is(&self.request, record.request) || is(&self.request, record.about))
+            && (self.persons.is_empty()
+                || self
+                    .persons
+                    .iter()
+                    .any(|person| record.person == Some(person))
+                || follows_person)
+            && is(&self.subject, record.subject)
+            && is(&self.model, record.model)
+            && is(&self.grant, record.grant.filter(|_| is_granted))
+    }
+}
+
+/// The requests of a person that no record of another person has, too: of a shared one, nobody knows whom a follow-up is about.
+fn own_requests(persons: &[&str], files: &LedgerReader) -> Result<BTreeSet<Vec<u8>>, RecordsError> {
+    let (mut own, mut shared) = (BTreeSet::<Vec<u8>>::new(), BTreeSet::new());
+    scan::<RecordsError>(files, has_any(persons), |record| {
+        own.extend(
+            record
+                .request
+                .filter(|_| {
+                    record
+                        .person
+                        .is_some_and(|person| persons.contains(&person))
+                })
+                .map(Vec::from),
+        );
+        Ok(())
+    })?;
+    // No quoted string begins with another one, so only the nearest can be the start of a text.
+    let starts_with_own = |text: &[u8]| {
+        let nearest = own
+            .range::<[u8], _>((Unbounded, Included(text)))
+            .next_back();
+        nearest.is_some_and(|it| text.starts_with(it))
+    };
+    let name = Finder::new("\"request\":");
+    let has_own = |line: &[u8]| {
+        name.find_iter(line)
+            .any(|at| starts_with_own(&line[at + name.needle().len()..]))
+    };
+    scan::<RecordsError>(files, has_own, |record| {
+        let is_other = record
+            .person
+            .is_some_and(|person| !persons.contains(&person) && !record.has(RecordMark::Authored));
+        shared.extend(record.request.filter(|_| is_other).map(Vec::from));
+        Ok(())
+    })?;
+    Ok(&own - &shared)
+}
+
+/// Opens the records beside a ledger for reading.
+pub(crate) fn reader(ledger: &Path) -> Result<LedgerReader, RecordsError> {
+    let dir = records_dir(ledger);
+    match LedgerReader::open_last_file(&dir) {
+        Err(OpenError::NotFound { .. } | OpenError::NotInitialized { .. }) => {
+            Err(RecordsError::None(dir))
+        }
+        opened => Ok(opened?),
+    }
+}
+
+/// A test of whether one of the needles occurs in a line, wherever that is.
+pub(crate) fn has_any(needles: &[&str]) -> impl Fn(&[u8]) -> bool + use<> {
+    let finders: Vec<_> = needles
+        .iter()
+        .map(|needle| Finder::new(needle).into_owned())
+        .collect();
+    move |line| finders.iter().any(|it| it.find(line).is_some())
+}
+
+/// Shows each record whose line passes a quick test.
+pub(crate) fn scan<E: From<RecordsError>>(
+    files: &LedgerReader,
+    may_be_wanted: impl Fn(&[u8]) -> bool,
+    mut see: impl FnMut(&StoredRecord<'_>) -> Result<(), E>,
+) -> Result<(), E> {
+    let mut lines = LineReader::new(files.reader());
+    while let Some(raw) = lines.next_line().map_err(RecordsError::from)? {
+        if may_be_wanted(raw.bytes) {
+            see(&StoredRecord::read(raw.bytes)?)?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,372 @@
+//! Verifying records on all cores: each line for itself, and then how they hang together.
+
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "it uses the machine's cores"
+)]
+
+use std::collections::BTreeMap;
+use std::io::{self, Read};
+use std::num::NonZeroUsize;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::{Mutex, PoisonError};
+use std::thread;
+
+use super::book::records_dir;
+use super::deletion::start_of_rest;
+use super::retraction::each_record;
+use super::search::reader;
+use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
+use crate::chain::lines::ReadLineError;
+use crate::chain::verify::{ChainVerifier, VerifyError};
+use crate::records::usage::judgement::{RecentAnswers, grant_kinds};
+use crate::records::{
+    RecordLog, RecordMark, RecordRestore, RecordsError, Retraction, StoredRecord, VerifyLogError,
+};
+use crate::rules::grants::CheckReason;
+use crate::rules::state::State;
+use crate::rules::statements::RecordsAnchor;
+use crate::storage::OpenError;
+use crate::values::merkle::{LeafHash, MerkleAccumulator, TreeRoot};
+use crate::values::time::Timestamp;
+
+/// The result of a look at all records.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VerifiedRecords {
+    /// The last record.
+    pub head: Head,
+    /// The root over all of them, which the member signs into the ledger.
+    pub tree: TreeRoot,
+    /// The number of the last record that was deleted; 0 where none was.
+    pub deleted: u64,
+    /// The records that somebody should look at.
+    pub counts: RecordCounts,
+    /// The heads of exactly these records that members signed into the ledger.
+    pub anchors: Vec<RecordsAnchor>,
+}
+
+impl VerifiedRecords {
+    /// Returns whether these are the records whose head was signed then, with whatever came since. Of those that were deleted
+    /// only the record of that speaks.
+    #[must_use]
+    pub fn continues(&self, anchor: &RecordsAnchor) -> bool {
+        anchor.size <= self.deleted || self.anchors.contains(anchor)
+    }
+}
+
+/// The result of [`RecordLog::audit`].
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct RecordAudit {
+    /// Its counts leave out unjudged and retracted records.
+    pub verified: VerifiedRecords,
+    /// The number of calls that could not be judged.
+    pub unjudged: u64,
+    /// The imports that were marked as mistaken.
+    pub retractions: Vec<Retraction>,
+    /// The restores from backups, with what each has lost.
+    pub restores: Vec<RecordRestore>,
+}
+
+/// Numbers of records that somebody should look at.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct RecordCounts {
+    /// Those of what was not allowed, as far as was known then.
+    pub denied: u64,
+    /// Those that came more than five minutes after what they are about.
+    pub late: u64,
+    /// Those that were recorded as allowed and were not: a recall or a freeze had not arrived here yet.
+    pub recalled: u64,
+}
+
+/// Verifies the whole chain, and judges it once more by a [settled](State::settled) state of the ledger.
+///
+/// # Errors
+/// [`RecordsError`] for the first line that was changed, removed or put in, and [`RecordsError::Missing`] if the records
+/// no longer match the anchor that this directory remembers. [`RecordLog::verify`] also checks a given member's anchor.
+pub fn verify(ledger: &Path, state: &State) -> Result<VerifiedRecords, RecordsError> {
+    RecordLog::at(ledger)
+        .verify(state, &[], None)
+        .map_err(|error| match error {
+            VerifyLogError::Records(error) => error,
+            VerifyLogError::Anchor(anchor) => RecordsError::Missing { seq: anchor.size },
+        })
+}
+
+pub(crate) fn verify_chain(ledger: &Path, state: &State) -> Result<RecordAudit, RecordsError> {
+    let files = reader(ledger)?;
+    let (tip, merkle) = start_of_rest(&files)?;
+    let mut joined = Joined {
+        chain: ChainVerifier::resume(tip),
+        merkle,
+        tally: Tally::default(),
+        retractions: Vec::new(),
+        anchors: state.records.values().flat_map(BTreeMap::values).collect(),
+        held: Vec::new(),
+    };
+    check_lines(files.reader(), state, &mut joined)?;
+    // What the lines themselves don't show: a file that is missing, or another one than was sealed.
+    if let Some(refusal) = files.refusal() {
+        return Err(RecordsError::Open(OpenError::Refused {
+            path: records_dir(ledger),
+            refusal: refusal.clone(),
+        }));
+    }
+    let (all, retracted) = (
+        joined.tally,
+        count_retracted(ledger, &joined.retractions, state)?,
+    );
+    Ok(RecordAudit {
+        verified: VerifiedRecords {
+            head: joined.chain.head(),
+            tree: joined.merkle.tree_root(),
+            deleted: tip.head.seq,
+            counts: RecordCounts {
+                denied: all.denied.saturating_sub(retracted.denied),
+                late: all.late,
+                recalled: all.recalled.saturating_sub(retracted.recalled),
+            },
+            anchors: joined.held,
+        },
+        unjudged: all.unjudged.saturating_sub(retracted.unjudged),
+        retractions: joined.retractions,
+        restores: Vec::new(),
+    })
+}
+
+/// A retraction follows the records that it covers, so these are read a second time.
+fn count_retracted(
+    ledger: &Path,
+    retractions: &[Retraction],
+    state: &State,
+) -> Result<Tally, RecordsError> {
+    let mut tally = Tally::default();
+    for (index, retraction) in retractions.iter().enumerate() {
+        each_record(ledger, retraction.records(), |record| {
+            if retractions.iter().position(|first| first.covers(record)) == Some(index) {
+                tally.count(record, || was_allowed(record, state).0);
+            }
+        })?;
+    }
+    Ok(tally)
+}
+
+#[derive(Clone, Copy, Default)]
+struct Tally {
+    denied: u64,
+    late: u64,
+    recalled: u64,
+    unjudged: u64,
+}
+
+impl Tally {
+    fn count(&mut self, record: &StoredRecord<'_>, was_allowed: impl FnOnce() -> bool) {
+        self.late += u64::from(record.is_late());
+        match record.reason {
+            None => {}
+            Some(CheckReason::Granted) => {
+                self.recalled += u64::from(
+                    !was_allowed() && !crate::records::import::reported::has_earlier_grant(record),
+                );
+            }
+            Some(_) if record.has(RecordMark::Unjudged) => self.unjudged += 1,
+            Some(_) => self.denied += 1,
+        }
+    }
+}
+
+/// Everything that is known of the lines so far.
+struct Joined<'a> {
+    chain: ChainVerifier,
+    merkle: MerkleAccumulator,
+    tally: Tally,
+    retractions: Vec<Retraction>,
+    /// All heads of records in the ledger.
+    anchors: Vec<&'a RecordsAnchor>,
+    /// Those that are heads of these records.
+    held: Vec<RecordsAnchor>,
+}
+
+impl Joined<'_> {
+    /// Takes lines that continue those before.
+    fn take(&mut self, chunk: &CheckedChunk) -> Result<(), RecordsError> {
+        for (line, leaf) in &chunk.lines {
+            self.chain.link(line).map_err(VerifyError::from)?;
+            self.merkle.push_leaf(*leaf);
+            for anchor in self.anchors.iter().filter(|it| it.size == line.seq) {
+                if anchor.root == self.merkle.root() {
+                    self.held.push((*anchor).clone());
+                }
+            }
+        }
+        self.tally.denied += chunk.tally.denied;
+        self.tally.late += chunk.tally.late;
+        self.tally.recalled += chunk.tally.recalled;
+        self.tally.unjudged += chunk.tally.unjudged;
+        self.retractions.extend_from_slice(&chunk.retractions);
+        let Some(bad) = &chunk.bad else {
+            return Ok(());
+        };
+        let seq = self.chain.read(bad)?.seq;
+        Err(RecordsError::Malformed { seq })
+    }
+}
+
+/// Lines that were checked each for itself.
+#[derive(Default)]
+struct CheckedChunk {
+    lines: Vec<(Line<'static>, LeafHash)>,
+    tally: Tally,
+    retractions: Vec<Retraction>,
+    /// The first line that is not what it should be.
+    bad: Option<Vec<u8>>,
+}
+
+impl CheckedChunk {
+    fn of(chunk: &[u8], state: &State) -> Self {
+        let (mut found, mut answers) = (Self::default(), RecentAnswers::new());
+        let mut rest = chunk;
+        while !rest.is_empty() {
+            let end = memchr::memchr(b'\n', rest).unwrap_or(rest.len());
+            let (raw, others) = rest.split_at(end);
+            rest = others.get(1..).unwrap_or_default();
+            let Some(record) =
+                &StoredRecord::unhashed(raw).filter(|record| record.line.hash_matches())
+            else {
+                found.bad = Some(raw.to_owned());
+                return found;
+            };
+            found.tally.count(record, || {
+                let question = (record.kind, record.subject, record.context);
+                let ask = || (question, was_allowed(record, state));
+                *answers.answer(|it| *it == question, record.happened_at, ask)
+            });
+            if record.has(RecordMark::Event) {
+                found.retractions.extend(Retraction::of(record));
+            }
+            let leaf = LeafHash::of_entry(&record.line.entry_hash);
+            found.lines.push((record.line.without_text(), leaf));
+        }
+        found
+    }
+}
+
+/// Judges a record by the whole ledger, with the period for which the answer holds. What can't be read was not allowed.
+fn was_allowed(record: &StoredRecord<'_>, state: &State) -> (bool, Range<Timestamp>) {
+    let at = record.happened_at;
+    let context = serde_json::from_str(&super::marks::strip(record.context.unwrap_or("{}")));
+    let (Ok(context), Some(Ok(subject))) = (context, record.subject.map(serde_json::from_str))
+    else {
+        return (false, at..at);
+    };
+    // This audits the group's history, so the installation's present health plays no part.
+    let (grants, kinds) = (&state.grants, grant_kinds(record.kind));
+    let mut period = Timestamp::EARLIEST..Timestamp::MAX;
+    for change in kinds
+        .iter()
+        .flat_map(|kind| grants.changes(*kind, &subject))
+    {
+        if change <= at {
+            period.start = period.start.max(change);
+        } else {
+            period.end = period.end.min(change);
+        }
+    }
+    (
+        kinds
+            .iter()
+            .any(|kind| grants.check(*kind, &subject, &context, at).is_allowed()),
+        period,
+    )
+}
+
+/// Bytes that one thread checks at a time: the longest line with its line feed.
+const CHUNK: usize = MAX_LINE_BYTES + 1;
+
+/// Bytes, cut behind lines.
+struct Chunks<R> {
+    source: R,
+    /// The beginning of the next chunk.
+    rest: Vec<u8>,
+    /// The number of the next chunk.
+    next: u64,
+}
+
+impl<R: Read> Chunks<R> {
+    /// Fills a buffer with the next lines; none at the end.
+    fn read<'b>(&mut self, buffer: &'b mut [u8]) -> io::Result<&'b [u8]> {
+        let mut filled = self.rest.len();
+        if let Some(start) = buffer.get_mut(..filled) {
+            start.copy_from_slice(&self.rest);
+        }
+        while let Some(free) = buffer.get_mut(filled..).filter(|it| !it.is_empty()) {
+            match self.source.read(free)? {
+                0 => break,
+                read => filled += read,
+            }
+        }
+        let filled = buffer.get(..filled).unwrap_or_default();
+        let end = memchr::memrchr(b'\n', filled).map_or(filled.len(), |at| at + 1);
+        let (lines, rest) = filled.split_at(end);
+        self.rest.clear();
+        self.rest.extend_from_slice(rest);
+        self.next += 1;
+        Ok(lines)
+    }
+}
+
+fn check_lines(
+    source: impl Read + Send,
+    state: &State,
+    joined: &mut Joined<'_>,
+) -> Result<(), RecordsError> {
+    let threads = thread::available_parallelism().map_or(1, NonZeroUsize::get);
+    let chunks = Mutex::new(Chunks {
+        source,
+        rest: Vec::new(),
+        next: 0,
+    });
+    thread::scope(|scope| {
+        let (sender, checked) = sync_channel(threads);
+        for _ in 0..threads {
+            let (sender, chunks) = (sender.clone(), &chunks);
+            scope.spawn(move || check_chunks(chunks, state, &sender));
+        }
+        drop(sender);
+        let (mut waiting, mut next) = (BTreeMap::new(), 0);
+        for (number, chunk) in checked {
+            waiting.insert(number, chunk);
+            while let Some(chunk) = waiting.remove(&next) {
+                joined.take(&chunk.map_err(ReadLineError::Io)?)?;
+                next += 1;
+            }
+        }
+        Ok(())
+    })
+}
+
+type NumberedChunk = (u64, io::Result<CheckedChunk>);
+
+fn check_chunks<R: Read>(
+    chunks: &Mutex<Chunks<R>>,
+    state: &State,
+    sender: &SyncSender<NumberedChunk>,
+) {
+    let mut buffer = vec![0; CHUNK];
+    loop {
+        let mut source = chunks.lock().unwrap_or_else(PoisonError::into_inner);
+        let (number, lines) = (source.next, source.read(&mut buffer));
+        drop(source);
+        let checked = match lines {
+            Ok([]) => return,
+            lines => lines.map(|lines| CheckedChunk::of(lines, state)),
+        };
+        // Behind a bad line nobody waits for more.
+        if sender.send((number, checked)).is_err() {
+            return;
+        }
+    }
+}

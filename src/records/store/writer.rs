@@ -1,0 +1,431 @@
+//! The one thread that writes records: everything that waits goes into one durable write.
+
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "a writer has a clock and threads"
+)]
+
+use std::collections::{BTreeMap, VecDeque};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use super::book::RecordBook;
+use crate::chain::line::{EncodedBatch, Head};
+use crate::chain::verify::DatedHead;
+use crate::ledger::Ledger;
+use crate::records::import::log_reader::LogReader;
+use crate::records::import::positions;
+use crate::records::privacy::follow_ups::RequestIndex;
+use crate::records::{
+    LogForm, LogOptions, LogReport, PositionLock, Positions, RecordEvent, RecordLog, RecordedLog,
+    RecordsError,
+};
+use crate::storage::LockTimeout;
+
+/// Time after which a busy writer lets other programs write, and after which an idle one does.
+const TURN: Duration = Duration::from_millis(250);
+const IDLE: Duration = Duration::from_millis(20);
+
+/// Bytes of records from which a batch takes no further submission.
+const FULL_BYTES: usize = 4 << 20;
+
+/// Bytes from which a write takes long enough to be worth a thread, so that the next batch is made meanwhile.
+const LONG_BYTES: usize = 256 << 10;
+
+/// The outcome of a submission. All that share a write share its error.
+pub type RecordResult = Result<RecordedLog, Arc<RecordsError>>;
+
+type Outcome = Result<LogReport, Arc<RecordsError>>;
+type Answer = Box<dyn FnOnce(Outcome) + Send>;
+
+/// Returns the new value of a position, given the report with the numbers of the records.
+type PositionValue = Box<dyn FnOnce(&LogReport) -> String + Send>;
+
+/// One member's records of what its models and agents did, each judged by a ledger.
+///
+/// Clones are the same records, for any thread. Other programs may write to them, too.
+///
+/// ```no_run
+/// use althing::records::{LogForm, RecordKind};
+/// use althing::{Ledger, Records};
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let records = Records::open(&Ledger::open("governance")?)?;
+/// let form = LogForm::new(RecordKind::Prediction, Some("did:example:triage".parse()?));
+/// let report = records.append(form, r#"{"request":"b1f6","patient":"Anna Lind","risk":0.93}"#)?;
+/// assert_eq!((report.recorded, report.denied), (1, 0));
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Debug, Clone)]
+pub struct Records {
+    dir: Arc<Path>,
+    wait: LockTimeout,
+    queue: Sender<LogSubmission>,
+    is_closed: Arc<AtomicBool>,
+    /// Dropped behind the queue, whose end ends the thread.
+    _thread: Arc<WriterThread>,
+}
+
+/// The writer's thread, which the last handle waits for: a program that ended within a turn would look like a crash.
+#[derive(Debug)]
+struct WriterThread(Option<JoinHandle<()>>);
+
+impl Drop for WriterThread {
+    fn drop(&mut self) {
+        let _ = self.0.take().map(JoinHandle::join);
+    }
+}
+
+struct LogSubmission {
+    content: Content,
+    position: Option<(PathBuf, PositionValue)>,
+    answer: Answer,
+}
+
+enum Content {
+    Lines(Arc<LogOptions>, Vec<u8>),
+    Events(Vec<RecordEvent>),
+}
+
+impl Records {
+    /// Starts the writer of the records beside a ledger, with the ledger's clock. The first record makes the files.
+    ///
+    /// # Errors
+    /// [`RecordsError::Closed`] if its thread can't be started.
+    pub fn open(ledger: &Ledger) -> Result<Self, RecordsError> {
+        let (queue, submissions) = channel();
+        let is_closed = Arc::default();
+        let writer = RecordWriter {
+            ledger: ledger.clone(),
+            submissions,
+            waiting: VecDeque::new(),
+            is_closed: Arc::clone(&is_closed),
+        };
+        let thread = thread::Builder::new().name("records".into());
+        let thread = thread
+            .spawn(move || writer.run())
+            .map_err(|_| RecordsError::Closed)?;
+        Ok(Self {
+            dir: ledger.dir().into(),
+            wait: ledger.options().wait,
+            queue,
+            is_closed,
+            _thread: Arc::new(WriterThread(Some(thread))),
+        })
+    }
+
+    /// Records lines of a log, all or none, and returns once they are durable. Empty lines are left out.
+    ///
+    /// # Errors
+    /// [`RecordsError`]. No line is refused for what it says.
+    pub fn append(&self, form: impl Into<Arc<LogForm>>, lines: impl Into<Vec<u8>>) -> RecordResult {
+        let (answer, answered) = channel();
+        self.append_then(form, lines, move |result| drop(answer.send(result)));
+        answered.recv().map_err(|_| RecordsError::Closed)?
+    }
+
+    /// As [`append`](Self::append), without waiting: the caller limits how much waits. The writer calls each `answer` in the order
+    /// of submission, and drops it if it has panicked. An answer must not own a clone of these records: the last one waits for the
+    /// writer.
+    pub fn append_then(
+        &self,
+        form: impl Into<Arc<LogForm>>,
+        lines: impl Into<Vec<u8>>,
+        answer: impl FnOnce(RecordResult) + Send + 'static,
+    ) {
+        self.append_with_then(LogOptions::new(form), lines, None, |outcome| {
+            // These counts have no field for unjudged calls, which must not look granted.
+            answer(outcome.map(|report| RecordedLog {
+                denied: report.counts.denied + report.unjudged,
+                ..report.counts
+            }));
+        });
+    }
+
+    /// As [`append`](Self::append), with more options, and with warnings in the result.
+    ///
+    /// # Errors
+    /// [`RecordsError`]. A doubtful row is marked, not refused.
+    pub fn append_with(
+        &self,
+        options: impl Into<Arc<LogOptions>>,
+        lines: impl Into<Vec<u8>>,
+    ) -> Result<LogReport, Arc<RecordsError>> {
+        let (answer, answered) = channel();
+        self.append_with_then(options, lines, None, move |outcome| {
+            drop(answer.send(outcome))
+        });
+        answered.recv().map_err(|_| RecordsError::Closed)?
+    }
+
+    /// As [`append_then`](Self::append_then), with more options. A `position` takes its new value
+    /// if and only if rows are recorded, even across a crash. Hold its lock until the answer.
+    pub fn append_with_then(
+        &self,
+        options: impl Into<Arc<LogOptions>>,
+        lines: impl Into<Vec<u8>>,
+        position: Option<(&PositionLock, String)>,
+        answer: impl FnOnce(Result<LogReport, Arc<RecordsError>>) + Send + 'static,
+    ) {
+        let position = position.map(|(lock, value)| (lock, move |_: &LogReport| value));
+        self.append_at_then(options, lines, position, answer);
+    }
+
+    /// As [`append_with_then`](Self::append_with_then), for a position that depends on the numbers of the records.
+    #[doc(hidden)]
+    pub fn append_at_then(
+        &self,
+        options: impl Into<Arc<LogOptions>>,
+        lines: impl Into<Vec<u8>>,
+        position: Option<(
+            &PositionLock,
+            impl FnOnce(&LogReport) -> String + Send + 'static,
+        )>,
+        answer: impl FnOnce(Result<LogReport, Arc<RecordsError>>) + Send + 'static,
+    ) {
+        let _ = self.queue.send(LogSubmission {
+            content: Content::Lines(options.into(), lines.into()),
+            position: position.map(|(lock, value)| (lock.path(), Box::new(value) as PositionValue)),
+            answer: Box::new(answer),
+        });
+    }
+
+    /// Records events, all or none, and returns once they are durable.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the records cannot be written.
+    pub fn append_events(&self, events: Vec<RecordEvent>) -> RecordResult {
+        let (answer, answered) = channel();
+        self.append_events_then(events, move |result| drop(answer.send(result)));
+        answered.recv().map_err(|_| RecordsError::Closed)?
+    }
+
+    /// Records events without waiting. See [`append_then`](Self::append_then) for `answer`.
+    pub fn append_events_then(
+        &self,
+        events: Vec<RecordEvent>,
+        answer: impl FnOnce(RecordResult) + Send + 'static,
+    ) {
+        let _ = self.queue.send(LogSubmission {
+            content: Content::Events(events),
+            position: None,
+            answer: Box::new(|outcome| answer(outcome.map(|report| report.counts))),
+        });
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn log(&self) -> RecordLog {
+        RecordLog::at(&*self.dir)
+    }
+
+    /// Opens the read positions that make imports exactly-once.
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the log cannot be opened for writing.
+    pub fn positions(&self) -> Result<Positions, RecordsError> {
+        Positions::open(&self.dir, self.wait)
+    }
+
+    /// Returns a function that lets no further write begin. Called from an answer, it keeps later lines from being recorded
+    /// behind a gap.
+    pub fn closer(&self) -> impl Fn() + Send + use<> {
+        let is_closed = Arc::clone(&self.is_closed);
+        move || is_closed.store(true, SeqCst)
+    }
+}
+
+struct RecordWriter {
+    ledger: Ledger,
+    submissions: Receiver<LogSubmission>,
+    /// Submissions that were received, and did not fit into the last batch.
+    waiting: VecDeque<LogSubmission>,
+    is_closed: Arc<AtomicBool>,
+}
+
+impl RecordWriter {
+    fn run(mut self) {
+        let (mut book, mut requests) = (None, RequestIndex::default());
+        let dir = self.ledger.dir().to_owned();
+        while let Some(first) = self.next_within(Duration::MAX) {
+            match self.begin_turn(&dir, &mut book, &mut requests) {
+                Ok((book, turn)) => turn.write_all(first, book),
+                Err(error) => {
+                    // Those who waited meanwhile don't wait as long again, one after the other.
+                    let error = Arc::new(error);
+                    self.waiting.extend(self.submissions.try_iter());
+                    for submission in std::iter::once(first).chain(self.waiting.drain(..)) {
+                        (submission.answer)(Err(Arc::clone(&error)));
+                    }
+                }
+            }
+            book.iter_mut().for_each(RecordBook::release);
+        }
+    }
+
+    fn next_within(&mut self, patience: Duration) -> Option<LogSubmission> {
+        let received = self.waiting.pop_front();
+        received.or_else(|| self.submissions.recv_timeout(patience).ok())
+    }
+
+    fn begin_turn<'a>(
+        &'a mut self,
+        dir: &'a Path,
+        book: &'a mut Option<RecordBook>,
+        requests: &'a mut RequestIndex,
+    ) -> Result<(&'a mut RecordBook, WriterTurn<'a>), RecordsError> {
+        let wait = self.ledger.options().wait;
+        let book = match book {
+            Some(book) => book,
+            unopened => unopened.insert(RecordBook::open(dir, wait)?),
+        };
+        book.take_turn()?;
+        let turn = WriterTurn {
+            reader: LogReader::open(dir, book.tip().head.seq, requests)?,
+            tip: book.tip(),
+            begun: Instant::now(),
+            writer: self,
+        };
+        Ok((book, turn))
+    }
+}
+
+/// The time in which no other program writes records.
+struct WriterTurn<'a> {
+    writer: &'a mut RecordWriter,
+    reader: LogReader<'a>,
+    /// The end of the last batch that was made, which may not be written yet.
+    tip: DatedHead,
+    begun: Instant,
+}
+
+impl WriterTurn<'_> {
+    fn write_all(mut self, first: LogSubmission, book: &mut RecordBook) {
+        let is_closed = &*Arc::clone(&self.writer.is_closed);
+        let mut next = Some(self.batch(first));
+        while let Some(batch) = next {
+            next = if batch.is_long() {
+                thread::scope(|scope| {
+                    scope.spawn(|| batch.write(book, is_closed));
+                    self.next_batch()
+                })
+            } else {
+                batch.write(book, is_closed);
+                // Where the write failed, the turn ends.
+                (book.tip() == self.tip)
+                    .then(|| self.next_batch())
+                    .flatten()
+            };
+        }
+    }
+
+    fn next_batch(&mut self) -> Option<RecordBatch> {
+        if self.begun.elapsed() >= TURN {
+            return None;
+        }
+        let first = self.writer.next_within(IDLE)?;
+        Some(self.batch(first))
+    }
+
+    /// Makes the lines of a submission and of those that wait behind it.
+    fn batch(&mut self, first: LogSubmission) -> RecordBatch {
+        let ledger = &self.writer.ledger;
+        // Before the look at the ledger: each is judged by all that was decided when it came.
+        self.writer
+            .waiting
+            .extend(self.writer.submissions.try_iter());
+        let authorizer = ledger.authorizer_or_last();
+        let now = authorizer
+            .as_ref()
+            .map_or_else(|_| ledger.now(), |authorizer| authorizer.now());
+        let mut asked_positions = Vec::new();
+        let (mut next, mut answers) = (Some(first), Vec::<(Answer, Outcome)>::new());
+        self.reader.drafts.truncate(0);
+        while let Some(it) = next.take() {
+            let report = match (&it.content, &authorizer) {
+                (Content::Events(events), _) => {
+                    events
+                        .iter()
+                        .for_each(|event| event.draft(&mut self.reader.drafts));
+                    Ok(RecordedLog {
+                        recorded: events.len() as u64,
+                        ..RecordedLog::default()
+                    }
+                    .into())
+                }
+                (Content::Lines(options, lines), Ok(authorizer)) => {
+                    self.reader
+                        .read(options, lines, authorizer, self.tip.head.seq)
+                }
+                (_, Err(error)) => Err(RecordsError::Ledger(error.clone().into())),
+            };
+            asked_positions.push(it.position);
+            // A failure ends the batch, so that it is told before anything behind it is written.
+            if report.is_ok() && self.reader.drafts.bytes() < FULL_BYTES {
+                next = self.writer.waiting.pop_front();
+            }
+            answers.push((it.answer, report.map_err(Arc::new)));
+        }
+        let synced = self.reader.persons.sync().map_err(RecordsError::from);
+        let lines = synced.and_then(|()| self.reader.drafts.chain(&mut self.tip, now));
+        if let Ok(Some(lines)) = &lines {
+            let mut entries = lines.entries().iter();
+            for report in answers
+                .iter_mut()
+                .filter_map(|(_, report)| report.as_mut().ok())
+            {
+                let count = usize::try_from(report.counts.recorded).unwrap_or(usize::MAX);
+                let last = count.checked_sub(1).and_then(|before| entries.nth(before));
+                report.first_record = last.map(|entry| entry.seq + 1 - report.counts.recorded);
+                report.last_record = last.map(|entry| Head {
+                    seq: entry.seq,
+                    hash: entry.hash,
+                });
+            }
+        }
+        let mut positions = BTreeMap::new();
+        for (position, (_, outcome)) in asked_positions.into_iter().zip(&answers) {
+            if let (Some((path, value)), Ok(report)) = (position, outcome) {
+                positions.insert(path, value(report));
+            }
+        }
+        RecordBatch {
+            lines,
+            positions,
+            answers,
+        }
+    }
+}
+
+/// The lines of one write, if there are any, and those who wait for it.
+struct RecordBatch {
+    lines: Result<Option<EncodedBatch>, RecordsError>,
+    positions: BTreeMap<PathBuf, String>,
+    answers: Vec<(Answer, Outcome)>,
+}
+
+impl RecordBatch {
+    fn is_long(&self) -> bool {
+        matches!(&self.lines, Ok(Some(lines)) if lines.bytes().len() >= LONG_BYTES)
+    }
+
+    fn write(self, book: &mut RecordBook, is_closed: &AtomicBool) {
+        let written = match self.lines {
+            _ if is_closed.load(SeqCst) => Err(RecordsError::Closed),
+            Ok(Some(lines)) => (self.positions.into_iter())
+                .try_for_each(|(path, value)| positions::prepare(&path, value, lines.head()))
+                .and_then(|()| book.write(&lines)),
+            nothing => nothing.map(drop),
+        };
+        let written = written.map_err(Arc::new);
+        for (answer, report) in self.answers {
+            answer(written.clone().and(report));
+        }
+    }
+}

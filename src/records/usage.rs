@@ -1,0 +1,8 @@
+//! What records mean: the verdict on a call, uses by day, and enforcement events.
+//!
+//! Verdicts come from `authorization` and the lines from `store`. Counts are derived from the chain, so their cache can
+//! be deleted at any time.
+
+pub(crate) mod event;
+pub(crate) mod judgement;
+pub(crate) mod uses;

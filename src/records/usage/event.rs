@@ -1,0 +1,299 @@
+//! Evidence of enforcement and of operators' actions, kept apart from uses (REC-7).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use crate::records::store::book::RecordBook;
+use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedMembers};
+use crate::records::store::marks::Marks;
+use crate::records::{RecordKind, RecordMark, RecordsError};
+use crate::storage::LockTimeout;
+use crate::values::id::{GrantId, ProposalId, Subject};
+use crate::values::scope::Context;
+use crate::values::text::named_enum;
+use crate::values::time::Timestamp;
+
+pub(crate) const MAX_DETAIL_CHARS: usize = 1_024;
+
+/// The number of stops, of running processes and of denial reports that a summary keeps for each subject.
+const MAX_TIMES: usize = 256;
+
+named_enum! {
+    /// What a [`RecordEvent`] reports.
+    #[non_exhaustive]
+    EventKind, "an event kind",
+    {
+        /// A supervised process started.
+        Started = "started",
+        /// A supervised process or a stream stopped.
+        Stopped = "stopped",
+        /// Attempts were denied and did not run.
+        Denied = "denied",
+        /// An operator blocked the subject.
+        Blocked = "blocked",
+        /// An operator lifted a block.
+        Unblocked = "unblocked",
+        /// An operator overrode an unavailable state.
+        OverrideStarted = "override-started",
+        /// An operator ended an override.
+        OverrideEnded = "override-ended",
+        /// A person's key was destroyed.
+        Erased = "erased",
+        /// This installation signed a confirmation of a stop.
+        Confirmed = "confirmed",
+        /// An operator marked an import as mistaken. See [`Retraction`](crate::records::Retraction).
+        Retracted = "retracted",
+        /// The records were restored from a backup. See [`RecordRestore`](crate::records::RecordRestore).
+        Restored = "restored",
+    }
+}
+
+/// An event at this installation. It has no verdict and never counts as a use.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordEvent {
+    event: EventKind,
+    at: Timestamp,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subject: Option<Subject>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    count: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    detail: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    run: Option<Uuid>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    grant: Option<GrantId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decision: Option<ProposalId>,
+}
+
+impl RecordEvent {
+    /// Creates an event that happened once.
+    #[must_use]
+    pub const fn new(kind: EventKind, at: Timestamp) -> Self {
+        Self {
+            event: kind,
+            at,
+            subject: None,
+            count: None,
+            detail: None,
+            run: None,
+            grant: None,
+            decision: None,
+        }
+    }
+
+    /// Sets the model or agent.
+    #[must_use]
+    pub fn with_subject(mut self, subject: Subject) -> Self {
+        self.subject = Some(subject);
+        self
+    }
+
+    /// Sets the number of occurrences that this event aggregates.
+    #[must_use]
+    pub const fn with_count(mut self, count: u64) -> Self {
+        self.count = Some(count);
+        self
+    }
+
+    /// Sets a reason or note. Its first 1,024 characters are recorded, unencrypted.
+    #[must_use]
+    pub fn with_detail(mut self, detail: impl Into<String>) -> Self {
+        self.detail = Some(detail.into());
+        self
+    }
+
+    /// Sets the id that pairs the start of a process with its stop.
+    #[must_use]
+    pub const fn with_run(mut self, run: Uuid) -> Self {
+        self.run = Some(run);
+        self
+    }
+
+    /// Sets the grant that the process or stream ran under.
+    #[must_use]
+    pub const fn with_grant(mut self, grant: GrantId) -> Self {
+        self.grant = Some(grant);
+        self
+    }
+
+    /// Sets the freeze or revocation that the event follows from.
+    #[must_use]
+    pub const fn with_decision(mut self, decision: ProposalId) -> Self {
+        self.decision = Some(decision);
+        self
+    }
+
+    /// Returns the grant that the process or stream ran under.
+    #[must_use]
+    pub const fn grant(&self) -> Option<GrantId> {
+        self.grant
+    }
+
+    /// Returns what happened.
+    #[must_use]
+    pub const fn kind(&self) -> EventKind {
+        self.event
+    }
+
+    /// Returns the time of the last occurrence.
+    #[must_use]
+    pub const fn at(&self) -> Timestamp {
+        self.at
+    }
+
+    /// Returns the model or agent.
+    #[must_use]
+    pub const fn subject(&self) -> Option<&Subject> {
+        self.subject.as_ref()
+    }
+
+    /// Returns the number of occurrences.
+    #[must_use]
+    pub fn count(&self) -> u64 {
+        self.count.unwrap_or(1)
+    }
+
+    /// Returns the reason or note.
+    #[must_use]
+    pub fn detail(&self) -> Option<&str> {
+        self.detail.as_deref()
+    }
+
+    /// Records this event durably without opening the ledger. For frequent events, use
+    /// [`Records::append_events`](crate::records::Records::append_events).
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the records cannot be written.
+    pub fn record(
+        &self,
+        ledger: &Path,
+        wait: LockTimeout,
+        now: Timestamp,
+    ) -> Result<(), RecordsError> {
+        self.write(&mut RecordBook::open(ledger, wait)?, now)
+    }
+
+    pub(crate) fn write(&self, book: &mut RecordBook, now: Timestamp) -> Result<(), RecordsError> {
+        let mut drafts = RecordDrafts::default();
+        self.draft(&mut drafts);
+        let lines = drafts.chain(&mut book.tip(), now)?;
+        lines.map_or(Ok(()), |lines| book.write(&lines))
+    }
+
+    pub(crate) fn draft(&self, drafts: &mut RecordDrafts) {
+        let detail = self
+            .detail()
+            .map(|text| text.chars().take(MAX_DETAIL_CHARS).collect());
+        let shortened = Self {
+            detail,
+            ..self.clone()
+        };
+        self.draft_as(&serde_json::json!(shortened).to_string(), drafts);
+    }
+
+    pub(crate) fn draft_as(&self, output: &str, drafts: &mut RecordDrafts) {
+        let marks = Marks::default().with(RecordMark::Event, true);
+        drafts.push(&RecordDraft {
+            // Released readers accept this kind and do not count it as a use.
+            kind: RecordKind::FollowUp,
+            happened_at: self.at,
+            output,
+            about: None,
+            input: None,
+            person: None,
+            request: None,
+            shared: &SharedMembers {
+                context: marks.encode(&Context::default()),
+                subject: self
+                    .subject()
+                    .map(|subject| serde_json::json!(subject).to_string()),
+                ..SharedMembers::default()
+            },
+        });
+    }
+}
+
+/// A summary of one subject's events.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Enforcement {
+    last: BTreeMap<EventKind, Timestamp>,
+    stops: BTreeSet<Timestamp>,
+    denied: BTreeMap<Timestamp, u64>,
+    /// The start times of the processes that have no stop.
+    running: BTreeMap<Uuid, Timestamp>,
+}
+
+impl Enforcement {
+    /// Returns the time of the latest event of a kind.
+    #[must_use]
+    pub fn last(&self, kind: EventKind) -> Option<Timestamp> {
+        self.last.get(&kind).copied()
+    }
+
+    /// Returns the first stop at or after `time`, among the latest 256.
+    #[must_use]
+    pub fn first_stop_since(&self, time: Timestamp) -> Option<Timestamp> {
+        self.stops.range(time..).next().copied()
+    }
+
+    /// Returns the start times of up to 256 processes whose stop was not recorded. They are still
+    /// running, or their wrapper was killed.
+    pub fn unstopped(&self) -> impl Iterator<Item = Timestamp> {
+        self.running.values().copied()
+    }
+
+    /// Returns the number of attempts denied at or after `time`. Beyond 256 reports, the closest
+    /// ones are merged, so the count can be too low if `time` falls within a run of denials.
+    #[must_use]
+    pub fn denied_since(&self, time: Timestamp) -> u64 {
+        let counts = self.denied.range(time..).map(|(_, count)| *count);
+        counts.fold(0, u64::saturating_add)
+    }
+
+    pub(crate) fn add(&mut self, event: &RecordEvent) {
+        let last = self.last.entry(event.event).or_insert(event.at);
+        *last = event.at.max(*last);
+        if event.event == EventKind::Stopped
+            && self.stops.insert(event.at)
+            && self.stops.len() > MAX_TIMES
+        {
+            self.stops.pop_first();
+        }
+        match (event.event, event.run) {
+            (EventKind::Denied, _) => self.add_denied(event.at, event.count()),
+            (EventKind::Started, Some(run)) => self.add_running(run, event.at),
+            (EventKind::Stopped, Some(run)) => {
+                self.running.remove(&run);
+            }
+            _ => {}
+        }
+    }
+
+    fn add_running(&mut self, run: Uuid, at: Timestamp) {
+        self.running.insert(run, at);
+        if self.running.len() > MAX_TIMES
+            && let Some((&oldest, _)) = self.running.iter().min_by_key(|(_, at)| **at)
+        {
+            self.running.remove(&oldest);
+        }
+    }
+
+    fn add_denied(&mut self, at: Timestamp, count: u64) {
+        let total = self.denied.entry(at).or_default();
+        *total = total.saturating_add(count);
+        let times = self.denied.keys().copied();
+        let neighbors = times.clone().zip(times.skip(1));
+        if self.denied.len() > MAX_TIMES
+            && let Some((early, late)) =
+                neighbors.min_by_key(|(early, late)| late.as_micros() - early.as_micros())
+            && let Some(count) = self.denied.remove(&late)
+        {
+            self.add_denied(early, count);
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! The ledger's answer about a record (REC-3).
+
+use std::ops::Range;
+
+use serde::Serialize;
+
+use crate::authorization::{Authorizer, LocalDenial, Question, Unavailable};
+use crate::records::import::row::Doubt;
+use crate::records::store::marks::Marks;
+use crate::records::{RecordKind, RecordMark};
+use crate::rules::grants::CheckReason;
+use crate::rules::kind::GrantKind;
+use crate::values::id::{GrantId, Subject};
+use crate::values::scope::Context;
+use crate::values::time::Timestamp;
+
+/// The ledger's answer about a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub(crate) struct Judgement {
+    /// The last entry that was known.
+    entry: u64,
+    /// The grant that allowed it, or came closest.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    grant: Option<GrantId>,
+    /// `granted`, or why not.
+    pub(crate) reason: CheckReason,
+}
+
+/// A judgement with what the record's extension says about it.
+pub(crate) struct Ruling {
+    pub(crate) judgement: Judgement,
+    pub(crate) marks: Marks,
+    pub(crate) unavailable: Option<Unavailable>,
+    /// The times for which the same question has the same answer.
+    pub(crate) period: Range<Timestamp>,
+}
+
+impl Ruling {
+    /// Makes the call unjudged if a doubt reaches its verdict. Released readers know only
+    /// verdicts, so the stored one is never `granted`.
+    pub(crate) fn with_doubt(mut self, doubt: Option<Doubt>) -> Self {
+        if doubt.is_some_and(|doubt| doubt.reaches(self.judgement.reason)) {
+            self.marks = self.marks.with(RecordMark::Unjudged, true);
+            if self.judgement.reason == CheckReason::Granted {
+                self.judgement.reason = CheckReason::OutOfScope;
+            }
+        }
+        self
+    }
+}
+
+/// Returns the kinds of grant that can allow a record. An agent may also act by delegation.
+pub(crate) const fn grant_kinds(kind: RecordKind) -> &'static [GrantKind] {
+    match kind {
+        RecordKind::Action => &[GrantKind::Delegation, GrantKind::Agent],
+        _ => &[GrantKind::Model],
+    }
+}
+
+/// Returns the question that a record of this kind is judged by.
+pub(crate) const fn question<'a>(
+    kind: RecordKind,
+    subject: &'a Subject,
+    context: &'a Context,
+) -> Question<'a> {
+    let kind = match kind {
+        RecordKind::Action => GrantKind::Agent,
+        _ => GrantKind::Model,
+    };
+    Question::new(kind, subject, context).with_delegations()
+}
+
+impl Judgement {
+    /// Asks whether something was allowed when it happened, and adds to the row's marks.
+    pub(crate) fn authorize(
+        authorizer: &Authorizer,
+        kind: RecordKind,
+        subject: Option<&Subject>,
+        context: &Context,
+        at: Timestamp,
+        marks: Marks,
+    ) -> Ruling {
+        let question = subject.map(|subject| question(kind, subject, context));
+        let mut ruling = Ruling {
+            judgement: Self {
+                entry: authorizer.view().head.seq,
+                grant: None,
+                reason: CheckReason::NoGrant,
+            },
+            marks,
+            unavailable: None,
+            period: question.map_or(Timestamp::EARLIEST..Timestamp::MAX, |question| {
+                authorizer.stable_period(question, at)
+            }),
+        };
+        match question.map(|question| authorizer.authorize_at(question, at)) {
+            Some(Ok(answer)) => {
+                ruling.judgement.grant = answer.verdict().grant;
+                ruling.judgement.reason = answer.verdict().reason;
+                ruling.marks = marks
+                    .with(
+                        RecordMark::Blocked,
+                        answer.local_denial() == Some(LocalDenial::Blocked),
+                    )
+                    .with(RecordMark::Overridden, answer.is_overridden());
+            }
+            Some(Err(cause)) => {
+                ruling.judgement.reason = CheckReason::Frozen;
+                ruling.marks = marks.with(RecordMark::Unavailable, true);
+                ruling.unavailable = Some(cause);
+            }
+            None => {}
+        }
+        ruling
+    }
+}
+
+/// The answers to the last few questions, each with the period in which it holds: a log asks the same again and again.
+pub(crate) struct RecentAnswers<Q, A>(Vec<(Q, A, Range<Timestamp>)>);
+
+impl<Q, A> RecentAnswers<Q, A> {
+    /// Few enough that looking through all is quicker than asking.
+    const MOST: usize = 32;
+
+    pub(crate) const fn new() -> Self {
+        Self(Vec::new())
+    }
+
+    /// The answer to a question about the time `at`, from `ask` unless it is known. Only then the question is copied.
+    pub(crate) fn answer(
+        &mut self,
+        is_question: impl Fn(&Q) -> bool,
+        at: Timestamp,
+        ask: impl FnOnce() -> (Q, (A, Range<Timestamp>)),
+    ) -> &A {
+        let index = self.index_of(is_question, at, ask);
+        self.get(index)
+    }
+
+    /// As [`answer`](Self::answer), but returns an index that is valid until the next question.
+    pub(crate) fn index_of(
+        &mut self,
+        is_question: impl Fn(&Q) -> bool,
+        at: Timestamp,
+        ask: impl FnOnce() -> (Q, (A, Range<Timestamp>)),
+    ) -> usize {
+        let mut known = self.0.iter();
+        let known = known.rposition(|(it, _, period)| period.contains(&at) && is_question(it));
+        known.unwrap_or_else(|| {
+            if self.0.len() == Self::MOST {
+                self.0.clear();
+            }
+            let (question, (answer, period)) = ask();
+            self.0.push((question, answer, period));
+            self.0.len() - 1
+        })
+    }
+
+    pub(crate) fn get(&self, index: usize) -> &A {
+        &self.0[index].1
+    }
+}

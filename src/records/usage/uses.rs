@@ -1,0 +1,538 @@
+//! The uses of models and agents by day, counted from a member's records.
+
+#![allow(clippy::disallowed_types, reason = "records are in files")]
+
+mod cache;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::Range;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use crate::chain::line::{Line, MAX_LINE_BYTES};
+use crate::records::import::log_line::unquoted;
+use crate::records::store::book::records_dir;
+use crate::records::{Enforcement, RecordEvent, RecordKind, RecordMark, Retraction, StoredRecord};
+use crate::rules::grants::CheckReason;
+use crate::rules::kind::GrantKind;
+use crate::storage::{LedgerFiles, SegmentInfo};
+use crate::values::id::Subject;
+use crate::values::time::{Seconds, Timestamp};
+
+/// The number of days that are counted, today included.
+pub const USED_DAYS: u32 = 90;
+
+/// The files that are read at most, the newest first: a gigabyte.
+const MOST_FILES: usize = 64;
+
+/// The models and agents that are told apart. All others are counted together.
+const MOST_NAMES: usize = 1_000;
+
+/// The counts are saved once this many records were added.
+const SAVE_AFTER: u64 = 5_000;
+
+type Reasons = BTreeMap<CheckReason, u64>;
+
+/// A model or agent in the records.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct UsedName {
+    /// The kind of grant that it needs: model or agent.
+    pub kind: GrantKind,
+    /// The subject, or where the group has none its name in the log that it was taken from.
+    pub name: String,
+}
+
+/// The uses of one model or agent.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DailyUses {
+    /// For each day by its first instant in UTC, and each answer of the ledger, the number of uses.
+    pub days: BTreeMap<Timestamp, BTreeMap<CheckReason, u64>>,
+    /// The time of the last one that was not allowed.
+    pub last_denied: Option<Timestamp>,
+}
+
+/// All uses of the last 90 days, as far as the newest gigabyte of records goes back.
+#[derive(Debug, Clone, Default)]
+pub struct UseCounts {
+    /// The uses of each model and agent.
+    pub names: BTreeMap<UsedName, DailyUses>,
+    /// The number of the first record that is yet to be counted.
+    next: u64,
+    /// The value of `next` when the counts were last saved.
+    saved: u64,
+    details: BTreeMap<UsedName, Details>,
+    enforcement: BTreeMap<Subject, Enforcement>,
+    set_aside: BTreeMap<UsedName, BTreeMap<Timestamp, SetAside>>,
+    retractions: Vec<Retraction>,
+}
+
+/// The calls of one day that count neither as granted nor as violations.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SetAside {
+    /// Those that could not be judged.
+    pub unjudged: u64,
+    /// Those of imports that were marked as mistaken.
+    pub retracted: u64,
+    /// When the last of the unjudged ones was recorded.
+    pub last_recorded: Option<Timestamp>,
+}
+
+/// What [`DailyUses`] has no field for.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+struct Details {
+    /// Violations that were recorded late, by the day on which they happened.
+    backfilled: BTreeMap<Timestamp, Backfill>,
+    last_local_denial: Option<Timestamp>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+struct Backfill {
+    last_recorded: Option<Timestamp>,
+    last_happened: Option<Timestamp>,
+    reasons: Reasons,
+}
+
+impl UseCounts {
+    /// Counts the records beside a ledger that came since the last call. A member without records has none.
+    ///
+    /// # Errors
+    /// If they can't be read.
+    pub fn update(&mut self, ledger: &Path, now: Timestamp) -> io::Result<()> {
+        let files = LedgerFiles::of_dir(&records_dir(ledger));
+        let segments = match files.segments() {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            segments => segments?,
+        };
+        let first_day = day_before(now, USED_DAYS - 1);
+        let first = segments.first().map_or(1, |it| it.first_seq);
+        if self.next == 0
+            && let Some(saved) = cache::load(&files, first, first_day)
+        {
+            *self = saved;
+        }
+        let newest = &segments[segments.len().saturating_sub(MOST_FILES)..];
+        self.count_from(&files, newest, first_day, &(first_day..Timestamp::MAX))?;
+        self.set_aside.retain(|_, days| {
+            days.retain(|day, calls| *day >= first_day || calls.last_recorded >= Some(first_day));
+            !days.is_empty()
+        });
+        for uses in self.names.values_mut() {
+            uses.days = uses.days.split_off(&first_day);
+        }
+        self.names.retain(|_, uses| !uses.days.is_empty());
+        self.details.retain(|_, details| {
+            details
+                .backfilled
+                .retain(|_, day| day.last_recorded >= Some(first_day));
+            !details.backfilled.is_empty() || details.last_local_denial >= Some(first_day)
+        });
+        if self.next - self.saved > SAVE_AFTER {
+            self.saved = self.next;
+            cache::save(self, &files, first, first_day);
+        }
+        Ok(())
+    }
+
+    /// Counts the uses on every UTC day that overlaps `since..until`, however long ago.
+    /// This reads all records written since the start of the range.
+    ///
+    /// # Errors
+    /// If the records cannot be read.
+    pub fn between(ledger: &Path, since: Timestamp, until: Timestamp) -> io::Result<Self> {
+        let (mut counts, files) = (Self::default(), LedgerFiles::of_dir(&records_dir(ledger)));
+        let segments = match files.segments() {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(counts),
+            segments => segments?,
+        };
+        // The clock of the program that wrote the log may be ahead of ours.
+        let days = day_before(since, 0)..until;
+        counts.count_from(&files, &segments, day_before(since, 1), &days)?;
+        counts.set_aside.retain(|_, counted| {
+            counted.retain(|day, _| days.contains(day));
+            !counted.is_empty()
+        });
+        Ok(counts)
+    }
+
+    /// Returns the unjudged and retracted calls of each model or agent, by the day on which they happened.
+    /// [`names`](Self::names) does not count them.
+    pub fn set_aside(&self) -> impl Iterator<Item = (&UsedName, &BTreeMap<Timestamp, SetAside>)> {
+        self.set_aside.iter()
+    }
+
+    /// Returns the retractions among the records that were read.
+    #[must_use]
+    pub fn retractions(&self) -> &[Retraction] {
+        &self.retractions
+    }
+
+    /// Returns a summary of a subject's starts, stops and denied attempts.
+    #[must_use]
+    pub fn enforcement(&self, subject: &Subject) -> Option<&Enforcement> {
+        self.enforcement.get(subject)
+    }
+
+    /// Returns the summary of every subject that has events.
+    pub fn enforcements(&self) -> impl Iterator<Item = (&Subject, &Enforcement)> {
+        self.enforcement.iter()
+    }
+
+    /// Returns violations of any age that were recorded late, at or after `since`, with the
+    /// time of the latest such recording.
+    pub fn backfilled(
+        &self,
+        since: Timestamp,
+    ) -> impl Iterator<Item = (&UsedName, DailyUses, Timestamp)> {
+        self.details.iter().filter_map(move |(name, details)| {
+            let (mut uses, mut recorded) = (DailyUses::default(), None);
+            for (day, backfill) in &details.backfilled {
+                if backfill.last_recorded >= Some(since) {
+                    uses.days.insert(*day, backfill.reasons.clone());
+                    uses.last_denied = backfill.last_happened;
+                    recorded = recorded.max(backfill.last_recorded);
+                }
+            }
+            Some((name, uses, recorded?))
+        })
+    }
+
+    /// Returns the latest use during a local block or while authorization was unavailable.
+    /// [`names`](Self::names) counts such uses as frozen.
+    #[must_use]
+    pub fn last_local_denial(&self, name: &UsedName) -> Option<Timestamp> {
+        self.details.get(name)?.last_local_denial
+    }
+
+    /// Counts the new records, or at first those written since `day`. A retraction follows the
+    /// records that it covers, so a new one starts the count over.
+    fn count_from(
+        &mut self,
+        files: &LedgerFiles,
+        segments: &[SegmentInfo],
+        day: Timestamp,
+        days: &Range<Timestamp>,
+    ) -> io::Result<()> {
+        loop {
+            if self.next == 0 {
+                self.next = first_of(files, segments, day)?;
+            }
+            // Older files may have been deleted meanwhile.
+            let oldest = files
+                .segments()?
+                .first()
+                .map_or(1, |segment| segment.first_seq);
+            self.next = self.next.max(oldest);
+            let known = self.retractions.len();
+            self.count(files, segments, days)?;
+            if self.retractions.len() == known {
+                return Ok(());
+            }
+            *self = Self {
+                retractions: std::mem::take(&mut self.retractions),
+                ..Self::default()
+            };
+        }
+    }
+
+    /// Counts whole batches: a part of one may vanish again.
+    fn count(
+        &mut self,
+        files: &LedgerFiles,
+        segments: &[SegmentInfo],
+        days: &Range<Timestamp>,
+    ) -> io::Result<()> {
+        let (mut batch, mut events) = (Vec::new(), Vec::new());
+        let mut last = self.next.saturating_sub(1);
+        // An error is the end of what is there, or damage.
+        for line in files.range(self.next, u64::MAX)?.map_while(Result::ok) {
+            let Some(record) = StoredRecord::unhashed(&line) else {
+                break;
+            };
+            last = record.line.seq;
+            let is_retracted = self
+                .retractions
+                .iter()
+                .any(|retraction| retraction.covers(&record));
+            batch.extend(Use::of(&record, is_retracted));
+            events.extend(record.event().filter(|_| !is_retracted));
+            let retraction = Retraction::of(&record).filter(|new| !self.retractions.contains(new));
+            self.retractions.extend(retraction);
+            if record.line.batch.is_last() {
+                batch.drain(..).for_each(|used| self.add(used, days));
+                events
+                    .drain(..)
+                    .for_each(|event| self.add_event(&event, days));
+                self.next = last + 1;
+            }
+        }
+        if let Some(file) = segments.last()
+            && has_another_behind(files, file, last)?
+        {
+            let message = format!("record {} is not where it should be", last + 1);
+            return Err(io::Error::new(io::ErrorKind::InvalidData, message));
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, used: Use, days: &Range<Timestamp>) {
+        let (day, is_denied) = (day_before(used.at, 0), used.reason != CheckReason::Granted);
+        if used.is_retracted || used.is_unjudged {
+            let calls = bounded_entry(&mut self.set_aside, used.name)
+                .entry(day)
+                .or_default();
+            if used.is_retracted {
+                calls.retracted += 1;
+            } else {
+                calls.unjudged += 1;
+                calls.last_recorded = Some(used.recorded_at);
+            }
+            return;
+        }
+        if used.is_local_denial {
+            let details = bounded_entry(&mut self.details, used.name.clone());
+            details.last_local_denial = details.last_local_denial.max(Some(used.at));
+        }
+        if is_denied && used.backfilled_at.is_some() {
+            let details = bounded_entry(&mut self.details, used.name.clone());
+            let backfill = details.backfilled.entry(day).or_default();
+            backfill.last_recorded = used.backfilled_at;
+            backfill.last_happened = backfill.last_happened.max(Some(used.at));
+            *backfill.reasons.entry(used.reason).or_default() += 1;
+        }
+        if days.contains(&day) {
+            let uses = bounded_entry(&mut self.names, used.name);
+            *uses
+                .days
+                .entry(day)
+                .or_default()
+                .entry(used.reason)
+                .or_default() += 1;
+            uses.last_denied = uses.last_denied.max(is_denied.then_some(used.at));
+        }
+    }
+
+    fn add_event(&mut self, event: &RecordEvent, days: &Range<Timestamp>) {
+        if let Some(subject) = event.subject()
+            && days.contains(&day_before(event.at(), 0))
+            && (self.enforcement.len() < MOST_NAMES || self.enforcement.contains_key(subject))
+        {
+            self.enforcement
+                .entry(subject.clone())
+                .or_default()
+                .add(event);
+        }
+    }
+}
+
+/// Returns the entry for a name, or the shared one once the map is full.
+fn bounded_entry<T: Default>(map: &mut BTreeMap<UsedName, T>, mut name: UsedName) -> &mut T {
+    if map.len() >= MOST_NAMES && !map.contains_key(&name) {
+        name.name = "others".to_owned();
+    }
+    map.entry(name).or_default()
+}
+
+/// One prediction or action.
+struct Use {
+    name: UsedName,
+    at: Timestamp,
+    reason: CheckReason,
+    backfilled_at: Option<Timestamp>,
+    recorded_at: Timestamp,
+    is_local_denial: bool,
+    is_unjudged: bool,
+    is_retracted: bool,
+}
+
+impl Use {
+    /// The use in a record; `None` where it is about something else.
+    fn of(record: &StoredRecord<'_>, is_retracted: bool) -> Option<Self> {
+        let kind = match record.kind {
+            RecordKind::Prediction => GrantKind::Model,
+            RecordKind::Action => GrantKind::Agent,
+            _ => return None,
+        };
+        let name = record.subject.or(record.model).unwrap_or("without a name");
+        let name = unquoted(name).into_owned();
+        Some(Self {
+            name: UsedName { kind, name },
+            at: record.happened_at,
+            reason: record.reason?,
+            backfilled_at: record.is_late().then_some(record.line.timestamp),
+            recorded_at: record.line.timestamp,
+            is_unjudged: record.has(RecordMark::Unjudged),
+            is_retracted,
+            is_local_denial: record.has(RecordMark::Blocked) || record.has(RecordMark::Unavailable),
+        })
+    }
+}
+
+/// Returns whether a whole line that is not the next one stands behind line number `last`. What came just now is.
+fn has_another_behind(files: &LedgerFiles, file: &SegmentInfo, last: u64) -> io::Result<bool> {
+    let behind = files.bytes_of(file, last)?;
+    let line = files.read_segment(file, behind, MAX_LINE_BYTES as u64 + 1)?;
+    let is_next = |line| StoredRecord::unhashed(line).is_some_and(|it| it.line.seq == last + 1);
+    let whole = memchr::memchr(b'\n', &line).and_then(|end| line.get(..end));
+    Ok(whole.is_some_and(|line| !is_next(line)))
+}
+
+/// The first instant in UTC of the day that lies a number of days before an instant.
+#[must_use]
+pub fn day_before(at: Timestamp, days: u32) -> Timestamp {
+    let length = Seconds::DAY.get() * 1_000_000;
+    let day = (at.as_micros() / length).saturating_sub(days.into());
+    Timestamp::from_micros(day * length).unwrap_or(at)
+}
+
+/// The number of the first record of the newest files, back to the one that a day began in.
+fn first_of(files: &LedgerFiles, segments: &[SegmentInfo], day: Timestamp) -> io::Result<u64> {
+    let mut first = 1;
+    for segment in segments.iter().rev() {
+        first = segment.first_seq;
+        let Some(line) = files.range(first, first)?.next() else {
+            break;
+        };
+        let line = line.ok();
+        let line = line.as_deref().map(Line::decode);
+        if line.is_some_and(|it| it.is_ok_and(|it| it.timestamp < day)) {
+            break;
+        }
+    }
+    Ok(first)
+}
+
+#[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "a test damages files")]
+mod tests {
+    use super::*;
+    use crate::records::store::book::RecordBook;
+    use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedMembers};
+    use crate::storage::LockTimeout;
+
+    fn at(text: &str) -> Timestamp {
+        Timestamp::parse_rfc3339(text).unwrap()
+    }
+
+    /// Records uses on a day, each by a name and an answer.
+    fn record(book: &mut RecordBook, day: &str, uses: &[(&str, CheckReason)]) {
+        let mut drafts = RecordDrafts::default();
+        for (name, reason) in uses {
+            let shared = SharedMembers {
+                context: Some(r#"{"happened_at":"then","subject":"another"}"#.into()),
+                judgement: Some(format!(r#"{{"entry":1,"reason":"{reason}"}}"#)),
+                model: Some(format!("{:?}", name.trim_start_matches("urn:"))),
+                subject: name.starts_with("urn:").then(|| format!("{name:?}")),
+                ..SharedMembers::default()
+            };
+            drafts.push(&RecordDraft {
+                kind: RecordKind::Prediction,
+                happened_at: at(day),
+                output: r#"{"model":"no","subject":"no"}"#,
+                about: None,
+                input: None,
+                person: None,
+                request: None,
+                shared: &shared,
+            });
+        }
+        let lines = drafts.chain(&mut book.tip(), at(day)).unwrap();
+        book.write(&lines.unwrap()).unwrap();
+    }
+
+    fn shown(uses: &UseCounts) -> Vec<String> {
+        let days = uses.names.iter().flat_map(|(name, uses)| {
+            let days = uses.days.iter();
+            days.map(move |(day, reasons)| {
+                let day = &day.to_string()[..10];
+                format!("{} {day} {reasons:?}", name.name)
+            })
+        });
+        days.collect()
+    }
+
+    #[test]
+    fn uses_are_counted_once_each_by_day_and_answer() {
+        use CheckReason::{Granted, NoGrant};
+        let dir = tempfile::tempdir().unwrap();
+        let mut uses = UseCounts::default();
+        uses.update(dir.path(), at("2026-06-01")).unwrap();
+        assert_eq!(shown(&uses), [""; 0], "nobody has recorded anything");
+        let mut book = RecordBook::open(dir.path(), LockTimeout::No).unwrap();
+        let triage = "urn:model:triage";
+        record(&mut book, "2026-01-05", &[(triage, NoGrant)]);
+        record(
+            &mut book,
+            "2026-05-30",
+            &[(triage, Granted), (triage, NoGrant)],
+        );
+        uses.update(dir.path(), at("2026-06-01")).unwrap();
+        record(
+            &mut book,
+            "2026-06-01",
+            &[("a shadow", NoGrant), (triage, Granted)],
+        );
+        let expected = [
+            "a shadow 2026-06-01 {NoGrant: 1}",
+            "urn:model:triage 2026-05-30 {NoGrant: 1, Granted: 1}",
+            "urn:model:triage 2026-06-01 {Granted: 1}",
+        ];
+        for _ in 0..2 {
+            uses.update(dir.path(), at("2026-06-01")).unwrap();
+            assert_eq!(shown(&uses), expected);
+        }
+        // A day drops out when it is too old, and a file when it is deleted.
+        uses.update(dir.path(), at("2026-08-28")).unwrap();
+        assert_eq!(shown(&uses), [expected[0], expected[2]]);
+    }
+
+    /// A silence would look as if nothing had been used.
+    #[test]
+    fn damage_is_told_and_never_passed_over() {
+        use CheckReason::NoGrant;
+        let dir = tempfile::tempdir().unwrap();
+        let mut book = RecordBook::open(dir.path(), LockTimeout::No).unwrap();
+        for day in ["2026-05-30", "2026-05-31", "2026-06-01"] {
+            record(&mut book, day, &[("a shadow", NoGrant)]);
+        }
+        let files = records_dir(dir.path()).join("ledger");
+        let file = |number: u64| files.join(format!("{number:020}.jsonl"));
+        let [may, june] = [1, 3].map(|number| std::fs::read_to_string(file(number)).unwrap());
+        let second = may.find("\"seq\":2,").unwrap();
+        let changed = |at: usize| format!("{}x{}", &may[..at], &may[at + 1..]);
+        for (first, last, is_whole) in [
+            (may.clone(), june.clone(), true),
+            (may.clone(), june[..june.len() - 9].to_owned(), true),
+            (changed(3), june.clone(), false),
+            (changed(second), june.clone(), false),
+            (may[..second - 7].to_owned(), june.clone(), false),
+            (may.clone(), june.replace("\"seq\":3", "\"seq\":4"), false),
+        ] {
+            std::fs::write(file(1), first).unwrap();
+            std::fs::write(file(3), last).unwrap();
+            let counted = UseCounts::default().update(dir.path(), at("2026-06-01"));
+            assert_eq!(counted.is_ok(), is_whole, "{counted:?}");
+        }
+    }
+
+    #[test]
+    fn names_without_end_are_counted_together() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut book = RecordBook::open(dir.path(), LockTimeout::No).unwrap();
+        let names: Vec<String> = (0..MOST_NAMES + 5)
+            .map(|it| format!("model {it}"))
+            .collect();
+        let named: Vec<_> = names
+            .iter()
+            .map(|it| (it.as_str(), CheckReason::NoGrant))
+            .collect();
+        record(&mut book, "2026-06-01", &named);
+        let mut uses = UseCounts::default();
+        uses.update(dir.path(), at("2026-06-01")).unwrap();
+        let others = uses.names.iter().find(|(name, _)| name.name == "others");
+        let count = others.unwrap().1.days.values().next().unwrap()[&CheckReason::NoGrant];
+        assert_eq!((uses.names.len(), count), (MOST_NAMES + 1, 5));
+    }
+}

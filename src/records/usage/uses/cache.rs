@@ -1,0 +1,103 @@
+//! Saves the counts, so that a new process reads only the records added since.
+//!
+//! The file is an optimization: it is ignored whenever it cannot be read or does not match.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::{DailyUses, Details, Reasons, SetAside, UseCounts, UsedName};
+use crate::records::store::disk;
+use crate::records::{Enforcement, Retraction, StoredRecord};
+use crate::rules::kind::GrantKind;
+use crate::storage::LedgerFiles;
+use crate::values::digest::Digest;
+use crate::values::id::Subject;
+use crate::values::time::Timestamp;
+
+const FILE: &str = "uses.json";
+
+type Days = BTreeMap<Timestamp, Reasons>;
+
+#[derive(Serialize, Deserialize)]
+struct Saved {
+    first_day: Timestamp,
+    /// The oldest record on disk. It changes when records are pruned.
+    first: u64,
+    last: u64,
+    last_hash: Digest,
+    names: Vec<(GrantKind, String, Days, Option<Timestamp>)>,
+    details: Vec<(GrantKind, String, Details)>,
+    enforcement: BTreeMap<Subject, Enforcement>,
+    /// Earlier releases count these calls as violations. Their files lack this field, and so are ignored.
+    set_aside: Vec<(GrantKind, String, BTreeMap<Timestamp, SetAside>)>,
+    retractions: Vec<Retraction>,
+}
+
+pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Option<UseCounts> {
+    let saved: Saved = disk::load(&log.dir().join(FILE)).ok()??;
+    let matches = saved.first == first
+        && saved.first_day <= first_day
+        && hash_of(log, saved.last)? == saved.last_hash;
+    let names = saved
+        .names
+        .into_iter()
+        .map(|(kind, name, days, last_denied)| {
+            (UsedName { kind, name }, DailyUses { days, last_denied })
+        });
+    let details = saved.details.into_iter();
+    matches.then(|| UseCounts {
+        names: names.collect(),
+        details: details
+            .map(|(kind, name, details)| (UsedName { kind, name }, details))
+            .collect(),
+        enforcement: saved.enforcement,
+        set_aside: (saved.set_aside.into_iter())
+            .map(|(kind, name, days)| (UsedName { kind, name }, days))
+            .collect(),
+        retractions: saved.retractions,
+        next: saved.last + 1,
+        saved: saved.last + 1,
+    })
+}
+
+pub(super) fn save(
+    counts: &UseCounts,
+    log: &LedgerFiles,
+    first: u64,
+    first_day: Timestamp,
+) -> Option<()> {
+    let UseCounts {
+        names,
+        details,
+        enforcement,
+        set_aside,
+        retractions,
+        next,
+        ..
+    } = counts.clone();
+    let (names, details) = (names.into_iter(), details.into_iter());
+    let saved = Saved {
+        first_day,
+        first,
+        last: next - 1,
+        last_hash: hash_of(log, next - 1)?,
+        names: names
+            .map(|(used, uses)| (used.kind, used.name, uses.days, uses.last_denied))
+            .collect(),
+        details: details
+            .map(|(used, details)| (used.kind, used.name, details))
+            .collect(),
+        enforcement,
+        set_aside: (set_aside.into_iter())
+            .map(|(used, days)| (used.kind, used.name, days))
+            .collect(),
+        retractions,
+    };
+    disk::save(&log.dir().join(FILE), &saved).ok()
+}
+
+fn hash_of(log: &LedgerFiles, seq: u64) -> Option<Digest> {
+    let (_, line) = log.find(seq).ok()??;
+    Some(StoredRecord::read(&line).ok()?.line.entry_hash)
+}
