@@ -18,6 +18,7 @@ pub mod ledger;
 #[doc(hidden)]
 pub mod log_writer;
 pub mod names;
+pub mod plan;
 pub mod receipts;
 mod recorded;
 pub mod records;

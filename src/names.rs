@@ -88,7 +88,9 @@ impl SubjectName {
                     "{self} is both a model and an agent: write {as_model} or {as_agent}"
                 ),
             }),
-            None if self.is_bare() => Err(self.unknown(state, GrantKind::Model, "model or agent")),
+            None if self.is_bare() => self
+                .once_proposed(state)
+                .ok_or_else(|| self.unknown(state, GrantKind::Model, "model or agent")),
             None if as_agent.as_str().starts_with("urn:agent:") => {
                 Ok((GrantKind::Agent, as_agent.clone()))
             }
@@ -130,6 +132,16 @@ impl SubjectName {
             return Err(self.unknown(state, kind, kind.name()));
         }
         Ok(subject)
+    }
+
+    /// The one subject of this name whose votes have all ended without a grant.
+    fn once_proposed(&self, state: &State) -> Option<(GrantKind, Subject)> {
+        let is_proposed = |subject: &Subject| state.proposals.has_grant_proposal(subject.as_str());
+        match (is_proposed(&self.as_model), is_proposed(&self.as_agent)) {
+            (true, false) => Some((GrantKind::Model, self.as_model.clone())),
+            (false, true) => Some((GrantKind::Agent, self.as_agent.clone())),
+            _ => None,
+        }
     }
 
     fn is_bare(&self) -> bool {

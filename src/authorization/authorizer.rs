@@ -1,5 +1,7 @@
 //! The function that answers every authorization question.
 
+mod denials;
+
 use std::ops::Range;
 use std::sync::Arc;
 

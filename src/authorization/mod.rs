@@ -35,6 +35,7 @@ mod pending;
 mod pinned;
 #[doc(hidden)]
 pub mod quorum;
+mod standing;
 
 use crate::values::time::{Seconds, Timestamp};
 
@@ -50,6 +51,12 @@ pub use installation::{Block, Installation, Role};
 pub(crate) use monitor::{Monitor, Snapshot, was_dropped};
 pub use pending::PendingDenial;
 pub use pinned::{PinnedHead, PinnedHeads};
+pub use standing::{
+    ActiveFreeze, DenialCause, GrantOutlook, GrantStanding, NextChange, Period, Permission,
+    Standing, VoteBrief, VoterComment,
+};
+#[doc(hidden)]
+pub use standing::{Standings, kinds_of};
 
 /// How far two clocks may differ before the time is in doubt.
 const CLOCK_TOLERANCE: Seconds = Seconds::MINUTE;

@@ -4,6 +4,7 @@
 //! The module is shared between Althing's own crates and is not part of the stable API.
 
 mod hosting;
+mod kinds;
 mod replacements;
 mod revocations;
 
@@ -17,6 +18,9 @@ use crate::rules::{Command, State};
 use crate::values::time::Timestamp;
 
 pub use hosting::has_own_server;
+pub use kinds::is_misfiled;
+pub(crate) use kinds::match_urn;
+pub(crate) use replacements::is_outgrown;
 pub use replacements::{is_defeated, same_again};
 pub use revocations::{is_leftover, overtaken_revocations};
 
@@ -99,7 +103,7 @@ impl Hazard {
         replacements::avoid_rival(state, action, parameters)
     }
 
-    const fn contested(message: String, hint: &'static str) -> Self {
+    pub(crate) const fn contested(message: String, hint: &'static str) -> Self {
         Self {
             code: "grant.contested",
             message,

@@ -138,7 +138,7 @@ fn restated(state: &State, action: &Action, parameters: &Map<String, Value>) -> 
 }
 
 /// Returns whether an open vote can no longer pass, because other members were admitted after it opened.
-fn is_outgrown(state: &State, open: &ProposalState) -> bool {
+pub(crate) fn is_outgrown(state: &State, open: &ProposalState) -> bool {
     let electors = open.electorate.values();
     let electorate: u64 = electors.map(|elector| elector.weight.get()).sum();
     state.tally(open).total > electorate && !state.shortfalls(open, OtherVotes::Approve).is_empty()

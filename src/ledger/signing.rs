@@ -82,7 +82,7 @@ impl SignError {
 }
 
 /// A proposal before it is signed.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ProposalDraft {
@@ -99,6 +99,23 @@ pub struct ProposalDraft {
 }
 
 impl ProposalDraft {
+    pub(crate) fn into_proposal(
+        self,
+        proposer: NodeId,
+        ledger: LedgerId,
+        now: Timestamp,
+    ) -> Proposal {
+        Proposal {
+            action: self.action,
+            created_at: now,
+            description: self.description,
+            ledger,
+            parameters: self.parameters,
+            proposer,
+            title: self.title,
+        }
+    }
+
     /// Returns whether a proposal has this content, ignoring who signed it and when.
     #[must_use]
     pub fn is_said_by(&self, proposal: &Proposal) -> bool {
@@ -178,15 +195,7 @@ impl JournaledKey {
         state: &State,
         now: Timestamp,
     ) -> Result<Signed<Proposal>, SignError> {
-        let proposal = Proposal {
-            action: draft.action,
-            created_at: now,
-            description: draft.description,
-            ledger: state.ledger,
-            parameters: draft.parameters,
-            proposer: self.member(state)?,
-            title: draft.title,
-        };
+        let proposal = draft.into_proposal(self.member(state)?, state.ledger, now);
         Ok(self.key.sign(Statement::new(proposal)?)?)
     }
 

@@ -341,6 +341,13 @@ impl Action {
         }
     }
 
+    /// Returns whether it is a freeze or a revocation.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_stop(&self) -> bool {
+        self.revokes().is_some() || matches!(self, Self::EmergencyFreeze { .. })
+    }
+
     /// Returns whether this decision supersedes an open vote on `older` (CON-15).
     #[must_use]
     pub fn overtakes(&self, older: &Self) -> bool {

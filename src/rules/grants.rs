@@ -126,7 +126,7 @@ impl Verdict {
         matches!(self.reason, CheckReason::Granted)
     }
 
-    const fn without_grant(reason: CheckReason) -> Self {
+    pub(crate) const fn without_grant(reason: CheckReason) -> Self {
         Self {
             reason,
             grant: None,
@@ -252,6 +252,13 @@ impl Grants {
         grants.flatten().collect()
     }
 
+    /// The agents that have ever had a delegation.
+    pub(crate) fn delegates(&self) -> impl Iterator<Item = &Subject> {
+        self.by_subject[GrantKind::Delegation as usize]
+            .iter()
+            .map(|(subject, _)| &**subject)
+    }
+
     /// The subject of each grant, newest first.
     pub(crate) fn newest_subjects(&self) -> impl Iterator<Item = &Subject> {
         self.subjects.iter().rev().map(|(_, subject)| &**subject)
@@ -350,18 +357,60 @@ impl Grants {
             return Verdict::without_grant(CheckReason::NoGrant);
         };
         let closest = self.verdict_of(id, grant, context, at);
-        // What will still be in the way when the freeze is over is said first.
-        let is_else_allowed = matches!(
-            closest.reason,
-            CheckReason::Granted | CheckReason::ParentNotLive
-        );
-        if is_else_allowed && self.is_frozen(subject, at) {
+        if self.is_freeze_the_reason(closest.reason, subject, at) {
             return Verdict {
                 grant: closest.grant,
                 ..Verdict::without_grant(CheckReason::Frozen)
             };
         }
         closest
+    }
+
+    /// What will still be in the way when the freeze is over is said first.
+    fn is_freeze_the_reason(
+        &self,
+        otherwise: CheckReason,
+        subject: &Subject,
+        at: Timestamp,
+    ) -> bool {
+        matches!(otherwise, CheckReason::Granted | CheckReason::ParentNotLive)
+            && self.is_frozen(subject, at)
+    }
+
+    /// The reason that [`check`](Self::check) gives by this grant, in a context that it covers.
+    pub(crate) fn reason_in_scope(&self, grant: &Grant, at: Timestamp) -> CheckReason {
+        let reason = self.reason(grant, false, at);
+        if self.is_freeze_the_reason(reason, &grant.terms.subject, at) {
+            return CheckReason::Frozen;
+        }
+        reason
+    }
+
+    /// A subject's grants that have neither expired nor been revoked at `at`, oldest first.
+    pub(crate) fn live(&self, kind: GrantKind, subject: &Subject, at: Timestamp) -> Vec<GrantId> {
+        let index = self.index(kind, subject).into_iter();
+        let positions = BTreeSet::from_iter(index.flat_map(|index| index.live(at)));
+        positions
+            .into_iter()
+            .filter_map(|position| Some(self.all.at(position)?.0))
+            .collect()
+    }
+
+    /// The starts and ends of a subject's freezes, in no order. Those that ended by `from` may be left out.
+    pub(crate) fn freeze_changes(&self, subject: &Subject, from: Timestamp) -> Vec<Timestamp> {
+        let targets = [
+            FreezeTarget::Everything,
+            FreezeTarget::Subject(subject.clone()),
+        ];
+        let latest = targets.iter().filter_map(|target| self.freezes.get(target));
+        let past = self.past_freezes.after((from, usize::MAX));
+        let past = past
+            .filter(|(_, (target, _))| target.covers(subject))
+            .map(|(_, (_, freeze))| freeze);
+        latest
+            .chain(past)
+            .flat_map(|freeze| [freeze.from, freeze.until])
+            .collect()
     }
 
     /// All instants at which the answer of [`check`](Self::check) about a subject may change, in no order.
@@ -371,19 +420,13 @@ impl Grants {
         subject: &Subject,
     ) -> impl Iterator<Item = Timestamp> {
         let grants = self.of(kind, subject).iter();
-        let of_grants = grants.flat_map(|id| self.lineage(*id)).flat_map(|it| {
-            let ended = it.ended.map(|(_, at)| at);
-            [
-                Some(it.granted_at),
-                it.terms.not_before,
-                it.expires_at,
-                ended,
-            ]
-        });
+        let of_grants = grants
+            .flat_map(|id| self.lineage(*id))
+            .flat_map(Grant::changes);
         let past = self.past_freezes.iter().map(|(_, (_, freeze))| freeze);
         let freezes = self.freezes.iter().map(|(_, freeze)| freeze).chain(past);
         let of_freezes = freezes.flat_map(|it| [it.from, it.until]);
-        of_grants.flatten().chain(of_freezes)
+        of_grants.chain(of_freezes)
     }
 
     /// The grant with the greatest [`CheckReason`]; of several, the newest.
@@ -525,6 +568,19 @@ impl Grants {
 }
 
 impl Grant {
+    /// The instants at which its own status may change, in no order.
+    pub(crate) fn changes(&self) -> impl Iterator<Item = Timestamp> + use<> {
+        let ended = self.ended.map(|(_, at)| at);
+        [
+            Some(self.granted_at),
+            self.terms.not_before,
+            self.expires_at,
+            ended,
+        ]
+        .into_iter()
+        .flatten()
+    }
+
     /// Returns the grant's own status at `at`, ignoring its scope, its parents and freezes.
     #[must_use]
     pub fn state(&self, at: Timestamp) -> CheckReason {

@@ -24,6 +24,7 @@ mod effect;
 pub mod event;
 pub mod evidence;
 mod evolve;
+mod forecast;
 mod grant_index;
 pub mod grants;
 pub mod kind;

@@ -194,6 +194,30 @@ impl Proposals {
         }
     }
 
+    /// Leaves only these votes to be decided. The others stay as they are, so this is only for a forecast's copy.
+    pub(super) fn keep_open(&mut self, ids: impl IntoIterator<Item = ProposalId>) {
+        let open = std::mem::take(&mut self.open);
+        let passing = std::mem::take(&mut self.passing);
+        let unjudged = std::mem::take(&mut self.unjudged);
+        self.deadlines = SharedSet::default();
+
+        for id in ids {
+            let Some(place) = self.all.position(id).filter(|place| open.contains(place)) else {
+                continue;
+            };
+            self.open.insert(place, ());
+            if let Some(deadline) = self.at(place).map(|vote| vote.deadline) {
+                self.deadlines.insert((deadline, place), ());
+            }
+            if passing.contains(&place) {
+                self.passing.insert(place, ());
+            }
+            if unjudged.contains(&place) {
+                self.unjudged.insert(place, ());
+            }
+        }
+    }
+
     /// Keeps the votes open until `end` that ended while nobody wrote the ledger.
     pub(super) fn extend(&mut self, now: Timestamp, end: Timestamp) {
         let deadlines = self.deadlines.clone();
@@ -226,9 +250,7 @@ impl Proposals {
         if status == ProposalStatus::Rejected {
             self.tags.insert((lookup::rejection_tag(action), place), ());
         }
-        let is_stop =
-            action.revokes().is_some() || matches!(action, Action::EmergencyFreeze { .. });
-        if is_stop && status == ProposalStatus::Passed {
+        if action.is_stop() && status == ProposalStatus::Passed {
             self.stops.insert(place, id);
         } else {
             self.stops.remove(&place);

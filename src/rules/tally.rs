@@ -139,6 +139,17 @@ impl State {
         self.count(proposal, self.approvals(proposal))
     }
 
+    /// Returns whether a member's ballot on a proposal is an approval that is still valid.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_approved(&self, proposal: &ProposalState, node: NodeId) -> bool {
+        let both = proposal
+            .electorate
+            .get(&node)
+            .zip(self.members.present(node));
+        both.is_some_and(|(elector, member)| elector.approves(member.replacements))
+    }
+
     fn count(&self, proposal: &ProposalState, mut approvals: Vec<(NodeId, u64)>) -> Tally {
         let electorate = proposal.electorate.values();
         let opening: u64 = electorate.clone().map(|elector| elector.weight.get()).sum();
@@ -180,7 +191,7 @@ impl State {
         wanted.collect()
     }
 
-    fn may_brake(&self, node: NodeId, opened_at: Timestamp) -> bool {
+    pub(crate) fn may_brake(&self, node: NodeId, opened_at: Timestamp) -> bool {
         let last = self.members.get(node).and_then(|member| member.braked_at);
         last.is_none_or(|last| last.saturating_add(Self::BRAKE_REST) <= opened_at)
     }
@@ -202,12 +213,27 @@ impl State {
                 (tally.reject, tally.turnout) = (0, tally.total);
             }
         }
+        self.shortfalls_of(proposal, &tally)
+    }
+
+    /// Returns whether a proposal would pass at its deadline if these members, who have not rejected it, approved too.
+    pub(crate) fn would_pass_with(&self, proposal: &ProposalState, further: &[NodeId]) -> bool {
+        let electors = further
+            .iter()
+            .filter_map(|node| proposal.electorate.get_key_value(node));
+        let mut approvals = self.approvals(proposal);
+        approvals.extend(self.weights_of(electors, |_, _| true));
+        self.shortfalls_of(proposal, &self.count(proposal, approvals))
+            .is_empty()
+    }
+
+    fn shortfalls_of(&self, proposal: &ProposalState, tally: &Tally) -> Vec<Shortfall> {
         let today = self
             .constitution
             .rules(&self.policy, &proposal.content.action);
         let mut found = Vec::new();
         for rule in proposal.rules.iter().chain(&today) {
-            let missing = self.missing(rule, proposal, &tally);
+            let missing = self.missing(rule, proposal, tally);
             found.extend(missing.filter(|it| !found.contains(it)).collect::<Vec<_>>());
         }
         found
@@ -310,7 +336,7 @@ impl ProposalState {
         shares.flatten().all(|share| share.is_met(approve, total))
     }
 
-    pub(super) const fn is_brake(&self) -> bool {
+    pub(crate) const fn is_brake(&self) -> bool {
         matches!(self.content.action.matter(), Matter::Brake)
     }
 }
@@ -327,7 +353,7 @@ impl Elector {
     }
 
     /// A rejection counts whatever became of the member since.
-    fn rejects(&self) -> bool {
+    pub(crate) fn rejects(&self) -> bool {
         self.vote.as_ref().is_some_and(|vote| {
             vote.ballot.content().decision == Decision::Reject || vote.is_contradicted
         })

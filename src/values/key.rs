@@ -234,6 +234,11 @@ const MAX_SIGNATURE_BYTES: usize = KeyAlgorithm::MlDsa87.signature_bytes();
 const MAX_DECODED_BYTES: usize = MAX_SIGNATURE_BYTES.next_multiple_of(3);
 
 impl Signature {
+    /// A signature that no key verifies, for statements that are only imagined.
+    pub(crate) fn empty() -> Self {
+        Self(SharedBytes([].as_slice().into()))
+    }
+
     /// Wraps raw signature bytes.
     ///
     /// # Errors

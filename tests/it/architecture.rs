@@ -13,6 +13,19 @@ const PARTS: &[(&str, &[&str])] = &[
     ("receipts", &["chain", "replay", "rules", "values"]),
     ("analysis", &["chain", "replay", "rules", "values"]),
     ("guards", &["rules", "values"]),
+    (
+        "plan",
+        &[
+            "authorization",
+            "builders",
+            "guards",
+            "ledger",
+            "names",
+            "replay",
+            "rules",
+            "values",
+        ],
+    ),
     ("storage", &["chain", "values"]),
     ("keys", &["rules", "storage", "values"]),
     (
@@ -82,7 +95,7 @@ const IMPURE: &[&str] = &[
 
 /// The parts that are free of all that.
 const PURE: &[&str] = &[
-    "values", "rules", "chain", "replay", "receipts", "analysis", "guards",
+    "values", "rules", "chain", "replay", "receipts", "analysis", "guards", "plan",
 ];
 
 /// What reaches a file without looking at what stands in its place.

@@ -1,0 +1,121 @@
+//! What holds for a subject, and what comes next.
+//!
+//! A check answers one question with one reason. People ask about a model as a whole, which may have several grants,
+//! each with several obstacles. Lists, pages, mail and reports read that here and decide nothing themselves, so they
+//! can't contradict a check.
+
+mod grant;
+mod reader;
+mod vote;
+
+use serde::Serialize;
+
+use super::{Authorizer, DroppedDecision};
+use crate::rules::action::FreezeTarget;
+use crate::rules::kind::GrantKind;
+use crate::values::id::{ProposalId, Subject};
+use crate::values::time::Timestamp;
+
+pub use grant::{DenialCause, GrantStanding, Period, Permission};
+pub use reader::{Standings, kinds_of};
+pub use vote::{VoteBrief, VoterComment};
+
+/// Everything that decides whether a model or agent may act.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct Standing {
+    /// The model or agent.
+    pub subject: Subject,
+    /// Whether any grant allows it here.
+    pub permission: Permission,
+    /// Every grant that it has had, oldest first.
+    pub grants: Vec<GrantOutlook>,
+    /// The recorded freezes that cover it.
+    pub freezes: Vec<ActiveFreeze>,
+    /// The stops that deny here although the ledger does not show them.
+    pub unrecorded_stops: Vec<DroppedDecision>,
+    /// The open votes on it, and on freezing everything.
+    pub open_votes: Vec<VoteBrief>,
+    /// When the subject as a whole starts or stops, if nobody acts.
+    pub next_change: Option<NextChange>,
+}
+
+/// A grant's standing, and what becomes of it.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct GrantOutlook {
+    /// What holds now.
+    #[serde(flatten)]
+    pub standing: GrantStanding,
+    /// When it starts or stops allowing, if nobody acts.
+    pub next_change: Option<NextChange>,
+}
+
+/// A freeze that is in force.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct ActiveFreeze {
+    /// The subject, or everything.
+    pub target: FreezeTarget,
+    /// When it runs out.
+    pub until: Timestamp,
+    /// Who asked for it, and why.
+    pub vote: VoteBrief,
+}
+
+/// A change that time alone brings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct NextChange {
+    /// When it happens.
+    pub at: Timestamp,
+    /// Whether the subject is allowed from then on.
+    pub allows: bool,
+    /// The grant that starts or stops allowing. It may be a vote that is still open.
+    pub grant: ProposalId,
+}
+
+impl Authorizer {
+    /// What holds for a subject at this installation, and what comes next. An agent's delegations count as its grants.
+    ///
+    /// This is for telling people. To decide a request, call [`authorize`](Self::authorize) with its context.
+    #[must_use]
+    pub fn standing(&self, kind: GrantKind, subject: &Subject) -> Standing {
+        let state = self.state();
+        let now = self.now().max(state.now);
+        let forecast = state.forecast([subject]);
+        let future = Standings::of(&forecast).with_denials(self);
+        let present = self.standings();
+
+        let grants = present.grants(kind, subject, self.now());
+        let grants = grants.map(|standing| GrantOutlook {
+            next_change: future.next_change(&[standing.id], now),
+            standing,
+        });
+        let freezes = state.grants.freezes(now);
+        let freezes = freezes.filter(|(target, _)| target.covers(subject));
+        let freezes = freezes.filter_map(|(target, freeze)| {
+            Some(ActiveFreeze {
+                target: target.clone(),
+                until: freeze.until,
+                vote: VoteBrief::of(state.proposals.get(freeze.by)?),
+            })
+        });
+
+        let mut unrecorded_stops = [self.pending(), self.dropped()].concat();
+        unrecorded_stops.retain(|stop| stop.target.covers(subject));
+        let own_votes = state.proposals.about(subject.as_str());
+        let votes = own_votes.chain(state.proposals.about_target(&FreezeTarget::Everything));
+        let open_votes = votes.filter(|vote| vote.ended.is_none());
+
+        Standing {
+            subject: subject.clone(),
+            permission: present.permission(kind, subject, self.now()),
+            grants: grants.collect(),
+            freezes: freezes.collect(),
+            unrecorded_stops,
+            open_votes: open_votes.map(VoteBrief::of).collect(),
+            next_change: future.next_change(&future.grant_ids(kind, subject), now),
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Votes that cross: a revocation, and a grant that would allow the same again.
+//!
+//! The rules supersede only votes that were proposed before the revocation. A later one survives it, and can pass a
+//! week afterwards on approvals that were given before. So no member approves both. Any two majorities share a member,
+//! which means that they can't both pass, and no voting rule has to change.
+
+use crate::authorization::{RevokedAgents, kinds_of};
+use crate::rules::State;
+use crate::rules::action::Action;
+use crate::rules::grants::{CheckReason, Grant};
+use crate::rules::kind::Decision;
+use crate::rules::state::{ProposalState, ProposalStatus};
+use crate::values::id::{GrantId, NodeId};
+use crate::values::scope::{Scope, ScopeDimension};
+
+/// The revocations that a vote would undo: those that are open, and those that passed after it opened.
+pub fn undone_by<'a>(
+    state: &'a State,
+    vote: &'a ProposalState,
+) -> impl Iterator<Item = &'a ProposalState> {
+    crossed_by(state, vote).filter(|revocation| {
+        matches!(
+            revocation.status,
+            ProposalStatus::Open | ProposalStatus::Passed
+        )
+    })
+}
+
+/// The members who abstain on an open vote since they approved a revocation that has not passed, each with that
+/// revocation. They are free to approve again.
+pub fn needless_abstentions<'a>(
+    state: &'a State,
+    vote: &'a ProposalState,
+) -> Vec<(NodeId, &'a ProposalState)> {
+    let mut found = Vec::new();
+    for (member, elector) in &vote.electorate {
+        let Some(cast) = &elector.vote else { continue };
+        let ballot = cast.ballot.content();
+        if ballot.decision != Decision::Abstain
+            || undone_by(state, vote).any(|revocation| state.has_approved(revocation, *member))
+        {
+            continue;
+        }
+        let lapsed = crossed_by(state, vote).find(|revocation| {
+            let voting = revocation.content.created_at..revocation.deadline;
+            state.has_approved(revocation, *member) && voting.contains(&ballot.cast_at)
+        });
+        found.extend(lapsed.map(|revocation| (*member, revocation)));
+    }
+    found
+}
+
+/// The revocations that `vote` restores and that had not ended when it opened.
+fn crossed_by<'a>(
+    state: &'a State,
+    vote: &'a ProposalState,
+) -> impl Iterator<Item = &'a ProposalState> {
+    let action = &vote.content.action;
+    let subject = action.grants().map(|(_, terms)| terms.subject.as_str());
+    let subject = subject.filter(|subject| state.proposals.has_revocation_proposal(subject));
+    let others = subject
+        .into_iter()
+        .flat_map(|subject| state.proposals.about(subject));
+    others.filter(move |other| {
+        other
+            .ended
+            .as_ref()
+            .is_none_or(|end| vote.entry < end.entry)
+            && restores(state, action, other)
+    })
+}
+
+/// Returns whether `action` would allow again what a revocation ends.
+fn restores(state: &State, action: &Action, revocation: &ProposalState) -> bool {
+    let (Some((_, new)), Some((kind, revoked))) =
+        (action.grants(), revocation.content.action.revokes())
+    else {
+        return false;
+    };
+    if new.subject != revoked.subject {
+        return false;
+    }
+
+    let is_ended_by_it = |id: GrantId, grant: &Grant| {
+        if revocation.status != ProposalStatus::Passed {
+            return grant.state(state.now) != CheckReason::Revoked
+                && revoked.grant_id.is_none_or(|only| only == id);
+        }
+        let ending = grant.ended.or_else(|| {
+            grant.parent?;
+            RevokedAgents::of(state).ending(id, state)
+        });
+        ending.is_some_and(|(by, _)| by == revocation.id)
+    };
+    let mut ids = kinds_of(kind)
+        .iter()
+        .flat_map(|kind| state.grants.of(*kind, &revoked.subject));
+    ids.any(|id| {
+        state.grants.get(*id).is_some_and(|old| {
+            is_ended_by_it(*id, old)
+                && new.scope.overlaps(&old.terms.scope)
+                && !is_fix(&new.scope, &old.terms.scope)
+        })
+    })
+}
+
+/// Returns whether a scope names versions or files, and none that the old one named.
+fn is_fix(new: &Scope, old: &Scope) -> bool {
+    ["version", "artifact"].into_iter().any(|key| {
+        let known = values_of(old, key);
+        let named = values_of(new, key);
+        !named.is_empty() && !named.iter().any(|value| known.contains(value))
+    })
+}
+
+fn values_of<'a>(scope: &'a Scope, key: &str) -> Vec<&'a String> {
+    match scope.dimensions().find(|(other, _)| other.as_str() == key) {
+        // A layout only says how the files are named, which two versions can share.
+        Some((_, ScopeDimension::Values(values))) => values
+            .iter()
+            .filter(|value| !value.starts_with("layout:"))
+            .collect(),
+        _ => Vec::new(),
+    }
+}

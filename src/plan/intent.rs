@@ -1,0 +1,111 @@
+//! What a member wants to do.
+
+use crate::ledger::signing::ProposalDraft;
+use crate::names::SubjectName;
+use crate::rules::kind::Decision;
+use crate::values::id::ProposalId;
+use crate::values::label::Prose;
+
+/// What a member wants to do. A [`Plan`](super::Plan) says which statements that takes.
+#[derive(Debug, Clone)]
+pub struct Intent {
+    #[doc(hidden)]
+    pub wish: Wish,
+    pub(super) skips_repeat: bool,
+    /// True if the statement goes to a file. It then has no extras, and the rules judge it when it is submitted.
+    #[doc(hidden)]
+    pub is_for_file: bool,
+}
+
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub enum Wish {
+    Propose {
+        draft: ProposalDraft,
+        approval: Option<Prose>,
+    },
+    Vote {
+        proposal: ProposalId,
+        decision: Decision,
+        reason: Prose,
+    },
+    Withdraw(ProposalId),
+    /// Whatever is left to decide for a subject to be frozen or revoked.
+    Stop {
+        subject: SubjectName,
+        reason: Prose,
+        revokes: bool,
+    },
+    /// One particular stop, even if its subject is stopped already.
+    JoinStop {
+        draft: ProposalDraft,
+        reason: Prose,
+    },
+    /// Only the approval of stops that are identical to an approved one.
+    IdenticalStops,
+}
+
+impl From<Wish> for Intent {
+    fn from(wish: Wish) -> Self {
+        Self {
+            wish,
+            skips_repeat: false,
+            is_for_file: false,
+        }
+    }
+}
+
+impl Intent {
+    /// Opens a vote, without voting.
+    #[must_use]
+    pub fn propose(draft: ProposalDraft) -> Self {
+        Wish::Propose {
+            draft,
+            approval: None,
+        }
+        .into()
+    }
+
+    /// Opens a vote, and approves it.
+    #[must_use]
+    pub fn propose_and_approve(draft: ProposalDraft, reason: Prose) -> Self {
+        Wish::Propose {
+            draft,
+            approval: Some(reason),
+        }
+        .into()
+    }
+
+    /// Casts or changes a vote.
+    #[must_use]
+    pub fn vote(proposal: ProposalId, decision: Decision, reason: Prose) -> Self {
+        Wish::Vote {
+            proposal,
+            decision,
+            reason,
+        }
+        .into()
+    }
+
+    /// Takes the member's own proposal back.
+    #[must_use]
+    pub fn withdraw(proposal: ProposalId) -> Self {
+        Wish::Withdraw(proposal).into()
+    }
+
+    /// Signs nothing that the member has said already, so that a request is safe to retry.
+    #[must_use]
+    pub const fn unless_repeated(mut self) -> Self {
+        self.skips_repeat = true;
+        self
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_stop(&self) -> bool {
+        matches!(
+            self.wish,
+            Wish::Stop { .. } | Wish::JoinStop { .. } | Wish::IdenticalStops
+        )
+    }
+}

@@ -1,0 +1,204 @@
+//! What a signature does, worked out before anything is signed.
+//!
+//! The state is deterministic and cheap to clone, so a [`Plan`] comes from running the real rules on a copy. It is
+//! data, which each interface words. This module is pure, and builds on `rules`, `guards` and `authorization`.
+//! `Node::prepare` in `althing-hosting` gathers its facts, and `Node::commit` carries a plan out.
+
+mod changes;
+#[doc(hidden)]
+pub mod crossing;
+mod intent;
+#[doc(hidden)]
+pub mod outgrown;
+mod past;
+mod planner;
+mod prospect;
+
+use serde::Serialize;
+
+use crate::authorization::VoteBrief;
+use crate::ledger::signing::ProposalDraft;
+use crate::rules::action::Action;
+use crate::rules::kind::Decision;
+use crate::values::id::{NodeId, ProposalId, Subject};
+use crate::values::label::Prose;
+use crate::values::time::Timestamp;
+
+pub use changes::{Consequences, GrantChange};
+pub use intent::Intent;
+#[doc(hidden)]
+pub use intent::Wish;
+#[doc(hidden)]
+pub use past::past_of;
+#[doc(hidden)]
+pub use planner::{PlanError, Planner, StopCounter};
+pub use prospect::Prospect;
+
+/// What a member would sign, and what follows from it.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct Plan {
+    /// What the member asked for.
+    #[serde(skip)]
+    pub intent: Intent,
+    /// The member.
+    pub member: NodeId,
+    /// When the plan was made.
+    pub at: Timestamp,
+    /// One step for each vote that the intent is about. A stop has several if its subject has grants of several
+    /// kinds, and none if the ledger has stopped it already.
+    pub steps: Vec<PlanStep>,
+    /// What the member also signs, so that the steps do what it means. These may fail without failing the plan.
+    pub extras: Vec<ExtraStep>,
+    /// What else the member should know.
+    pub cautions: Vec<Caution>,
+}
+
+/// The member's part in one vote.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct PlanStep {
+    /// What to sign; `None` if the member has signed it before.
+    pub draft: Option<StatementDraft>,
+    /// What the vote is on.
+    pub action: Action,
+    /// Who proposed it and what the others said; `None` for a new proposal.
+    pub vote: Option<VoteBrief>,
+    /// What the vote still needs after this signature.
+    pub prospect: Prospect,
+    /// What changes if it passes; `None` if it has ended.
+    pub consequences: Option<Consequences>,
+    /// The latest rejections, freezes and revocations of its subject.
+    pub past: Vec<VoteBrief>,
+}
+
+/// A statement without its date and signature.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "statement", rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum StatementDraft {
+    /// A proposal.
+    Proposal {
+        /// Its content.
+        content: Box<ProposalDraft>,
+        /// The reason for the proposer's own approval, if that is signed with it.
+        approval: Option<Prose>,
+    },
+    /// A ballot.
+    Ballot {
+        /// The vote.
+        proposal: ProposalId,
+        /// The member's decision.
+        decision: Decision,
+        /// The member's reason.
+        rationale: Prose,
+    },
+    /// The withdrawal of a proposal.
+    Withdrawal {
+        /// The proposal.
+        proposal: ProposalId,
+    },
+}
+
+/// A step that the member did not ask for by name.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct ExtraStep {
+    /// Why it is needed.
+    pub purpose: Purpose,
+    /// What is signed, and what follows.
+    #[serde(flatten)]
+    pub step: PlanStep,
+}
+
+/// Why a plan has an extra step.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Purpose {
+    /// Takes back the member's approval of a vote that would undo the revocation.
+    KeepRevoked,
+    /// Approves the open freeze, because the revocation is not complete.
+    FreezeMeanwhile,
+    /// Approves a stop that is identical to an approved one, so that the approvals are not split.
+    IdenticalStop,
+    /// Proposes an admission again, because it can't pass since others were admitted first.
+    RepeatAdmission,
+}
+
+/// Something that a member should know, and that no comparison of futures shows.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", content = "about", rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Caution {
+    /// An identical proposal is open.
+    Repeat(ProposalId),
+    /// The member has cast the same ballot on this proposal before.
+    RepeatedBallot(ProposalId),
+    /// The vote can't pass, and this one has taken its place.
+    ProposedAgain(ProposalId),
+    /// The admission can be proposed again once this one has ended.
+    AdmissionUnderWay(ProposalId),
+    /// This vote outlasts the revocation, and would allow again what that ends.
+    Restoring(ProposalId),
+    /// This vote outlasts the revocation, and would allow something else of its subject, such as new files.
+    OtherGrant(ProposalId),
+    /// This vote revokes the subject, and the member has not approved it.
+    OpenRevocation(ProposalId),
+    /// Neither a grant nor a proposal for one has ever named this subject.
+    UnknownSubject(Subject),
+    /// The statement is dated ahead of the clock.
+    DatedAhead,
+    /// What the change of members means for a cluster.
+    Cluster(String),
+}
+
+impl PlanStep {
+    /// The decision that the member signs, if it signs a ballot.
+    #[must_use]
+    pub fn decision(&self) -> Option<Decision> {
+        match self.draft.as_ref()? {
+            StatementDraft::Proposal { approval, .. } => {
+                approval.as_ref().map(|_| Decision::Approve)
+            }
+            StatementDraft::Ballot { decision, .. } => Some(*decision),
+            StatementDraft::Withdrawal { .. } => None,
+        }
+    }
+
+    fn is_covered_by(&self, shown: &Self) -> bool {
+        let affected = |step: &Self| {
+            let changes = step.consequences.iter().flat_map(|found| &found.changes);
+            Vec::from_iter(changes.map(|change| change.grant))
+        };
+        let seen = Vec::from_iter(shown.vote.iter().flat_map(VoteBrief::objections));
+        let mut objections = self.vote.iter().flat_map(VoteBrief::objections);
+        self.draft == shown.draft
+            && affected(self) == affected(shown)
+            && objections.all(|objection| seen.contains(&objection))
+    }
+}
+
+impl Plan {
+    /// Returns whether a member who agreed to `shown` need not be asked about this plan: it has the same drafts,
+    /// affects the same grants, and has no new objection. Nobody is asked twice about approving a stop.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_covered_by(&self, shown: &Self) -> bool {
+        let approves_stop =
+            |step: &PlanStep| step.action.is_stop() && step.decision() == Some(Decision::Approve);
+        if self.intent.is_stop() || self.steps.iter().all(approves_stop) {
+            return true;
+        }
+        let mut pairs = self.all_steps().zip(shown.all_steps());
+        self.all_steps().count() == shown.all_steps().count()
+            && pairs.all(|(new, old)| new.is_covered_by(old))
+    }
+
+    /// The steps, and then the extra ones.
+    pub fn all_steps(&self) -> impl Iterator<Item = &PlanStep> {
+        self.steps
+            .iter()
+            .chain(self.extras.iter().map(|extra| &extra.step))
+    }
+}

@@ -1,0 +1,314 @@
+//! Turns an intent into a plan, by signing nothing and applying it to a copy of the state.
+//!
+//! The rules take signed statements, so the planner imagines them with empty signatures. Neither those nor the ids of
+//! imagined proposals leave it.
+
+mod extras;
+mod steps;
+
+use super::{Caution, Intent, Plan, Prospect, Wish};
+use crate::authorization::Authorizer;
+use crate::builders::StatementFailure;
+use crate::guards::Hazard;
+use crate::ledger::signing::ProposalDraft;
+use crate::names::NameError;
+use crate::replay::UncheckedSignatures;
+use crate::rules::action::Action;
+use crate::rules::kind::{Decision, GrantKind};
+use crate::rules::state::ProposalState;
+use crate::rules::statement::{Signed, Statement, StatementContent, StatementError};
+use crate::rules::statements::Proposal;
+use crate::rules::{Command, Refusal, State, decide};
+use crate::values::id::{NodeId, ProposalId, Subject};
+use crate::values::key::Signature;
+use crate::values::label::Prose;
+use crate::values::time::Timestamp;
+
+/// Why an intent has no plan.
+#[doc(hidden)]
+#[derive(Debug, thiserror::Error)]
+pub enum PlanError {
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    #[error(transparent)]
+    Guarded(#[from] Hazard),
+    #[error(transparent)]
+    Name(#[from] NameError),
+    #[error(transparent)]
+    Unsignable(#[from] StatementError),
+    #[error(transparent)]
+    Draft(#[from] StatementFailure),
+}
+
+/// What replication knows about stops, which count before the ledger has them.
+#[doc(hidden)]
+pub trait StopCounter {
+    /// What is left to decide for a subject to be frozen or revoked.
+    fn left_to_decide(&self, kind: GrantKind, subject: &Subject, revokes: bool) -> Vec<Action>;
+
+    /// The open vote to approve instead of proposing `action`.
+    fn vote_to_join(&self, state: &State, action: &Action, member: NodeId) -> Option<ProposalId>;
+
+    /// The next stop that the member's approval of an identical one covers.
+    fn unsigned_twin(&self, state: &State, member: NodeId) -> Option<ProposalId>;
+
+    /// What an open stop still needs.
+    fn prospect(&self, state: &State, vote: &ProposalState) -> Prospect;
+}
+
+/// Plans one member's intents in order, each on top of the earlier ones.
+#[doc(hidden)]
+#[derive(Clone)]
+pub struct Planner<'a> {
+    member: NodeId,
+    now: Timestamp,
+    /// The ledger as it would be. The rules run on this.
+    ledger: State,
+    /// Everything that is signed, recorded or not. It is never settled, because a complete stop is final even if the
+    /// rules would let its vote lapse.
+    signed: State,
+    stops: &'a dyn StopCounter,
+    local: Option<&'a Authorizer>,
+}
+
+pub(super) fn imagined<T: StatementContent>(content: T) -> Result<Signed<T>, StatementError> {
+    Ok(Statement::new(content)?.with_signature(Signature::empty()))
+}
+
+/// Applies a command if the rules accept it.
+fn apply(state: &mut State, command: &Command, now: Timestamp) -> Result<(), Refusal> {
+    let at = now.max(state.now).max(command.dated().unwrap_or(now));
+    if let Some(event) = decide(state, command, at, &UncheckedSignatures)? {
+        state.apply(at, &event);
+    }
+    Ok(())
+}
+
+impl<'a> Planner<'a> {
+    /// `ledger` has its deadlines applied, and `signed` also has the pending stops as open votes.
+    pub const fn new(
+        member: NodeId,
+        now: Timestamp,
+        ledger: State,
+        signed: State,
+        stops: &'a dyn StopCounter,
+        local: Option<&'a Authorizer>,
+    ) -> Self {
+        Self {
+            member,
+            now,
+            ledger,
+            signed,
+            stops,
+            local,
+        }
+    }
+
+    /// Adds a statement that waits for the host. An approval among those crosses a revocation like any other.
+    pub fn add_kept(&mut self, command: &Command) {
+        let action = match command {
+            Command::Propose(signed) => Some(&signed.content().action),
+            Command::Vote(signed) => {
+                let vote = self.signed.proposals.named(&signed.content().proposal);
+                vote.map(|vote| &vote.content.action)
+            }
+            _ => None,
+        };
+        // The stops that still count are there already.
+        if action.is_some_and(|action| !action.is_stop()) {
+            // The host will refuse what the rules refuse here, so it changes no plan.
+            let _ = apply(&mut self.signed, command, self.now);
+        }
+    }
+
+    /// The state that has every vote which a draft can name. Take it before planning.
+    pub const fn signing_state(&self) -> &State {
+        &self.signed
+    }
+
+    /// Plans an intent. One that is refused leaves the planner as it was.
+    pub fn plan(&mut self, intent: &Intent) -> Result<Plan, PlanError> {
+        let mut plan = Plan {
+            intent: intent.clone(),
+            member: self.member,
+            at: self.now,
+            steps: Vec::new(),
+            extras: Vec::new(),
+            cautions: Vec::new(),
+        };
+        let mut copy = self.clone();
+        let votes = copy.add_steps(&mut plan, &intent.wish)?;
+        copy.add_extras(&mut plan, &votes);
+        *self = copy;
+        Ok(plan)
+    }
+
+    /// Returns the votes that the steps are about.
+    fn add_steps(&mut self, plan: &mut Plan, wish: &Wish) -> Result<Vec<ProposalId>, PlanError> {
+        let vote = match wish {
+            Wish::Propose { draft, approval } => self.propose(plan, draft, approval.as_ref())?,
+            Wish::Vote {
+                proposal,
+                decision,
+                reason,
+            } => self.vote(plan, *proposal, *decision, reason)?,
+            Wish::Withdraw(proposal) => {
+                plan.steps
+                    .push(self.withdrawal_step(*proposal, plan.intent.is_for_file)?);
+                return Ok(Vec::new());
+            }
+            Wish::JoinStop { draft, reason } => self.join_stop(plan, draft, reason)?,
+            Wish::Stop {
+                subject,
+                reason,
+                revokes,
+            } => {
+                let (kind, subject) = subject.resolve(&self.ledger)?;
+                let verb = if *revokes { "Revoke" } else { "Freeze" };
+                let title = format!("{verb} {:.240}", subject.as_str());
+
+                let mut votes = Vec::new();
+                for action in self.stops.left_to_decide(kind, &subject, *revokes) {
+                    let mut draft = Proposal::builder(action).title(&title).build()?;
+                    draft.description = reason.clone();
+                    votes.push(self.join_stop(plan, &draft, reason)?);
+                }
+                if !self.signed.proposals.has_grant_proposal(subject.as_str()) {
+                    plan.cautions.push(Caution::UnknownSubject(subject.clone()));
+                }
+                if !revokes && votes.is_empty() {
+                    self.name_open_revocations(plan, &subject);
+                }
+                return Ok(votes);
+            }
+            Wish::IdenticalStops => return Ok(Vec::new()),
+        };
+        Ok(vec![vote])
+    }
+
+    fn propose(
+        &mut self,
+        plan: &mut Plan,
+        draft: &ProposalDraft,
+        approval: Option<&Prose>,
+    ) -> Result<ProposalId, PlanError> {
+        let identical = self.signed.proposals.identical(&draft.action);
+        let open = Vec::from_iter(identical.filter(|vote| self.is_open(vote.id)));
+        let own = open
+            .iter()
+            .find(|vote| vote.content.proposer == self.member && draft.is_said_by(&vote.content));
+        plan.cautions
+            .extend(own.or(open.first()).map(|vote| Caution::Repeat(vote.id)));
+
+        // A retry of a kept proposal has to report again that the host lacks it.
+        if let Some(id) = own.map(|vote| vote.id)
+            && plan.intent.skips_repeat
+            && self.state_for(&draft.action).proposals.get(id).is_some()
+        {
+            if let Some(reason) = approval {
+                return self.vote(plan, id, Decision::Approve, reason);
+            }
+            plan.steps.push(self.step_on(id)?);
+            return Ok(id);
+        }
+
+        let (id, step) = self.proposal_step(draft, approval, plan.intent.is_for_file)?;
+        plan.steps.push(step);
+        Ok(id)
+    }
+
+    fn vote(
+        &mut self,
+        plan: &mut Plan,
+        id: ProposalId,
+        decision: Decision,
+        reason: &Prose,
+    ) -> Result<ProposalId, PlanError> {
+        // A kept ballot may be about to replace the recorded one.
+        let (state, _) = self.find(id)?;
+        let is_repeat = [state, &self.signed]
+            .iter()
+            .all(|state| self.has_cast(state, id, decision, reason));
+        if is_repeat {
+            plan.cautions.push(Caution::RepeatedBallot(id));
+        }
+
+        if is_repeat && plan.intent.skips_repeat {
+            plan.steps.push(self.step_on(id)?);
+        } else {
+            self.check_ballot(id, decision)?;
+            plan.steps
+                .push(self.ballot_step(id, decision, reason, plan.intent.is_for_file)?);
+        }
+        Ok(id)
+    }
+
+    fn has_cast(&self, state: &State, id: ProposalId, decision: Decision, reason: &Prose) -> bool {
+        let elector = state
+            .proposals
+            .get(id)
+            .and_then(|vote| vote.electorate.get(&self.member));
+        let Some(cast) = elector.and_then(|elector| elector.last_vote()) else {
+            return false;
+        };
+        let replacements = state
+            .members
+            .get(self.member)
+            .map(|member| member.replacements);
+        let ballot = cast.ballot.content();
+        let counts = !cast.is_contradicted && Some(cast.replacements) == replacements;
+        counts && ballot.decision == decision && ballot.rationale == *reason
+    }
+
+    fn join_stop(
+        &mut self,
+        plan: &mut Plan,
+        draft: &ProposalDraft,
+        reason: &Prose,
+    ) -> Result<ProposalId, PlanError> {
+        let Some(id) = self
+            .stops
+            .vote_to_join(&self.signed, &draft.action, self.member)
+        else {
+            let (id, step) = self.proposal_step(draft, Some(reason), false)?;
+            plan.steps.push(step);
+            return Ok(id);
+        };
+
+        let (state, vote) = self.find(id)?;
+        if state.has_approved(vote, self.member) {
+            plan.steps.push(self.step_on(id)?);
+        } else {
+            plan.steps
+                .push(self.ballot_step(id, Decision::Approve, reason, false)?);
+        }
+        Ok(id)
+    }
+
+    /// The state in which votes on an action are counted.
+    const fn state_for(&self, action: &Action) -> &State {
+        if action.is_stop() {
+            &self.signed
+        } else {
+            &self.ledger
+        }
+    }
+
+    /// A vote, and the state in which it is counted.
+    fn find(&self, id: ProposalId) -> Result<(&State, &ProposalState), Refusal> {
+        let signed = self
+            .signed
+            .proposals
+            .get(id)
+            .ok_or(Refusal::UnknownProposal)?;
+        let state = self.state_for(&signed.content.action);
+        Ok(state
+            .proposals
+            .get(id)
+            .map_or((&self.signed, signed), |vote| (state, vote)))
+    }
+
+    fn is_open(&self, id: ProposalId) -> bool {
+        self.find(id).is_ok_and(|(_, vote)| vote.ended.is_none())
+    }
+}

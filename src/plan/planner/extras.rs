@@ -1,0 +1,200 @@
+//! What a member also signs or is told, so that its votes don't work against each other.
+
+use super::Planner;
+use crate::plan::{Caution, ExtraStep, Plan, Prospect, Purpose, Wish, crossing, outgrown};
+use crate::rules::action::{Action, FreezeTarget};
+use crate::rules::kind::Decision;
+use crate::rules::state::ProposalState;
+use crate::values::id::{ProposalId, Subject};
+use crate::values::label::Prose;
+use crate::values::time::Seconds;
+
+impl Planner<'_> {
+    /// `votes` are those that the plan's steps are about.
+    pub(super) fn add_extras(&mut self, plan: &mut Plan, votes: &[ProposalId]) {
+        self.freeze_meanwhile(plan);
+        for id in votes {
+            let Some(vote) = self.signed.proposals.get(*id).cloned() else {
+                continue;
+            };
+            self.name_successor(plan, &vote);
+            if !self.signed.has_approved(&vote, self.member) {
+                continue;
+            }
+            match &vote.content.action {
+                Action::AddNode(_) => self.repeat_admission(plan, &vote),
+                Action::EmergencyFreeze {
+                    target: FreezeTarget::Subject(subject),
+                    ..
+                } => {
+                    self.name_open_revocations(plan, subject);
+                }
+                _ => self.keep_revoked(plan, &vote),
+            }
+        }
+
+        while let Some(twin) = self.stops.unsigned_twin(&self.signed, self.member) {
+            if !self.add_ballot(
+                plan,
+                Purpose::IdenticalStop,
+                twin,
+                Decision::Approve,
+                &Prose::default(),
+            ) {
+                break;
+            }
+        }
+    }
+
+    /// Adds an extra ballot if it can be signed, and returns whether it can.
+    fn add_ballot(
+        &mut self,
+        plan: &mut Plan,
+        purpose: Purpose,
+        id: ProposalId,
+        decision: Decision,
+        reason: &Prose,
+    ) -> bool {
+        if plan.intent.is_for_file {
+            return false;
+        }
+        let Ok(step) = self.ballot_step(id, decision, reason, false) else {
+            return false;
+        };
+        plan.extras.push(ExtraStep { purpose, step });
+        true
+    }
+
+    /// A member who wants a subject revoked also wants it frozen until then.
+    fn freeze_meanwhile(&mut self, plan: &mut Plan) {
+        let Wish::Stop {
+            reason,
+            revokes: true,
+            ..
+        } = plan.intent.wish.clone()
+        else {
+            return;
+        };
+        let incomplete = plan
+            .steps
+            .iter()
+            .find(|step| step.prospect != Prospect::DecidesNow);
+        let Some((kind, terms)) = incomplete.and_then(|step| step.action.revokes()) else {
+            return;
+        };
+        if self
+            .stops
+            .left_to_decide(kind, &terms.subject, false)
+            .is_empty()
+        {
+            return;
+        }
+
+        let any_freeze = Action::EmergencyFreeze {
+            target: FreezeTarget::Subject(terms.subject.clone()),
+            duration_seconds: Seconds::ZERO,
+        };
+        let open = self
+            .stops
+            .vote_to_join(&self.signed, &any_freeze, self.member);
+        let Some(freeze) = open.and_then(|id| self.signed.proposals.get(id)) else {
+            return;
+        };
+        let has_rejected = freeze
+            .electorate
+            .get(&self.member)
+            .is_some_and(|elector| elector.rejects());
+        if !has_rejected && !self.signed.has_approved(freeze, self.member) {
+            self.add_ballot(
+                plan,
+                Purpose::FreezeMeanwhile,
+                freeze.id,
+                Decision::Approve,
+                &reason,
+            );
+        }
+    }
+
+    /// A freeze never signs a revocation, which is permanent.
+    pub(super) fn name_open_revocations(&self, plan: &mut Plan, subject: &Subject) {
+        let awaited = self
+            .signed
+            .proposals
+            .about(subject.as_str())
+            .filter(|vote| {
+                vote.ended.is_none()
+                    && vote.content.action.revokes().is_some()
+                    && vote.electorate.contains_key(&self.member)
+                    && !self.signed.has_approved(vote, self.member)
+            });
+        plan.cautions
+            .extend(awaited.map(|vote| Caution::OpenRevocation(vote.id)));
+    }
+
+    /// Takes back the member's approvals of votes that would undo a revocation, and names the votes that outlast it.
+    fn keep_revoked(&mut self, plan: &mut Plan, revocation: &ProposalState) {
+        let Some((_, terms)) = revocation.content.action.revokes() else {
+            return;
+        };
+        let votes = self.signed.proposals.about(terms.subject.as_str());
+        let open =
+            votes.filter(|vote| vote.content.action.grants().is_some() && self.is_open(vote.id));
+
+        for vote in Vec::from_iter(open.cloned()) {
+            let is_crossing =
+                crossing::undone_by(&self.signed, &vote).any(|undone| undone.id == revocation.id);
+            let restores = is_crossing && !self.was_done_before(revocation, &vote);
+            if restores && self.signed.has_approved(&vote, self.member) {
+                // A rejection would be too strong: it would count against the grant even if the revocation lapsed.
+                self.add_ballot(
+                    plan,
+                    Purpose::KeepRevoked,
+                    vote.id,
+                    Decision::Abstain,
+                    &Prose::default(),
+                );
+            }
+
+            let mut consequences = plan
+                .steps
+                .iter()
+                .filter_map(|step| step.consequences.as_ref());
+            let is_superseded = consequences.any(|found| found.superseded.contains(&vote.id));
+            let caution = if restores {
+                Caution::Restoring(vote.id)
+            } else {
+                Caution::OtherGrant(vote.id)
+            };
+            if !is_superseded && !plan.cautions.contains(&caution) {
+                plan.cautions.push(caution);
+            }
+        }
+    }
+
+    fn name_successor(&self, plan: &mut Plan, vote: &ProposalState) {
+        let mut identical = self.ledger.proposals.identical(&vote.content.action);
+        if let Some(later) =
+            identical.find(|other| other.entry > vote.entry && other.ended.is_none())
+            && outgrown::is_outgrown(&self.signed, vote)
+        {
+            plan.cautions.push(Caution::ProposedAgain(later.id));
+        }
+    }
+
+    fn repeat_admission(&mut self, plan: &mut Plan, vote: &ProposalState) {
+        if plan.intent.is_for_file || !outgrown::is_stranded_admission(&self.signed, vote) {
+            return;
+        }
+        // One at a time, or the new votes would strand each other as the first ones did.
+        if let Some(other) = outgrown::admission_under_way(&self.signed) {
+            plan.cautions.push(Caution::AdmissionUnderWay(other));
+        } else if let Ok((_, step)) =
+            self.proposal_step(&outgrown::again(vote), Some(&Prose::default()), false)
+        {
+            plan.extras.push(ExtraStep {
+                purpose: Purpose::RepeatAdmission,
+                step,
+            });
+        }
+    }
+}

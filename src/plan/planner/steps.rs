@@ -1,0 +1,242 @@
+//! One step of a plan: its guards, its imagined statements, and what follows from them.
+
+use super::{PlanError, Planner, apply, imagined};
+use crate::authorization::{Authorizer, VoteBrief};
+use crate::guards::{Hazard, match_urn};
+use crate::ledger::signing::ProposalDraft;
+use crate::plan::{Consequences, PlanStep, Prospect, StatementDraft, crossing, past_of};
+use crate::rules::event::Event;
+use crate::rules::kind::Decision;
+use crate::rules::state::{ProposalState, ProposalStatus};
+use crate::rules::statements::{Ballot, Withdrawal, hash_of, id_of};
+use crate::rules::{Command, Refusal};
+use crate::values::id::ProposalId;
+use crate::values::label::Prose;
+
+impl Planner<'_> {
+    /// A step that signs nothing, on a vote as it stands.
+    pub(super) fn step_on(&self, id: ProposalId) -> Result<PlanStep, Refusal> {
+        let (_, vote) = self.find(id)?;
+        let mut past = past_of(&self.ledger, &vote.content.action);
+        // An earlier step of this planner may have passed an imagined stop.
+        past.retain(|earlier| earlier.proposal != id && !self.is_open(earlier.proposal));
+        Ok(PlanStep {
+            draft: None,
+            action: vote.content.action.clone(),
+            vote: Some(VoteBrief::of(vote)),
+            prospect: self.prospect(id)?,
+            consequences: self.consequences(vote),
+            past,
+        })
+    }
+
+    /// Returns the imagined proposal's id with the step.
+    pub(super) fn proposal_step(
+        &mut self,
+        draft: &ProposalDraft,
+        approval: Option<&Prose>,
+        is_for_file: bool,
+    ) -> Result<(ProposalId, PlanStep), PlanError> {
+        let signed = imagined(draft.clone().into_proposal(
+            self.member,
+            self.ledger.ledger,
+            self.now,
+        ))?;
+        let id = id_of(&hash_of(&signed.statement));
+        let command = Command::Propose(signed.clone());
+        let guarded = Hazard::check(self.state_for(&draft.action), &command);
+
+        let accepted = apply(&mut self.ledger, &command, self.now);
+        if !is_for_file {
+            accepted?;
+        }
+        guarded?;
+        match_urn(&draft.action)?;
+        if self.signed.proposals.get(id).is_none() {
+            self.signed.apply(
+                self.now.max(self.signed.now),
+                &Event::ProposalCreated(signed),
+            );
+        }
+
+        let mut step = match approval {
+            Some(reason) => {
+                self.check_crossing(id)?;
+                self.ballot_step(id, Decision::Approve, reason, is_for_file)?
+            }
+            None => self.step_on(id)?,
+        };
+        step.vote = None;
+        step.draft = Some(StatementDraft::Proposal {
+            content: Box::new(draft.clone()),
+            approval: approval.cloned(),
+        });
+        Ok((id, step))
+    }
+
+    /// These come before signing, because the journal dates each of a member's ballots after the last.
+    pub(super) fn check_ballot(&self, id: ProposalId, decision: Decision) -> Result<(), PlanError> {
+        use ProposalStatus::{Rejected, Superseded, Withdrawn};
+        let (state, vote) = self.find(id)?;
+        if matches!(vote.status, Rejected | Superseded | Withdrawn) || self.now >= vote.deadline {
+            return Err(Refusal::VoteOver.into());
+        }
+        if decision == Decision::Approve && vote.ended.is_none() {
+            // A pending revocation contests a grant as a recorded one does.
+            Hazard::check_approval(state, vote)?;
+            Hazard::check_approval(&self.signed, vote)?;
+            match_urn(&vote.content.action)?;
+            self.check_crossing(id)?;
+        }
+        Ok(())
+    }
+
+    /// Refuses the approval of a vote that would undo a revocation which the member has approved.
+    fn check_crossing(&self, id: ProposalId) -> Result<(), Hazard> {
+        let Some(vote) = self.signed.proposals.get(id) else {
+            return Ok(());
+        };
+        let approved = crossing::undone_by(&self.signed, vote).find(|revocation| {
+            self.signed.has_approved(revocation, self.member)
+                && !self.was_done_before(revocation, vote)
+        });
+        let Some(revocation) = approved else {
+            return Ok(());
+        };
+
+        let hint = match revocation.ended {
+            Some(_) => {
+                "to allow it after all, propose the grant again, so that everyone votes knowing of the revocation"
+            }
+            None => {
+                "propose the grant again once that vote has ended, or abstain on that vote first; a new version or new files need not wait"
+            }
+        };
+        let message = format!(
+            "you approved the revocation {}, and this would allow again what that ends",
+            revocation.id.short()
+        );
+        Err(Hazard::contested(message, hint))
+    }
+
+    /// Returns whether a revocation was complete before `vote` was proposed, although its own vote is still open: it
+    /// waits for the host, or an identical one has passed in its place.
+    pub(super) fn was_done_before(&self, revocation: &ProposalState, vote: &ProposalState) -> bool {
+        let mut pending = self.local.into_iter().flat_map(Authorizer::pending);
+        let is_pending = pending.any(|stop| {
+            stop.proposal == revocation.id
+                && stop
+                    .since()
+                    .is_some_and(|since| since < vote.content.created_at)
+        });
+        is_pending
+            || revocation.ended.is_none()
+                && crate::guards::is_leftover(&self.signed, &revocation.content)
+    }
+
+    pub(super) fn ballot_step(
+        &mut self,
+        id: ProposalId,
+        decision: Decision,
+        reason: &Prose,
+        is_for_file: bool,
+    ) -> Result<PlanStep, PlanError> {
+        let mut step = self.step_on(id)?;
+        let vote = self
+            .signed
+            .proposals
+            .get(id)
+            .ok_or(Refusal::UnknownProposal)?;
+        let elector = vote.electorate.get(&self.member);
+        let elector = elector.ok_or(Refusal::NotInElectorate { node: self.member })?;
+        let last = elector
+            .last_vote()
+            .map(|cast| cast.ballot.content().cast_at);
+        let ballot = imagined(Ballot {
+            cast_at: last.map_or(self.now, |last| self.now.max(last.next())),
+            decision,
+            ledger: self.ledger.ledger,
+            proposal: vote.hash,
+            rationale: reason.clone(),
+            voter: self.member,
+        })?;
+
+        // A ballot on a stop counts among the peers even if this ledger would not take it.
+        let is_judged_later =
+            is_for_file || step.action.is_stop() || self.ledger.proposals.get(id).is_none();
+        let accepted = apply(&mut self.ledger, &Command::Vote(ballot.clone()), self.now);
+        if !is_judged_later {
+            accepted?;
+        }
+        self.signed
+            .apply(self.now.max(self.signed.now), &Event::VoteCast(ballot));
+
+        step.prospect = self.prospect(id)?;
+        step.draft = Some(StatementDraft::Ballot {
+            proposal: id,
+            decision,
+            rationale: reason.clone(),
+        });
+        self.ledger = self.ledger.settled(self.now).into_owned();
+        Ok(step)
+    }
+
+    pub(super) fn withdrawal_step(
+        &mut self,
+        id: ProposalId,
+        is_for_file: bool,
+    ) -> Result<PlanStep, PlanError> {
+        let step = self.step_on(id)?;
+        let command = Command::Withdraw(imagined(Withdrawal {
+            ledger: self.ledger.ledger,
+            proposal: self.find(id)?.1.hash,
+            proposer: self.member,
+            withdrawn_at: self.now,
+        })?);
+
+        if !is_for_file {
+            apply(&mut self.signed, &command, self.now)?;
+            if self.ledger.proposals.get(id).is_some() {
+                apply(&mut self.ledger, &command, self.now)?;
+            }
+        }
+        Ok(PlanStep {
+            draft: Some(StatementDraft::Withdrawal { proposal: id }),
+            prospect: Prospect::Ended {
+                status: ProposalStatus::Withdrawn,
+            },
+            consequences: None,
+            past: Vec::new(),
+            ..step
+        })
+    }
+
+    fn prospect(&self, id: ProposalId) -> Result<Prospect, Refusal> {
+        let (state, vote) = self.find(id)?;
+        if vote.content.action.is_stop() && vote.ended.is_none() {
+            return Ok(self.stops.prospect(state, vote));
+        }
+        Ok(Prospect::of(state, vote))
+    }
+
+    fn consequences(&self, vote: &ProposalState) -> Option<Consequences> {
+        match self.ledger.proposals.get(vote.id) {
+            Some(recorded) if recorded.ended.is_some() => None,
+            Some(recorded) => Some(Consequences::of_vote(
+                &self.ledger,
+                recorded,
+                self.local,
+                self.now,
+            )),
+            None => {
+                let draft = ProposalDraft {
+                    action: vote.content.action.clone(),
+                    title: vote.content.title.clone(),
+                    description: Prose::default(),
+                    parameters: serde_json::Map::new(),
+                };
+                Consequences::of_draft(&self.ledger, &draft, self.local, self.now)
+            }
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! What a vote still needs. It asks the real tally, because that depends on weights, roles and the policy.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use crate::rules::State;
+use crate::rules::state::{ProposalState, ProposalStatus};
+use crate::rules::tally::OtherVotes;
+use crate::values::id::NodeId;
+use crate::values::time::Timestamp;
+
+/// What becomes of a vote.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "outcome", rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Prospect {
+    /// It passes at once.
+    DecidesNow,
+    /// It has enough approvals, and passes unless others object.
+    PassesAtDeadline {
+        /// The end of the vote.
+        deadline: Timestamp,
+    },
+    /// It needs more approvals.
+    NeedsMore {
+        /// How many of `from` it takes; `None` if that depends on who approves.
+        approvals: Option<usize>,
+        /// The members who can give them.
+        from: Vec<NodeId>,
+    },
+    /// The members who have not rejected it can't pass it.
+    CannotPass {
+        /// True if it could pass once rejections are taken back.
+        is_opposed: bool,
+    },
+    /// It is over.
+    Ended {
+        /// How it ended.
+        status: ProposalStatus,
+    },
+}
+
+impl Prospect {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of(state: &State, vote: &ProposalState) -> Self {
+        if vote.ended.is_some() {
+            return Self::Ended {
+                status: vote.status,
+            };
+        }
+        if state.is_decided_early(vote) {
+            return Self::DecidesNow;
+        }
+        if state.would_pass_with(vote, &[]) {
+            return Self::PassesAtDeadline {
+                deadline: vote.deadline,
+            };
+        }
+
+        // Members who count alike are tried once, which keeps this quick in a large group.
+        let mut decides_alone = BTreeMap::new();
+        let mut undecided = Vec::new();
+        let mut deciders = Vec::new();
+        for (node, elector) in &vote.electorate {
+            let Some(member) = state.members.present(*node) else {
+                continue;
+            };
+            if elector.rejects() || state.has_approved(vote, *node) {
+                continue;
+            }
+            let weight = elector.weight.min(member.weight);
+            let is_resting = vote.is_brake() && !state.may_brake(*node, vote.opened_at);
+            let alike = decides_alone.entry((weight, &elector.roles, &member.roles, is_resting));
+            if *alike.or_insert_with(|| state.would_pass_with(vote, &[*node])) {
+                deciders.push(*node);
+            }
+            undecided.push(*node);
+        }
+        if !deciders.is_empty() {
+            return Self::NeedsMore {
+                approvals: Some(1),
+                from: deciders,
+            };
+        }
+
+        let counts = Vec::from_iter(0..=undecided.len());
+        let fewest =
+            counts.partition_point(|count| !state.would_pass_with(vote, &undecided[..*count]));
+        if fewest > undecided.len() {
+            return Self::CannotPass {
+                is_opposed: state.shortfalls(vote, OtherVotes::Approve).is_empty(),
+            };
+        }
+        let is_exact = decides_alone.len() == 1 || undecided.len() == 2;
+        Self::NeedsMore {
+            approvals: is_exact.then_some(fewest),
+            from: undecided,
+        }
+    }
+}
