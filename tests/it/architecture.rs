@@ -327,6 +327,22 @@ fn the_command_line_and_the_server_open_and_write_only_through_a_node() {
 }
 
 #[test]
+fn html_is_written_only_among_the_pages_of_the_views() {
+    for dir in ["crates/cli/src", "crates/server/src", "crates/views/src"] {
+        for (place, line) in code_below(dir) {
+            // The Atom feed is XML, and uses the same macro for its escaping.
+            let is_allowed =
+                place.contains("views/src/pages/") || place.contains("views/src/feeds.rs");
+            let has_markup = line.contains("html!") || line.contains("maud");
+            assert!(
+                is_allowed || !has_markup,
+                "{place}: move it to crates/views/src/pages"
+            );
+        }
+    }
+}
+
+#[test]
 fn a_node_has_no_hidden_methods() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/hosting/src");
     let mut blocks = 0;

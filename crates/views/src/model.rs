@@ -11,5 +11,6 @@ pub mod inventory;
 pub mod notices;
 pub mod outcome;
 pub mod register;
+pub mod review;
 pub(crate) mod subjects;
 pub mod timeline;

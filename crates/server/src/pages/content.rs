@@ -1,7 +1,5 @@
 //! The pages themselves, made of views.
 
-use maud::html;
-
 use super::{Content, PageContent, PageSource, drafts, hosting, members, stop, system};
 use crate::api::group::find_evidence;
 use crate::api::history::{HistoryCursor, HistoryQuery};
@@ -11,7 +9,9 @@ use althing::{Digest, ProposalStatus};
 use althing_views::evidence::EvidenceView;
 use althing_views::nodes::NodeName;
 use althing_views::pages::agenda::Today;
+use althing_views::pages::board;
 use althing_views::pages::lists::ListPage;
+use althing_views::pages::parts;
 use althing_views::pages::timeline::TimelinePart;
 use althing_views::pages::verify::{LineSource, VerifyPage};
 use althing_views::pages::{self, LinkStyle, NavItem, links};
@@ -60,24 +60,23 @@ pub(super) fn today(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let twin = links::query("/v1/status", member.map(|it| ("node", it.to_string())));
     let today = Today {
         state,
-        names: &source.local_names(),
+        names: &source.names,
         reader: member,
         unauthorized: &unauthorized,
-        local: html! { (stop::pending_notices(source, None)) (system::still_running(source, None)) (stop::block_list(source)) },
+        local: parts::join([
+            stop::pending_notices(source, None),
+            system::still_running(source, None),
+            stop::block_list(source),
+        ]),
         drafts: drafts::waiting(source),
         unrecorded: &|proposal| source.unrecorded(proposal),
     };
-    let body = html! {
-        @if source.asker.client.person.member.is_some() {
-            p.notice.open #old-passkey hidden {
-                "Your passkey is of an earlier kind, which another website under this host name could misuse. "
-                a href="/nodes#key-change" { "Make a new passkey" } "."
-            }
-        }
-        (hosting::notice(source))
-        (today.page())
-        (members::mail_offer(source))
-    };
+    let body = parts::join([
+        board::account::old_passkey_notice(source.asker.client.person.member.is_some()),
+        hosting::notice(source),
+        today.page(),
+        members::mail_offer(source),
+    ]);
     Ok(PageContent::of(NavItem::Today, twin, body))
 }
 
@@ -208,10 +207,10 @@ pub(super) fn evidence(source: &PageSource<'_>, parameters: &mut Parameters) -> 
         back: (before < u64::MAX).then(|| link(String::new())),
         on: next.map(|last| link(last.summary.seq.to_string())),
     };
-    let body = html! {
-        (pages::evidence::page(&shown, LINKS))
-        (list.steps("Other evidence"))
-    };
+    let body = parts::join([
+        pages::evidence::page(&shown, LINKS),
+        list.steps("Other evidence"),
+    ]);
     Ok(PageContent::of(NavItem::Evidence, "/v1/evidence", body))
 }
 
@@ -229,6 +228,6 @@ pub(super) fn verify(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         checkpoint: None,
         lines: LineSource::Server,
     };
-    let body = maud::html! { (pages::verify::page(&verify, LINKS)) (super::copy::offer()) };
+    let body = parts::join([pages::verify::page(&verify, LINKS), board::copy::offer()]);
     Ok(PageContent::of(NavItem::Verify, "/v1/segments", body))
 }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
-use maud::{Markup, html};
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
@@ -13,27 +12,10 @@ use crate::error::HttpError;
 use crate::service::Asker;
 use althing::storage::LedgerFiles;
 use althing::{Checkpoint, LedgerId};
+use althing_views::pages::board::copy::{DOES_NOT_PROVE, PROVES};
 
 /// The archive is built in memory.
 const MAX_BYTES: u64 = 128 << 20;
-
-const PROVES: &str = "Every proposal and vote in it carries its member's own signature, so the host cannot have invented \
-    or changed one, and anyone can recount each decision. The checkpoint is the host's signed word that this was the \
-    whole ledger at that time.";
-
-const DOES_NOT_PROVE: &str = "It does not prove that the host added every vote that it was sent, that it showed \
-    everyone the same history, or that a stopped system really stopped. Have each member check their own votes, and \
-    keep every download: a later ledger must match each earlier checkpoint.";
-
-/// The offer on the Audit page.
-pub(super) fn offer() -> Markup {
-    html! {
-        h3 #copy { "A copy for an auditor" }
-        p { a href="/ledger.zip" { "Download the ledger with the host's checkpoint" } }
-        p { (PROVES) }
-        p { (DOES_NOT_PROVE) }
-    }
-}
 
 pub(super) async fn download(asker: Asker) -> Result<Response, HttpError> {
     let checkpoint = asker.service.on_node(|node| node.checkpoint(None)).await?;

@@ -3,7 +3,6 @@
 use axum::Json;
 use axum::extract::Path;
 use axum::response::Response;
-use maud::{Markup, html};
 use serde_json::json;
 
 use super::{Content, PageContent, PageSource, login, proposing};
@@ -19,16 +18,13 @@ use althing::ledger::signing::ProposalDraft;
 use althing_hosting::internal::ClusterRole;
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
-use althing_views::model::facts::SystemFacts;
 use althing_views::model::import::daily_allowance;
+use althing_views::pages::Markup;
+use althing_views::pages::board::drafts as markup;
 use althing_views::pages::signing::Signing;
-use althing_views::pages::{NavItem, parts, propose};
-use althing_views::text::{escaped, plural};
+use althing_views::pages::{NavItem, propose};
 use althing_views::wording::progress::offered_key;
 use althing_views::wording::words::shortened;
-
-/// The proposals of one draft that are shown with their whole case. More would exceed the page budget.
-const IN_FULL: usize = 5;
 
 pub(crate) fn link(draft: &str) -> String {
     format!("/drafts/{draft}")
@@ -77,37 +73,27 @@ impl Checked {
 /// The drafts on *Today*.
 pub(super) fn waiting(source: &PageSource<'_>) -> Markup {
     if source.asker.require_preparer().is_err() {
-        return html! {};
+        return Markup::default();
     }
     let drafts = match Drafts::new(&source.asker.service.dir, &source.state, source.state.at).list()
     {
         Ok(drafts) => drafts,
         // Today must still show what is frozen.
         Err(problem) => {
-            return html! { p.notice.bad { "The drafts can't be read: " (escaped(&problem.detail)) } };
+            return markup::unreadable(&problem.detail);
         }
     };
-    let (heading, button) = match source.member {
-        Some(_) => ("Prepared for your signature", "Read and sign"),
-        None => ("Waiting for a member's signature", "Open"),
-    };
-    html! {
-        @if !drafts.is_empty() {
-            h3.label { (heading) " — " (drafts.len()) }
-            div.cards #drafts {
-                @for draft in &drafts {
-                    article {
-                        div.lede { div { h4 { a href=(link(&draft.id)) { (parts::said(&source.names.plain(&draft.title))) } } } }
-                        div.standing { p.soft { (origin(draft)) } a.button href=(link(&draft.id)) { (button) } }
-                    }
-                }
-            }
-        }
-    }
+    let drafts = Vec::from_iter(drafts.iter().map(shown));
+    markup::waiting(&source.names, &drafts, source.member)
 }
 
-fn origin(draft: &Draft) -> Markup {
-    html! { "Prepared by " (parts::said(&draft.prepared_by)) " on " (parts::utc(draft.prepared_at)) "." }
+fn shown(draft: &Draft) -> markup::Draft<'_> {
+    markup::Draft {
+        path: link(&draft.id),
+        title: &draft.title,
+        prepared_by: &draft.prepared_by,
+        prepared_at: draft.prepared_at,
+    }
 }
 
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
@@ -121,57 +107,25 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     signing.proposals_from = source
         .member
         .map(|member| format!("{path}/proposals?member={member}"));
-    let fields = html! { p { label { input type="checkbox" name="approve" checked; " Also vote for " (if ready.len() == 1 { "it" } else { "them" }) } } };
-    let body = html! {
-        p #origin { (origin(&draft)) " Nothing is proposed until a member signs it." }
-        div.wide {
-            @if !refused.is_empty() {
-                details.more open[refused.len() <= IN_FULL] {
-                    summary { (plural(refused.len(), "proposal")) " can't be signed now" }
-                    ul.plain { @for (proposal, reason) in &refused {
-                        li { (parts::said(&source.names.plain(proposal.title.as_str()))) ": " (escaped(&source.names.plain(reason))) }
-                    } }
-                }
-            }
-            @if !ready.is_empty() {
-                div.cards { @for proposal in &ready { (card(source, proposal, ready.len() <= IN_FULL)) } }
-                section.ballot aria-label="Sign" { (signing.form(&path, &fields, "propose")) }
-            }
-            form method="post" action={ (path) "/discard" } { p { button.second type="submit" { "Discard this draft" } } }
-        }
-    };
+
+    let cluster = ClusterRole::of(&source.asker.service.node);
+    let ready = Vec::from_iter(ready.into_iter().map(|proposal| markup::Ready {
+        cluster_warning: cluster.cluster_warning(state, &proposal.action),
+        proposal,
+    }));
+    let body = markup::page(
+        state,
+        &source.names,
+        &shown(&draft),
+        &ready,
+        &refused,
+        &signing,
+    );
     Ok(PageContent::titled(
         source.names.plain(&draft.title),
         NavItem::Proposals,
         body,
     ))
-}
-
-fn card(source: &PageSource<'_>, proposal: &ProposalDraft, is_in_full: bool) -> Markup {
-    let (preview, case) = propose::describe(&source.state, &source.names, proposal);
-    let node = &source.asker.service.node;
-    html! {
-        article {
-            p { strong { "If it passes: " } (escaped(&preview.sentence)) }
-            (parts::changes(&preview))
-            @if let Some(warning) = ClusterRole::of(node).cluster_warning(&source.state, &proposal.action) { p.notice.open { (escaped(&warning)) } }
-            @if offered_key(&proposal.action).is_some() {
-                p.notice.open {
-                    @if source.is_secretary() { "The member who signs this relies on the secretary for whose key this is." }
-                    @else { "You rely on the secretary for whose key this is. To check it yourself, type the invitee's fingerprint under Members." }
-                }
-            }
-            @if is_in_full { (case) } @else { p.soft { (escaped(&facts_in_brief(proposal))) } }
-        }
-    }
-}
-
-fn facts_in_brief(proposal: &ProposalDraft) -> String {
-    let facts = SystemFacts::of(&proposal.parameters);
-    let stated = facts
-        .stated()
-        .map(|(label, value)| format!("{label}: {}", shortened(value, 60)));
-    Vec::from_iter(stated).join(" · ")
 }
 
 /// Stores proposals under the secretary's name, and leads to their page.

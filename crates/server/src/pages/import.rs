@@ -2,7 +2,6 @@
 
 use axum::Json;
 use axum::response::Response;
-use maud::{Markup, html};
 use serde_json::json;
 
 use super::{Content, PageContent, PageSource, drafts, login, proposing, uploads};
@@ -17,15 +16,12 @@ use althing::{Digest, NodeId, Timestamp};
 use althing_views::SettledState;
 use althing_views::model::columns::{Field, Mapping, Register};
 use althing_views::model::import::{Change, ImportPlan, ImportTerms, PlannedRow};
+use althing_views::pages::Markup;
+use althing_views::pages::board::import::{self as markup, NO_COLUMN};
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{NavItem, links, parts};
-use althing_views::text::{escaped, plural};
+use althing_views::text::plural;
 use althing_views::uses::date;
-use althing_views::wording::words::shortened;
-
-/// The value that chooses no column.
-const NO_COLUMN: &str = "-";
-const LISTED: usize = 50;
 
 /// An uploaded file, and how to read it.
 struct Choice {
@@ -142,21 +138,11 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         .has("file")
         .then(|| Choice::take(parameters, now))
         .transpose()?;
-    let body = html! {
-        @if let Some(choice) = &choice {
-            @match choice.register() {
-                Err(problem) => p.notice.bad role="alert" { "Nothing was imported: " (parts::prose(&problem.detail)) "." },
-                Ok(register) => (planned(source, choice, &register)),
-            }
-        }
-        form.upload.card.slim {
-            p { "Choose your spreadsheet as it is: an Excel workbook (.xlsx) or a CSV file, up to 16 MiB. Only a column of names is required." }
-            p { "You see a preview first. Import the same file again whenever it changes: only the differences are proposed." }
-            p.without-script { "This needs JavaScript." }
-            label.field { "Spreadsheet" input type="file"; }
-            div role="alert" {}
-        }
-    };
+    let preview = choice.map(|choice| match choice.register() {
+        Ok(register) => planned(source, &choice, &register),
+        Err(problem) => markup::unreadable(&problem.detail),
+    });
+    let body = markup::page(&preview.unwrap_or_default());
     Ok(PageContent::titled(
         "Import a spreadsheet",
         NavItem::Authorizations,
@@ -165,14 +151,14 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
 }
 
 fn planned(source: &PageSource<'_>, choice: &Choice, register: &Register) -> Markup {
+    let answers = markup::Answers {
+        file: &choice.file,
+        mapping: &choice.mapping,
+        scope: &choice.scope,
+        review_by: &choice.review_by,
+    };
     if let Err(problem) = register.check(&choice.mapping) {
-        return html! {
-            p.notice.open role="alert" {
-                @if register.header.unclear.is_empty() { "Choose the column that has the systems' names." }
-                @else { "Choose below, because " (escaped(&problem)) "." }
-            }
-            (columns(choice, register, None))
-        };
+        return markup::unclear_columns(&answers, register, &problem);
     }
     let now = source.state.at;
     let answered = choice.terms(now);
@@ -182,80 +168,19 @@ fn planned(source: &PageSource<'_>, choice: &Choice, register: &Register) -> Mar
     };
     let plan = ImportPlan::new(&source.state, source.member, now, register, &terms);
     let last_step = match answered {
-        Err(problem) => html! { p.notice.bad role="alert" { (parts::prose(&problem.detail)) "." } },
-        Ok(None) if plan.has(Change::New) => html! {
-            p.notice.open #unanswered { "Before this can be signed, say " a href="#terms" { "where the new systems may run" } ", and update the preview." }
-        },
-        Ok(_) => {
-            html! { p.notice.open { (escaped(&plan.notice(&terms))) } (signing(source, choice, &plan)) }
-        }
+        Err(problem) => markup::invalid_terms(&problem.detail),
+        Ok(None) if plan.has(Change::New) => markup::unanswered(),
+        Ok(_) => markup::ready(&plan, &terms, &signing(source, choice, &plan)),
     };
-    html! { (columns(choice, register, Some(&plan))) (preview(&plan, &last_step)) }
-}
-
-fn columns(choice: &Choice, register: &Register, plan: Option<&ImportPlan>) -> Markup {
-    let unknown = plan
-        .into_iter()
-        .flat_map(|plan| &plan.unknown_statuses)
-        .take(LISTED);
-    let statuses = choice
-        .mapping
-        .in_use
-        .iter()
-        .map(|value| (value, true))
-        .chain(unknown.map(|value| (value, false)));
-    // A browser would change a heading's line breaks, and matching ignores them.
-    let one_line = |heading: &str| Vec::from_iter(heading.split_whitespace()).join(" ");
-    html! {
-        @if !register.other_sheets.is_empty() {
-            form.filters.wide method="get" action="/inventory/import" aria-label="Sheet" {
-                input type="hidden" name="file" value=(choice.file);
-                label { "Sheet" select name="sheet" {
-                    @for sheet in [&register.sheet].into_iter().chain(&register.other_sheets) { option value=(sheet) { (escaped(sheet)) } }
-                } }
-                span.do { button.second type="submit" { "Read this sheet" } }
-            }
-        }
-        form.card #columns method="get" action="/inventory/import" aria-label="Columns" {
-            h3.label { "Your columns" }
-            input type="hidden" name="file" value=(choice.file);
-            input type="hidden" name="sheet" value=(register.sheet);
-            div.mapping {
-                @for field in Field::ALL {
-                    @let is_unclear = register.header.unclear.contains_key(&field);
-                    label.field { (field.label()) select name=(field.name()) required[is_unclear] {
-                        @if is_unclear { option value="" { "choose…" } }
-                        option value=(NO_COLUMN) { "none" }
-                        @for (index, heading) in register.header.headings.iter().enumerate().filter(|(_, heading)| !heading.label.is_empty()).take(200) {
-                            @let label = one_line(&heading.label);
-                            option value=(label) selected[register.header.positions.get(&field) == Some(&index)] { (escaped(&shortened(&label, 60))) }
-                        }
-                    } }
-                }
-            }
-            @for (status, is_checked) in statuses {
-                p { label { input type="checkbox" name="in-use" value=(status) checked[is_checked]; " “" (parts::said(&shortened(status, 60))) "” means in use" } }
-            }
-            h3.label #terms { "New systems" }
-            label.field {
-                "Where may they run?"
-                input type="text" name="scope" value=(choice.scope) autocapitalize="none" autocorrect="off";
-                small { "Limits such as environment=prod, or the word everywhere" }
-            }
-            label.field {
-                "When are they reviewed?"
-                input type="text" name="review-by" value=(choice.review_by);
-                small { "For rows without a review date of their own" }
-            }
-            p { button.second type="submit" { "Update the preview" } }
-        }
-    }
+    parts::join([
+        markup::columns(&answers, register, Some(&plan)),
+        markup::preview(&plan, &last_step),
+    ])
 }
 
 /// The form that signs the previewed rows, or that leaves them for a member.
 fn signing(source: &PageSource<'_>, choice: &Choice, plan: &ImportPlan) -> Markup {
-    let rows =
-        html! { @for row in &plan.today { input type="hidden" name="row" value=(token(row)); } };
+    let rows = markup::row_fields(plan.today.iter().map(token));
     if source.is_secretary() {
         return Signing::hand_over(&choice.link("/drafts/import", &[]), &rows);
     }
@@ -263,42 +188,8 @@ fn signing(source: &PageSource<'_>, choice: &Choice, plan: &ImportPlan) -> Marku
     let mut wanted = Vec::from_iter(source.member.map(|member| ("member", member.to_string())));
     wanted.extend(plan.today.iter().map(|row| ("row", token(row))));
     signing.proposals_from = Some(choice.link("/inventory/proposals", &wanted));
-    let fields = html! {
-        @if source.signer.is_some() { (rows) }
-        p { label { input type="checkbox" name="approve" checked; " Also vote for them" } }
-    };
+    let fields = markup::signing_fields(&rows, source.signer.is_some());
     signing.form(&choice.link("/inventory/import", &[]), &fields, "propose")
-}
-
-fn preview(plan: &ImportPlan, last_step: &Markup) -> Markup {
-    let rows = html! {
-        @for row in &plan.today {
-            @let facts = &row.facts;
-            tr {
-                th scope="row" { (parts::said(&facts.name)) details.terms { summary { "Identifier" } code.hash { (row.subject) } } }
-                td { (row.change.name()) @for change in &row.changes { br; small { (escaped(&change.to_string())) } } }
-                @for cell in [&facts.owner, &facts.purpose, &facts.risk, &facts.review_date] { td { (escaped(&shortened(cell, 80))) } }
-            }
-        }
-    };
-    html! {
-        div.card #preview-rows {
-            p.lead #plan { (plan.summary()) }
-            @for (notes, what, is_open) in [(&plan.problems, "could not be read", true), (&plan.skipped, "left out", false)] {
-                @if !notes.is_empty() {
-                    details.more open[is_open && notes.len() <= 10] {
-                        summary { (plural(notes.len(), "row")) " " (what) }
-                        ul.plain { @for note in notes.iter().take(LISTED) { li { (escaped(note)) } } }
-                        @if notes.len() > LISTED { p { "and " (notes.len() - LISTED) " more" } }
-                    }
-                }
-            }
-            @if !plan.today.is_empty() {
-                (parts::table("Proposals", &["Name", "Change", "Owner", "Purpose", "Risk class", "Review date"], &rows))
-                (last_step)
-            }
-        }
-    }
 }
 
 fn token(row: &PlannedRow) -> String {

@@ -6,19 +6,18 @@ use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use maud::{Markup, html};
 use serde_json::json;
 use tokio::task::block_in_place;
 
-use super::{account, bare, login};
+use super::{bare, login};
 use crate::api::group::Answer;
 use crate::auth::access::KeySession;
 use crate::auth::passkeys::{Credential, Passkeys};
-use crate::board::invitations::{Invitation, InvitationError, Invitations};
+use crate::board::invitations::{InvitationError, Invitations};
 use crate::error::HttpError;
 use crate::service::Service;
 use althing::rules::statements::MemberKeys;
-use althing_views::pages;
+use althing_views::pages::board::join as markup;
 
 impl From<InvitationError> for HttpError {
     fn from(error: InvitationError) -> Self {
@@ -44,56 +43,26 @@ pub(super) async fn page(
         .iter()
         .find(|invitation| invitation.has_secret(&secret))
         .ok_or(InvitationError::Unknown)?;
+    let invitee = markup::Invitee {
+        name: invitation.name.as_str(),
+        shown_name: invitation.shown_name(),
+        replaces: invitation.replaces,
+        is_secretary: invitation.secretary.is_some(),
+    };
+
     let body = match invitation.key().zip(invitation.fingerprint(state)) {
-        None => offer(invitation, state, &secret),
+        None => markup::offer(&invitee, state, &secret),
         Some(_) if invitation.is_secretary() => return Ok(login::see("/")),
         Some(_) if invitation.is_admitted(state) => return Ok(login::see("/review")),
         Some((key, fingerprint))
             if KeySession::read(&service, &headers).is_some_and(|session| session.key == key) =>
         {
-            let reading = html! {
-                h3 { "Read this to the person who invited you" }
-                p.fingerprint { (fingerprint) }
-                p {
-                    "Do that by phone or in person, so that they know this key is yours. "
-                    @if invitation.secretary.is_some() { "This page then continues by itself." }
-                    @else { "The group then votes on it, and this page continues by itself." }
-                    " You can also come back to this link later."
-                }
-            };
-            // A secretary who loses a passkey is simply invited again.
-            let is_voter = invitation.secretary.is_none();
-            let is_irreplaceable =
-                is_voter && account::is_irreplaceable(state, invitation.replaces);
-            html! {
-                div.card.slim.account #awaiting-admission data-waiting="admission" data-name=(invitation.name) data-fingerprint=(key) {
-                    // Without the fingerprint, nobody can propose the admission.
-                    @if is_irreplaceable { (account::recovery_gate(&reading)) } @else { (reading) }
-                    div role="alert" {}
-                }
-                @if is_voter && !is_irreplaceable { (account::recovery(invitation.name.as_str(), key)) }
-            }
+            markup::awaiting_admission(&invitee, state, key, &fingerprint)
         }
         // Showing the fingerprint here would have the real invitee vouch for the person who used the link first.
-        Some(_) => html! {
-            p.notice.open.slim { "This invitation has already been used. If that was you, log in. If not, tell the person who invited you." }
-            (pages::login(None, &format!("/join/{secret}")))
-        },
+        Some(_) => markup::already_used(&secret),
     };
     Ok(bare(&format!("Join {}", state.name), &body))
-}
-
-fn offer(invitation: &Invitation, state: &althing::State, secret: &str) -> Markup {
-    html! {
-        div.card.slim.account data-ledger=(state.ledger) data-group=(state.name) data-name=(invitation.name) data-shown=(invitation.shown_name())
-            data-node=[invitation.replaces] data-secret=(secret) {
-            @let name = html! { strong { (pages::parts::said(invitation.shown_name())) } };
-            @if invitation.secretary.is_some() {
-                p.lead { (name) ", you are invited as the secretary. You prepare proposals for the members to sign, and have no vote." }
-            } @else { p.lead { "You are invited to vote as " (name) "." } }
-            (account::key_choice(invitation.secretary.is_none()))
-        }
-    }
 }
 
 /// Registers a passkey for an invitation that is not used yet.

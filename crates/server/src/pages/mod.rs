@@ -3,7 +3,6 @@
 //! Pages are no interface for programs, and so they are not part of the description: each leads to the route that gives
 //! programs the same.
 
-mod account;
 mod content;
 mod copy;
 pub(crate) mod drafts;
@@ -30,7 +29,6 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
-use maud::Markup;
 
 use crate::auth::access::TokenScope;
 use crate::board::invitations::Invitations;
@@ -46,7 +44,7 @@ use althing_hosting::StopProgress;
 use althing_views::SettledState;
 use althing_views::pages::signing::{ServerSigner, Signing};
 use althing_views::pages::{
-    self, ICON, LedgerHeading, NavItem, PageShell, Reader, SERVED_SCRIPT, STYLE,
+    self, ICON, LedgerHeading, Markup, NavItem, PageShell, Reader, SERVED_SCRIPT, STYLE,
 };
 use althing_views::wording::names::Names;
 
@@ -86,11 +84,6 @@ impl PageSource<'_> {
         let mut stops = self.pending_stops.iter();
         let stop = stops.find(|stop| stop.proposal == proposal)?;
         Some(stop::sentence(self, stop))
-    }
-
-    /// The names, for a view that also borrows local values: the lifetime of `names` can't be shortened.
-    fn local_names(&self) -> Names<'_> {
-        Invitations::new(&self.asker.service.dir, &self.state, self.state.at).names()
     }
 
     fn is_secretary(&self) -> bool {

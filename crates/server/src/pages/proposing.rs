@@ -3,7 +3,6 @@
 use axum::Json;
 use axum::extract::Path;
 use axum::response::Response;
-use maud::html;
 
 use super::{Content, PageContent, PageSource, login};
 use crate::api::group::find_proposal;
@@ -17,13 +16,12 @@ use althing::values::label::Title;
 use althing_hosting::internal::ClusterRole;
 use althing_views::SettledState;
 use althing_views::forms::{ProposalForm, invitation};
-use althing_views::model::register::approved_facts;
+use althing_views::model::review::Conclusion;
+use althing_views::pages::NavItem;
 use althing_views::pages::propose::{self, ProposalDesk};
-use althing_views::pages::review::{self, Conclusion};
-use althing_views::pages::{LinkStyle, NavItem, decision};
-use althing_views::text::escaped;
+use althing_views::pages::review;
 use althing_views::wording::progress::again;
-use althing_views::wording::words::{self, shortened};
+use althing_views::wording::words::shortened;
 
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     if let Some(grant) = parameters.take("facts")? {
@@ -84,16 +82,7 @@ fn review(source: &PageSource<'_>, id: GrantId, conclusion: Option<Conclusion>) 
         .filter(|grant| grant.ended.is_none())
         .ok_or_else(grant_has_ended)?;
     let subject = &grant.terms.subject;
-    let body = html! {
-        p.lead {
-            "Today it is approved " (escaped(&words::limits(&grant.terms.scope))) ". "
-            a href=(LinkStyle::Paths.grant(id)) { "See its use and history" } "."
-        }
-        (decision::facts(&approved_facts(state, grant.kind, subject, None)))
-        h3.label { "What should the group decide?" }
-        (review::choices(id))
-        p.quiet { "Rejecting a review stops nothing. Only a limit or a revocation that passes does." }
-    };
+    let body = review::page(state, id, grant);
     let title = format!("Review of {}", source.names.system(subject.as_str()));
     Ok(PageContent::titled(title, NavItem::Proposals, body))
 }

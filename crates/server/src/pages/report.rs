@@ -2,7 +2,6 @@
 
 use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
-use maud::html;
 
 use super::{Content, PageContent, PageSource};
 use crate::board::invitations::Invitations;
@@ -10,13 +9,13 @@ use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::service::{Asker, Service};
 use althing::authorization::Authorizer;
-use althing::records::{UseCounts, day_before};
+use althing::records::UseCounts;
 use althing_hosting::internal::EnforcementPoints;
 use althing_views::input;
 use althing_views::model::integrity::Integrity;
+use althing_views::pages::NavItem;
+use althing_views::pages::board::report as markup;
 use althing_views::pages::report::{Period, Report};
-use althing_views::pages::{NavItem, links};
-use althing_views::uses::date;
 
 fn with_report<T>(
     asker: &Asker,
@@ -55,25 +54,12 @@ fn with_report<T>(
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     if parameters.has("since") {
         return with_report(source.asker, source.authorizer, parameters, |report| {
-            let Period { first, last } = report.period;
-            let file = links::query(
-                "/report.html",
-                [("since", date(first)), ("until", date(last))],
-            );
-            let body =
-                html! { p.propose { a href=(file) { "Download as one file" } } (report.body()) };
+            let body = markup::page(report);
             PageContent::titled(report.title(), NavItem::Verify, body)
         });
     }
     let now = source.state.at;
-    let body = html! {
-        form.card.slim method="get" action="/report" {
-            p { "One printable page with the inventory, the decisions and their voters, revocations, and use." }
-            label.field { "First day" input type="date" name="since" required value=(date(day_before(now, 90))); }
-            label.field { "Last day" input type="date" name="until" value=(date(now)); }
-            p { button type="submit" { "Make the report" } }
-        }
-    };
+    let body = markup::form(now);
     Ok(PageContent::titled(
         "Report for an auditor",
         NavItem::Verify,

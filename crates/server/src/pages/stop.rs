@@ -3,7 +3,6 @@
 use axum::Json;
 use axum::http::HeaderMap;
 use axum::response::{IntoResponse as _, Response};
-use maud::{Markup, html};
 use serde_json::json;
 use tokio::task::block_in_place;
 
@@ -23,19 +22,12 @@ use althing_hosting::{StopProgress, StopState};
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
 use althing_views::model::inventory::systems;
+use althing_views::pages::Markup;
+use althing_views::pages::board::stop::{self as markup, link};
 use althing_views::pages::card::Card;
 use althing_views::pages::signing::Signing;
-use althing_views::pages::{LinkStyle, NavItem, ballot, links, parts};
+use althing_views::pages::{NavItem, ballot, parts};
 use althing_views::proposals::ProposalView;
-use althing_views::text::escaped;
-use althing_views::wording::progress;
-
-/// Beyond this many systems, searching is quicker than choosing from a list.
-const CHOICES: usize = 100;
-
-pub(super) fn link(path: &str, subject: &Subject) -> String {
-    links::query(path, [("subject", subject.as_str())])
-}
 
 fn draft(state: &State, subject: &Subject) -> Result<ProposalDraft, HttpError> {
     ProposalForm::freeze(subject)
@@ -63,25 +55,13 @@ pub(super) fn pending_notices(source: &PageSource<'_>, subject: Option<&Subject>
     let stops = source.pending_stops.iter().filter(|stop| {
         subject.is_none_or(|subject| ["*", subject.as_str()].contains(&stop.subject.as_str()))
     });
-    html! {
-        @for stop in stops {
-            @let is_freeze = stop.kind == ProposalKind::EmergencyFreeze;
-            @let subject = stop.subject.parse::<Subject>().ok().filter(|_| stop.subject != "*");
-            div.alert.pending {
-                p {
-                    strong {
-                        (if is_freeze { "Freeze of " } else { "Revocation of " })
-                        @if subject.is_some() { (parts::said(&source.names.system(&stop.subject))) } @else { "everything" }
-                    }
-                    ". " (escaped(&sentence(source, stop)))
-                    @if !is_freeze && stop.state == StopState::Collecting { " Members approve it with " code { "althing stop --revoke" } "." }
-                }
-                @if let Some(subject) = subject.filter(|_| is_freeze && stop.state == StopState::Collecting) {
-                    a.button href=(link("/stop", &subject)) { "Open" }
-                }
-            }
-        }
-    }
+    let stops = stops.map(|stop| markup::PendingStop {
+        subject: stop.subject.parse().ok().filter(|_| stop.subject != "*"),
+        is_freeze: stop.kind == ProposalKind::EmergencyFreeze,
+        is_collecting: stop.state == StopState::Collecting,
+        progress: sentence(source, stop),
+    });
+    markup::pending_notices(&source.names, &Vec::from_iter(stops))
 }
 
 /// How far the stops of a subject have come, recorded or not.
@@ -94,16 +74,10 @@ pub(super) fn notices(source: &PageSource<'_>, subject: &Subject) -> Markup {
     let open = open.filter(|open| {
         source.unrecorded(open.id).is_none() && !state.grants.is_frozen(subject, state.at)
     });
-    html! {
-        (pending_notices(source, Some(subject)))
-        @if let Some(open) = open {
-            p.notice.bad {
-                a href=(LinkStyle::Paths.proposal(open.id)) {
-                    (progress::named_freeze_status(state, open, state.at, &|node| source.names.person(node)).unwrap_or_default())
-                }
-            }
-        }
-    }
+    parts::join([
+        pending_notices(source, Some(subject)),
+        markup::open_freeze(state, &source.names, open),
+    ])
 }
 
 /// The open freeze that a member's Stop approves, and whether an earlier approval of an identical one covers it.
@@ -181,39 +155,20 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     if open.is_none() {
         signing.propose(&draft);
     }
-    let fields = html! {
-        div data-stop=(subject) data-ballot=[open.map(|open| ballot::data(&ProposalView::of(state, open)))] {
-            input type="hidden" name=(if open.is_some() { "decision" } else { "approve" }) value="approve";
-            label.field { "What happened? (optional, stays in the ledger)" textarea name="rationale" rows="2" maxlength="4000" {} }
-        }
+
+    let form = markup::StopForm {
+        subject: &subject,
+        action,
+        open,
+        card,
+        is_blocked: is_blocked(source, &subject),
+        signing,
     };
-    let body = html! {
-        @if has_news { (pending_notices(source, Some(&subject))) }
-        div.card.slim.stopping {
-            @match &card {
-                Some(card) => { h3.label { "Already proposed" } (card.brief(&html! {})) },
-                None => p.lead { strong { (escaped(&source.names.plain(&state.preview(action).sentence))) } },
-            }
-            @if state.grants.is_frozen(&subject, state.at) { p.notice { "It is frozen already. Another freeze would only extend that." } }
-            (block_notice(source, &subject))
-            p {
-                @if source.is_secretary() {
-                    "Call the members" @if open.is_some() { " who have not voted" } ", and ask them to choose Stop next to this system."
-                } @else {
-                    @if open.is_some() { "You approve the freeze that is already proposed." } @else { "You propose this freeze and approve it." }
-                    @if can_block { " Because you operate this server, it is also blocked here at once." }
-                }
-            }
-            @if let Some(rule) = progress::warning(state, action, state.at) { p.notice.open { (escaped(&source.names.explained(&rule))) } }
-            (signing.form(&link("/stop", &subject), &fields, "stop it"))
-            @if can_block {
-                form method="post" action=(link("/stop/block", &subject)) {
-                    label.field { "Or give a reason for a block (optional)" input name="reason" maxlength="1000"; }
-                    p { button.second { "Only block it on this server" } }
-                }
-            }
-        }
-    };
+    let news = has_news.then(|| pending_notices(source, Some(&subject)));
+    let body = parts::join([
+        news.unwrap_or_default(),
+        markup::page(state, &source.names, &form),
+    ]);
     Ok(PageContent::titled(
         format!("Stop {}", source.names.system(subject.as_str())),
         NavItem::Authorizations,
@@ -224,28 +179,10 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
 fn chooser(source: &PageSource<'_>) -> Markup {
     let mut systems = systems(source.authorizer, None, source.state.at, None);
     systems.retain(|system| system.status.can_be_stopped());
-    let is_searched = systems.len() > CHOICES;
-    html! {
-        form.card.slim method="get" action=(if is_searched { "/authorizations" } else { "/stop" }) {
-            label.field {
-                "Which one?"
-                @if is_searched {
-                    input type="search" name="words" required maxlength="200";
-                    small { "Part of its name or owner. Then choose Stop next to it." }
-                } @else {
-                    select name="subject" required {
-                        option value="" { "Choose…" }
-                        @for system in &systems { option value=(system.id) { (escaped(&source.names.system(system.id))) } }
-                    }
-                }
-            }
-            p { button type="submit" { "Continue" } }
-            p { a href="/propose?kind=emergency-freeze&target=*&title=Freeze+everything" { "Freeze everything instead" } }
-        }
-    }
+    markup::chooser(&source.names, &systems)
 }
 
-fn is_blocked(source: &PageSource<'_>, subject: &Subject) -> bool {
+pub(super) fn is_blocked(source: &PageSource<'_>, subject: &Subject) -> bool {
     source
         .authorizer
         .blocks()
@@ -253,46 +190,9 @@ fn is_blocked(source: &PageSource<'_>, subject: &Subject) -> bool {
         .any(|block| block.subject.as_ref() == Some(subject))
 }
 
-pub(super) fn block_notice(source: &PageSource<'_>, subject: &Subject) -> Markup {
-    html! {
-        @if is_blocked(source, subject) {
-            p.notice { (parts::badge("bad", "blocked here")) " An operator has blocked it on this server. That does not stop it for other members." }
-        }
-    }
-}
-
 pub(super) fn block_list(source: &PageSource<'_>) -> Markup {
     let blocks = source.asker.visible_blocks(source.authorizer);
-    html! {
-        @if !blocks.is_empty() {
-            h3.label { "Blocked on this server" }
-            ul.due.urgent {
-                @for block in &blocks {
-                    li {
-                        @if let Some(subject) = &block.subject {
-                            a href=(link("/authorizations", subject)) { (escaped(&source.names.system(subject.as_str()))) }
-                        } @else {
-                            "The subject with the SHA-256 " code { (block.digest.to_string()) }
-                        }
-                        p {
-                            "Blocked"
-                            @if !block.by.is_empty() { " by " (escaped(&block.by)) }
-                            @if let Some(at) = block.since { " since " (parts::utc(at)) }
-                            ". That does not stop it for other members. " (escaped(&block.reason))
-                        }
-                    }
-                }
-            }
-        }
-    }
-}
-
-pub(super) fn unblock_button(source: &PageSource<'_>, subject: &Subject) -> Markup {
-    html! {
-        @if is_blocked(source, subject) && source.asker.operator().is_ok() {
-            form method="post" action=(link("/stop/unblock", subject)) { p { button.second { "Remove the block" } } }
-        }
-    }
+    markup::block_list(&source.names, &blocks)
 }
 
 /// Has the server sign. The block comes first, because it works even if the host is down.

@@ -11,7 +11,7 @@ use super::outcome::Outcome as VoteOutcome;
 use super::register::{approved_facts, current_grant, same_again};
 use super::subjects::{slug, subject_for, subject_of};
 use crate::input;
-use crate::pages::review;
+use crate::model::review;
 use crate::text::{escaped, plural};
 use crate::uses::date;
 use crate::wording::names::appearance;

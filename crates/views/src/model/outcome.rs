@@ -1,8 +1,5 @@
 //! How a vote ended, as people would say it.
 
-use maud::Markup;
-
-use crate::pages::parts;
 use crate::proposals::ProposalSummary;
 use althing::ProposalStatus;
 use althing::rules::state::ProposalState;
@@ -60,15 +57,5 @@ impl Outcome {
             Self::Withdrawn => "withdrawn",
             Self::Superseded => "superseded",
         }
-    }
-
-    pub fn badge(self) -> Markup {
-        let tone = match self {
-            Self::Passed => "good",
-            Self::Open => "open",
-            Self::Rejected | Self::Failed => "bad",
-            Self::Lapsed | Self::Withdrawn | Self::Superseded => "over",
-        };
-        parts::badge(tone, self.name())
     }
 }

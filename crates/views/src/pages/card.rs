@@ -294,7 +294,7 @@ impl Card {
                     @for consequence in &self.consequences { p.consequence { (escaped(consequence)) } }
                 }
                 @match summary.ended_at {
-                    Some(end) => p.when { (Outcome::of_summary(summary).badge()) small { (parts::utc(end)) } },
+                    Some(end) => p.when { (parts::outcome(Outcome::of_summary(summary))) small { (parts::utc(end)) } },
                     None => p.when.soon[is_soon] { "closes " (distance(self.now, summary.deadline)) small { (parts::utc(summary.deadline)) } },
                 }
             }

@@ -55,7 +55,7 @@ pub(super) fn detail(view: &ProposalView, extras: &Extras, links: LinkStyle) -> 
             "Proposed by " (parts::node(&summary.proposer, links))
             // A server's page has the title as its heading.
             @if extras.effect.0.is_empty() { " as “" (parts::said(&summary.title)) "” " } @else { " on " (words::day(summary.opened_at)) " · " }
-            (Outcome::of_summary(summary).badge())
+            (parts::outcome(Outcome::of_summary(summary)))
         }
         (extras.notices)
         div.columns {

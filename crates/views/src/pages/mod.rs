@@ -16,6 +16,8 @@ pub mod agenda;
 pub mod authorizations;
 pub mod ballot;
 #[doc(hidden)]
+pub mod board;
+#[doc(hidden)]
 pub mod card;
 #[doc(hidden)]
 pub mod decision;
@@ -51,6 +53,8 @@ pub mod verify;
 pub use document::LedgerDocument;
 pub use frame::{ICON, SCRIPT, SERVED_SCRIPT, STYLE, csp, file};
 pub use links::{LinkStyle, NavItem};
+#[doc(hidden)]
+pub use maud::Markup;
 pub use served::{LedgerHeading, PageShell, content_security_policy, login, problem, served};
 #[doc(hidden)]
 pub use served::{Reader, served_to};

@@ -4,6 +4,7 @@ use maud::{Markup, PreEscaped, html};
 
 use super::links::LinkStyle;
 use crate::forms::ProposalForm;
+use crate::model::outcome::Outcome;
 use crate::nodes::NodeName;
 use crate::text::{self, escaped, escaped_lines};
 use althing::rules::grants::CheckReason;
@@ -156,4 +157,20 @@ pub fn table(label: &str, headings: &[&str], rows: &Markup) -> Markup {
             }
         }
     }
+}
+
+/// Parts of a page, one after the other.
+pub fn join(parts: impl IntoIterator<Item = Markup>) -> Markup {
+    html! { @for part in parts { (part) } }
+}
+
+/// How a vote ended.
+pub fn outcome(outcome: Outcome) -> Markup {
+    let tone = match outcome {
+        Outcome::Passed => "good",
+        Outcome::Open => "open",
+        Outcome::Rejected | Outcome::Failed => "bad",
+        Outcome::Lapsed | Outcome::Withdrawn | Outcome::Superseded => "over",
+    };
+    badge(tone, outcome.name())
 }

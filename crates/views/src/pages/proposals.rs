@@ -27,7 +27,7 @@ pub fn page(proposals: &[ProposalView], links: LinkStyle) -> Markup {
             @let summary = &proposal.summary;
             article.proposal id=(proposal_anchor(summary.proposal_id)) {
                 details open[!folds || summary.status == ProposalStatus::Open] {
-                    summary { h3 { (summary.preview.sentence) } " " (Outcome::of_summary(summary).badge()) }
+                    summary { h3 { (summary.preview.sentence) } " " (parts::outcome(Outcome::of_summary(summary))) }
                     (decision::detail(proposal, &Extras::default(), links))
                 }
             }
@@ -80,7 +80,7 @@ fn list<'a>(summaries: impl Iterator<Item = &'a ProposalSummary>, links: LinkSty
                                 a href=(links.proposal(summary.proposal_id)) { (crate::text::escaped(&summary.preview.sentence)) }
                                 br; small { (parts::said(&summary.title)) }
                             }
-                            td { (Outcome::of_summary(summary).badge()) }
+                            td { (parts::outcome(Outcome::of_summary(summary))) }
                             td { (parts::time(summary.ended_at.unwrap_or(summary.deadline))) }
                             td.number { (summary.approve_weight) } td.number { (summary.reject_weight) }
                             td.number { (summary.total_weight) }

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::card::Card;
-use super::review::would_continue;
 use super::table::{COLUMNS, sort, table};
 use crate::SettledState;
 use crate::model::integrity::Integrity;
 use crate::model::inventory::{System, systems};
 use crate::model::outcome::Outcome;
+use crate::model::review::would_continue;
 use crate::pages::parts::{self, said};
 use crate::pages::{self, STYLE};
 use crate::text::{escaped, plural, time};

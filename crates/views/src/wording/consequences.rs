@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::words::{self, ARTIFACT, moment};
 use crate::model::outcome::Outcome;
 use crate::model::register::current_grant;
-use crate::pages::review;
+use crate::model::review;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;

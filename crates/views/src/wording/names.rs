@@ -121,21 +121,21 @@ fn with_hash(ascii: &str, shown: &Name) -> Result<Slug, String> {
 pub struct Names<'a> {
     state: &'a State,
     /// Collected on first use, since many pages name no system.
-    systems: OnceLock<Systems<'a>>,
+    systems: OnceLock<Systems>,
     people: BTreeMap<NodeId, String>,
     /// The fingerprints of keys that no longer stand for the person who was invited.
     cancelled_keys: BTreeSet<Digest>,
 }
 
 /// The systems that a proposal gives a name. All others go by their identifiers, and are looked up in the state.
-struct Systems<'a> {
-    names: HashMap<&'a str, &'a str>,
+struct Systems {
+    names: HashMap<String, String>,
     /// How many of them have a name of each [`appearance`].
-    namesakes: HashMap<Cow<'a, str>, usize>,
+    namesakes: HashMap<String, usize>,
 }
 
-impl<'a> Systems<'a> {
-    fn of(state: &'a State) -> Self {
+impl Systems {
+    fn of(state: &State) -> Self {
         let mut systems = Self {
             names: HashMap::new(),
             namesakes: HashMap::new(),
@@ -154,9 +154,12 @@ impl<'a> Systems<'a> {
         systems
     }
 
-    fn add(&mut self, id: &'a str, name: &'a str) {
-        self.names.insert(id, name);
-        *self.namesakes.entry(appearance(name)).or_default() += 1;
+    fn add(&mut self, id: &str, name: &str) {
+        self.names.insert(id.to_owned(), name.to_owned());
+        *self
+            .namesakes
+            .entry(appearance(name).into_owned())
+            .or_default() += 1;
     }
 }
 
@@ -234,7 +237,7 @@ impl<'a> Names<'a> {
         }
     }
 
-    fn systems(&self) -> &Systems<'a> {
+    fn systems(&self) -> &Systems {
         self.systems.get_or_init(|| Systems::of(self.state))
     }
 
@@ -260,7 +263,7 @@ impl<'a> Names<'a> {
     }
 
     /// Adds the name of a system that is only drafted so far.
-    pub fn propose(&mut self, id: &'a str, name: &'a str) {
+    pub fn propose(&mut self, id: &str, name: &str) {
         let systems = self.systems.take();
         let mut systems = systems.unwrap_or_else(|| Systems::of(self.state));
         let is_known =
@@ -311,7 +314,7 @@ impl<'a> Names<'a> {
                 .spellings_of(&format!("{prefix}{look}"));
             unnamed.extend(spellings.into_iter().map(Subject::as_str));
         }
-        unnamed.retain(|id| !systems.names.contains_key(id) && appearance(short_name(id)) == look);
+        unnamed.retain(|id| !systems.names.contains_key(*id) && appearance(short_name(id)) == look);
         systems.namesakes.get(&*look).unwrap_or(&0) + unnamed.len() > 1
     }
 

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use althing::{NodeId, State};
 
 /// Whether the others could not replace this member's key. `None` is someone who joins with one vote.
-pub(super) fn is_irreplaceable(state: &State, member: Option<NodeId>) -> bool {
+pub fn is_irreplaceable(state: &State, member: Option<NodeId>) -> bool {
     let others = Vec::from_iter(
         state
             .members
@@ -24,7 +24,7 @@ pub(super) fn is_irreplaceable(state: &State, member: Option<NodeId>) -> bool {
 }
 
 /// A first key: a passkey, or a file. A secretary's key only logs in.
-pub(super) fn key_choice(is_voter: bool) -> Markup {
+pub fn key_choice(is_voter: bool) -> Markup {
     html! {
         p {
             "A passkey logs you in" @if is_voter { " and signs your votes" }
@@ -44,7 +44,7 @@ pub(super) fn key_choice(is_voter: bool) -> Markup {
 }
 
 /// Hides `next` until the member has shown that they saved their recovery key file.
-pub(super) fn recovery_gate(next: &Markup) -> Markup {
+pub fn recovery_gate(next: &Markup) -> Markup {
     html! {
         div #recovery-gate {
             p.notice.open { "If you lost this key, the group could not replace it. Save it as a file and keep that private: anyone who has it can vote as you." }
@@ -55,7 +55,7 @@ pub(super) fn recovery_gate(next: &Markup) -> Markup {
     }
 }
 
-pub(super) fn recovery(name: &str, key: althing::Digest) -> Markup {
+pub fn recovery(name: &str, key: althing::Digest) -> Markup {
     html! {
         div.card.slim.account data-name=(name) data-fingerprint=(key) {
             h3 { "If you use a passkey, save a recovery key" }
@@ -67,12 +67,7 @@ pub(super) fn recovery(name: &str, key: althing::Digest) -> Markup {
 }
 
 /// Changes the reader's voting key when they press the button `id`.
-pub(super) fn key_change(
-    state: &State,
-    node: NodeId,
-    (id, label): (&str, &str),
-    text: &Markup,
-) -> Markup {
+pub fn key_change(state: &State, node: NodeId, (id, label): (&str, &str), text: &Markup) -> Markup {
     let key = state
         .members
         .present(node)
@@ -89,6 +84,18 @@ pub(super) fn key_change(
             p { button.second id=(id) type="button" { (label) } }
             div #pending-key hidden { (recovery_gate(&html! {})) }
             div role="alert" {}
+        }
+    }
+}
+
+/// Hidden until the script finds that the member logged in with such a passkey.
+pub fn old_passkey_notice(is_member: bool) -> Markup {
+    html! {
+        @if is_member {
+            p.notice.open #old-passkey hidden {
+                "Your passkey is of an earlier kind, which another website under this host name could misuse. "
+                a href="/nodes#key-change" { "Make a new passkey" } "."
+            }
         }
     }
 }

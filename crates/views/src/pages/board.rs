@@ -1,0 +1,18 @@
+//! The pages that only a server has, because people act on them: joining, voting, stopping and importing.
+//!
+//! The server's handlers read the request, check permissions and gather the data. These functions only turn that data
+//! into markup, so they know nothing of HTTP, tokens or files.
+
+pub mod account;
+pub mod copy;
+pub mod drafts;
+pub mod founders;
+pub mod hosting;
+pub mod import;
+pub mod inventory;
+pub mod join;
+pub mod members;
+pub mod report;
+pub mod stop;
+pub mod system;
+pub mod voting;

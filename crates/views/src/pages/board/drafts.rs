@@ -1,0 +1,125 @@
+//! The drafts that a secretary has left for a member to sign.
+
+use maud::{Markup, html};
+
+use crate::SettledState;
+use crate::model::facts::SystemFacts;
+use crate::pages::signing::Signing;
+use crate::pages::{parts, propose};
+use crate::text::{escaped, plural};
+use crate::wording::names::Names;
+use crate::wording::progress::offered_key;
+use crate::wording::words::shortened;
+use althing::NodeId;
+use althing::Timestamp;
+use althing::ledger::signing::ProposalDraft;
+
+/// The proposals of one draft that are shown with their whole case. More would exceed the page budget.
+const IN_FULL: usize = 5;
+
+pub struct Draft<'a> {
+    pub path: String,
+    pub title: &'a str,
+    pub prepared_by: &'a str,
+    pub prepared_at: Timestamp,
+}
+
+/// A proposal that can be signed now.
+pub struct Ready {
+    pub proposal: ProposalDraft,
+    pub cluster_warning: Option<String>,
+}
+
+pub fn unreadable(problem: &str) -> Markup {
+    html! { p.notice.bad { "The drafts can't be read: " (escaped(problem)) } }
+}
+
+/// The drafts on *Today*.
+pub fn waiting(names: &Names<'_>, drafts: &[Draft<'_>], member: Option<NodeId>) -> Markup {
+    let (heading, button) = match member {
+        Some(_) => ("Prepared for your signature", "Read and sign"),
+        None => ("Waiting for a member's signature", "Open"),
+    };
+
+    html! {
+        @if !drafts.is_empty() {
+            h3.label { (heading) " — " (drafts.len()) }
+            div.cards #drafts {
+                @for draft in drafts {
+                    article {
+                        div.lede { div { h4 { a href=(draft.path) { (parts::said(&names.plain(draft.title))) } } } }
+                        div.standing { p.soft { (origin(draft)) } a.button href=(draft.path) { (button) } }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn origin(draft: &Draft<'_>) -> Markup {
+    html! { "Prepared by " (parts::said(draft.prepared_by)) " on " (parts::utc(draft.prepared_at)) "." }
+}
+
+pub fn page(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    draft: &Draft<'_>,
+    ready: &[Ready],
+    refused: &[(ProposalDraft, String)],
+    signing: &Signing,
+) -> Markup {
+    let fields = html! { p { label { input type="checkbox" name="approve" checked; " Also vote for " (if ready.len() == 1 { "it" } else { "them" }) } } };
+
+    html! {
+        p #origin { (origin(draft)) " Nothing is proposed until a member signs it." }
+        div.wide {
+            @if !refused.is_empty() {
+                details.more open[refused.len() <= IN_FULL] {
+                    summary { (plural(refused.len(), "proposal")) " can't be signed now" }
+                    ul.plain { @for (proposal, reason) in refused {
+                        li { (parts::said(&names.plain(proposal.title.as_str()))) ": " (escaped(&names.plain(reason))) }
+                    } }
+                }
+            }
+            @if !ready.is_empty() {
+                div.cards { @for proposal in ready { (card(state, names, signing, proposal, ready.len() <= IN_FULL)) } }
+                section.ballot aria-label="Sign" { (signing.form(&draft.path, &fields, "propose")) }
+            }
+            form method="post" action={ (draft.path) "/discard" } { p { button.second type="submit" { "Discard this draft" } } }
+        }
+    }
+}
+
+fn card(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    signing: &Signing,
+    ready: &Ready,
+    is_in_full: bool,
+) -> Markup {
+    let proposal = &ready.proposal;
+    let (preview, case) = propose::describe(state, names, proposal);
+
+    html! {
+        article {
+            p { strong { "If it passes: " } (escaped(&preview.sentence)) }
+            (parts::changes(&preview))
+            @if let Some(warning) = &ready.cluster_warning { p.notice.open { (escaped(warning)) } }
+            @if offered_key(&proposal.action).is_some() {
+                p.notice.open {
+                    @if signing.is_for_secretary() { "The member who signs this relies on the secretary for whose key this is." }
+                    @else { "You rely on the secretary for whose key this is. To check it yourself, type the invitee's fingerprint under Members." }
+                }
+            }
+            @if is_in_full { (case) } @else { p.soft { (escaped(&facts_in_brief(proposal))) } }
+        }
+    }
+}
+
+fn facts_in_brief(proposal: &ProposalDraft) -> String {
+    let facts = SystemFacts::of(&proposal.parameters);
+    let stated = facts
+        .stated()
+        .map(|(label, value)| format!("{label}: {}", shortened(value, 60)));
+    Vec::from_iter(stated).join(" · ")
+}

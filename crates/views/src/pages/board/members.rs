@@ -1,0 +1,180 @@
+//! The members and secretaries, the inviter's side of an invitation, and the reader's mail address.
+
+use maud::{Markup, html};
+
+use super::account;
+use crate::nodes::NodeList;
+use crate::pages::{self, LinkStyle, parts};
+use crate::wording::progress::{OUTGROWN, can_be_proposed_again};
+use althing::rules::statements::MemberKeys;
+use althing::{Action, NodeId, State};
+use althing::{ProposalId, Timestamp};
+
+pub struct Invitation<'a> {
+    pub name: &'a str,
+    pub shown_name: &'a str,
+    pub is_for_secretary: bool,
+    pub expires_at: Timestamp,
+    /// Present once the invitee has accepted.
+    pub keys: Option<&'a MemberKeys>,
+}
+
+/// What the reader may do on the page.
+pub struct Visitor {
+    pub member: Option<NodeId>,
+    pub may_invite: bool,
+    pub may_appoint: bool,
+    pub may_hand_over: bool,
+    pub may_change_key: bool,
+}
+
+pub fn page(
+    state: &State,
+    members: &NodeList,
+    invited: &[Invitation<'_>],
+    secretaries: &[Invitation<'_>],
+    visitor: &Visitor,
+    mail_form: &Markup,
+) -> Markup {
+    let reader = visitor
+        .member
+        .and_then(|node| Some((node, state.members.present(node)?)));
+    let upgrade = html! {
+        h3 { "Make a new passkey" }
+        p { "This replaces your current passkey or key file, and your recovery key file stops working. You keep your votes." }
+    };
+
+    html! {
+        @for invitation in invited {
+            (pending(state, invitation, if invitation.is_for_secretary { visitor.may_appoint } else { visitor.may_invite }))
+        }
+        (mail_form)
+        @if visitor.may_invite {
+            form.card.slim method="post" action="/invitations" autocapitalize="none" {
+                h3 { "Invite someone" }
+                label.field {
+                    "Their name"
+                    input type="text" name="name" required autocomplete="off" maxlength="64" autocapitalize="words";
+                    small { "Such as Åsa Lind" }
+                }
+                p { label { input type="checkbox" name="replace"; " This member has lost their passkey or key" } }
+                @if visitor.may_appoint {
+                    p { label { input type="checkbox" name="secretary"; " As secretary: prepares proposals, sees everything, and has no vote" } }
+                }
+                p { button type="submit" { "Create invitation link" } }
+            }
+        } @else { p.quiet { "Members who joined by a link from this server, its secretary and its operators can invite people here. If you run this server, log in with an operator token." } }
+        @if visitor.may_hand_over { p { a href="/hosting" { "Hand hosting over to another member" } } }
+        (pages::nodes::page(members, LinkStyle::Paths))
+        @for secretary in secretaries {
+            article.node.secretary {
+                h3 { (parts::said(secretary.shown_name)) " " (parts::badge("plain", "secretary")) }
+                p { "Prepares proposals for the members to sign, and has no vote." }
+                @if visitor.may_appoint {
+                    form method="post" action="/secretaries/dismiss" {
+                        button.second name="name" value=(secretary.name) { "Remove as secretary" }
+                    }
+                }
+            }
+        }
+        @if let Some((node, member)) = reader {
+            @if let Some(key) = member.voting_key() { (account::recovery(member.name.as_str(), key.fingerprint())) }
+            @if visitor.may_change_key {
+                (account::key_change(state, node, ("new-passkey", "Make a new passkey"), &upgrade))
+            }
+        }
+    }
+}
+
+fn pending(state: &State, invitation: &Invitation<'_>, may_manage: bool) -> Markup {
+    let vote = state
+        .proposals
+        .iter()
+        .rev()
+        .filter(|proposal| proposal.ended.is_none() || can_be_proposed_again(state, proposal))
+        .find(|proposal| match &proposal.content.action {
+            Action::AddNode(new) => Some(&new.keys) == invitation.keys,
+            Action::ReplaceKey { keys } => Some(&**keys) == invitation.keys,
+            _ => false,
+        });
+    html! {
+        div.card.slim {
+            h3 { "Invited" @if invitation.is_for_secretary { " as secretary" } ": " (parts::said(invitation.shown_name)) }
+            @if let Some(vote) = vote.filter(|vote| can_be_proposed_again(state, vote)) {
+                p { (OUTGROWN) " " a href=(LinkStyle::Paths.proposal(vote.id)) { "Propose the admission again" } "." }
+            } @else if let Some(vote) = vote {
+                p { a href=(LinkStyle::Paths.proposal(vote.id)) { "The vote is open." } }
+            } @else if invitation.keys.is_some() {
+                (fingerprint_form(invitation, ""))
+            } @else { p { "Not accepted yet. The link expires on " (parts::utc(invitation.expires_at)) "." } }
+            @if may_manage && vote.is_none() {
+                form method="post" action="/invitations/cancel" {
+                    p { button.second name="name" value=(invitation.name) { "Cancel invitation" } }
+                }
+            }
+        }
+    }
+}
+
+/// The fingerprint is typed and not shown, so that nobody can skip the comparison.
+fn fingerprint_form(invitation: &Invitation<'_>, typed: &str) -> Markup {
+    html! {
+        form method="post" action="/invitations/confirm" autocapitalize="none" autocorrect="off" {
+            input type="hidden" name="name" value=(invitation.name);
+            label.field {
+                "Call or meet " (parts::said(invitation.shown_name)) ", and type the fingerprint that their screen shows"
+                input type="text" name="fingerprint" value=(typed) required autocomplete="off" spellcheck="false";
+            }
+            p { button type="submit" { "Check fingerprint" } }
+        }
+    }
+}
+
+pub fn invitation_link(
+    name: &str,
+    link: &str,
+    end: Timestamp,
+    cancels_link: bool,
+    earlier: Option<ProposalId>,
+) -> Markup {
+    html! {
+        div.card.slim {
+            p { "Send this link to " (name) ". It is shown only now, works once, and expires on " (parts::utc(end)) "." }
+            (parts::share(link, "Invitation link"))
+            @if cancels_link { p.notice.open { "The earlier link for " (name) " no longer works." } }
+            @if let Some(vote) = earlier {
+                p.notice.open {
+                    a href=(LinkStyle::Paths.proposal(vote)) { "The vote on their earlier key" }
+                    " is still open, but this server no longer accepts votes to approve it. Ask the members to reject it."
+                }
+            }
+            p { "When they have accepted, check their fingerprint under " a href="/nodes" { "Members" } "." }
+        }
+    }
+}
+
+pub fn not_confirmed(invitation: &Invitation<'_>, typed: &str, error: &str) -> Markup {
+    html! { p.notice.bad role="alert" { "Not confirmed: " (error) "." } (fingerprint_form(invitation, typed)) }
+}
+
+pub fn after(done: &str, page: &Markup) -> Markup {
+    html! { p.notice.good role="status" { (parts::said(done)) } (page) }
+}
+
+pub fn mail_form(address: Option<String>) -> Markup {
+    html! {
+        form.card.slim #mail method="post" action="/mail" {
+            h3 { "Your mail" }
+            label.field {
+                "Your address"
+                input type="text" inputmode="email" name="address" value=[address] autocomplete="email" autocapitalize="none" maxlength="254";
+                small { "For new votes, reminders, objections and warnings. Only this server stores it. Clear it to stop the mail." }
+            }
+            p { button.second type="submit" { "Save address" } }
+        }
+    }
+}
+
+pub fn mail_offer(is_missing: bool) -> Markup {
+    html! { @if is_missing { p.notice { a href="/nodes#mail" { "Give your mail address" } " to get your own reminders." } } }
+}

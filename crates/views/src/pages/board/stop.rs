@@ -1,0 +1,183 @@
+//! The Stop button, pending stops and blocks.
+
+use maud::{Markup, html};
+
+use crate::SettledState;
+use crate::model::inventory::System;
+use crate::pages::card::Card;
+use crate::pages::signing::Signing;
+use crate::pages::{LinkStyle, ballot, links, parts};
+use crate::proposals::ProposalView;
+use crate::text::escaped;
+use crate::wording::names::Names;
+use crate::wording::progress;
+use althing::authorization::Block;
+use althing::rules::state::ProposalState;
+use althing::{Action, Subject};
+
+/// Beyond this many systems, searching is quicker than choosing from a list.
+const CHOICES: usize = 100;
+
+pub fn link(path: &str, subject: &Subject) -> String {
+    links::query(path, [("subject", subject.as_str())])
+}
+
+/// A stop with statements that the ledger does not show.
+pub struct PendingStop {
+    /// `None` for a freeze of everything.
+    pub subject: Option<Subject>,
+    pub is_freeze: bool,
+    pub is_collecting: bool,
+    pub progress: String,
+}
+
+pub fn pending_notices(names: &Names<'_>, stops: &[PendingStop]) -> Markup {
+    html! {
+        @for stop in stops {
+            div.alert.pending {
+                p {
+                    strong {
+                        (if stop.is_freeze { "Freeze of " } else { "Revocation of " })
+                        @if let Some(subject) = &stop.subject { (parts::said(&names.system(subject.as_str()))) } @else { "everything" }
+                    }
+                    ". " (escaped(&stop.progress))
+                    @if !stop.is_freeze && stop.is_collecting { " Members approve it with " code { "althing stop --revoke" } "." }
+                }
+                @if let Some(subject) = stop.subject.as_ref().filter(|_| stop.is_freeze && stop.is_collecting) {
+                    a.button href=(link("/stop", subject)) { "Open" }
+                }
+            }
+        }
+    }
+}
+
+pub fn open_freeze(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    open: Option<&ProposalState>,
+) -> Markup {
+    html! {
+        @if let Some(open) = open {
+            p.notice.bad {
+                a href=(LinkStyle::Paths.proposal(open.id)) {
+                    (progress::named_freeze_status(state, open, state.at, &|node| names.person(node)).unwrap_or_default())
+                }
+            }
+        }
+    }
+}
+
+pub struct StopForm<'a> {
+    pub subject: &'a Subject,
+    pub action: &'a Action,
+    /// The open freeze that the reader would approve.
+    pub open: Option<&'a ProposalState>,
+    pub card: Option<Card>,
+    pub is_blocked: bool,
+    pub signing: Signing,
+}
+
+pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) -> Markup {
+    let StopForm {
+        subject,
+        action,
+        open,
+        card,
+        is_blocked,
+        signing,
+    } = form;
+    let can_block = signing.block.is_some();
+    let fields = html! {
+        div data-stop=(subject) data-ballot=[open.map(|open| ballot::data(&ProposalView::of(state, open)))] {
+            input type="hidden" name=(if open.is_some() { "decision" } else { "approve" }) value="approve";
+            label.field { "What happened? (optional, stays in the ledger)" textarea name="rationale" rows="2" maxlength="4000" {} }
+        }
+    };
+
+    html! {
+        div.card.slim.stopping {
+            @match card {
+                Some(card) => { h3.label { "Already proposed" } (card.brief(&html! {})) },
+                None => p.lead { strong { (escaped(&names.plain(&state.preview(action).sentence))) } },
+            }
+            @if state.grants.is_frozen(subject, state.at) { p.notice { "It is frozen already. Another freeze would only extend that." } }
+            @if *is_blocked { (block_notice()) }
+            p {
+                @if signing.is_for_secretary() {
+                    "Call the members" @if open.is_some() { " who have not voted" } ", and ask them to choose Stop next to this system."
+                } @else {
+                    @if open.is_some() { "You approve the freeze that is already proposed." } @else { "You propose this freeze and approve it." }
+                    @if can_block { " Because you operate this server, it is also blocked here at once." }
+                }
+            }
+            @if let Some(rule) = progress::warning(state, action, state.at) { p.notice.open { (escaped(&names.explained(&rule))) } }
+            (signing.form(&link("/stop", subject), &fields, "stop it"))
+            @if can_block {
+                form method="post" action=(link("/stop/block", subject)) {
+                    label.field { "Or give a reason for a block (optional)" input name="reason" maxlength="1000"; }
+                    p { button.second { "Only block it on this server" } }
+                }
+            }
+        }
+    }
+}
+
+pub fn chooser(names: &Names<'_>, systems: &[System<'_>]) -> Markup {
+    let is_searched = systems.len() > CHOICES;
+
+    html! {
+        form.card.slim method="get" action=(if is_searched { "/authorizations" } else { "/stop" }) {
+            label.field {
+                "Which one?"
+                @if is_searched {
+                    input type="search" name="words" required maxlength="200";
+                    small { "Part of its name or owner. Then choose Stop next to it." }
+                } @else {
+                    select name="subject" required {
+                        option value="" { "Choose…" }
+                        @for system in systems { option value=(system.id) { (escaped(&names.system(system.id))) } }
+                    }
+                }
+            }
+            p { button type="submit" { "Continue" } }
+            p { a href="/propose?kind=emergency-freeze&target=*&title=Freeze+everything" { "Freeze everything instead" } }
+        }
+    }
+}
+
+pub fn block_notice() -> Markup {
+    html! {
+        p.notice { (parts::badge("bad", "blocked here")) " An operator has blocked it on this server. That does not stop it for other members." }
+    }
+}
+
+pub fn block_list(names: &Names<'_>, blocks: &[Block]) -> Markup {
+    html! {
+        @if !blocks.is_empty() {
+            h3.label { "Blocked on this server" }
+            ul.due.urgent {
+                @for block in blocks {
+                    li {
+                        @if let Some(subject) = &block.subject {
+                            a href=(link("/authorizations", subject)) { (escaped(&names.system(subject.as_str()))) }
+                        } @else {
+                            "The subject with the SHA-256 " code { (block.digest.to_string()) }
+                        }
+                        p {
+                            "Blocked"
+                            @if !block.by.is_empty() { " by " (escaped(&block.by)) }
+                            @if let Some(at) = block.since { " since " (parts::utc(at)) }
+                            ". That does not stop it for other members. " (escaped(&block.reason))
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+pub fn unblock_button(subject: &Subject) -> Markup {
+    html! {
+        form method="post" action=(link("/stop/unblock", subject)) { p { button.second { "Remove the block" } } }
+    }
+}

@@ -1,0 +1,157 @@
+//! Voting on one proposal, or on several in one step.
+
+use maud::{Markup, html};
+
+use super::stop;
+use crate::SettledState;
+use crate::authorizations::FreezeView;
+use crate::model::review;
+use crate::model::timeline::system_of;
+use crate::pages::ballot::{self};
+use crate::pages::card::{self, Card};
+use crate::pages::decision::{self};
+use crate::pages::signing::Signing;
+use crate::pages::{LinkStyle, links, parts};
+use crate::text::escaped;
+use crate::wording::names::Names;
+use crate::wording::progress;
+use althing::Action;
+use althing::Timestamp;
+use althing::rules::state::ProposalState;
+
+pub fn effect(card: &Card) -> Markup {
+    html! { p.lead #effect { (card.verdict()) (escaped(&card.effect)) } }
+}
+
+/// Who had the server sign for its member.
+pub fn server_signature(person: &str, action: &str, member: &str, at: Timestamp) -> Markup {
+    html! {
+        p.quiet {
+            (parts::said(person)) " had this server sign “" (action) "” for "
+            (parts::said(member)) " on " (parts::utc(at)) "."
+        }
+    }
+}
+
+/// What stops if it passes, or what its failure leaves running and how to stop that.
+pub fn consequences(state: &SettledState<'_>, proposal: &ProposalState, card: &Card) -> Markup {
+    let has_failed = match proposal.ended {
+        Some(_) => !card.consequences.is_empty(),
+        None => althing::guards::is_defeated(state, proposal),
+    };
+    let subject = system_of(&proposal.content.action);
+    let revocation = subject.and_then(|subject| review::revocation(state, subject, state.at));
+    let revocation = revocation.filter(|_| {
+        has_failed && (proposal.ended.is_some() || proposal.content.action.grants().is_some())
+    });
+    html! {
+        @for consequence in &card.consequences { p.notice.open.consequence { (escaped(consequence)) } }
+        @if has_failed && proposal.ended.is_none() && revocation.is_some() {
+            p.notice.open { "Too many have rejected this for it to pass. That stops nothing: the system stays approved." }
+        }
+        @if let Some(subject) = subject {
+            p.propose {
+                @if let Some(form) = revocation { a.stop href=(form.link()) { "Propose to revoke it" } }
+                @if let Some((kind, _)) = proposal.content.action.grants() { a href=(LinkStyle::Paths.uses(kind, subject.as_str())) { "The system's page" } }
+                @else if althing::GrantKind::ALL.iter().any(|kind| !state.grants.of(*kind, subject).is_empty()) {
+                    a href=(links::query("/authorizations", [("subject", subject.as_str())])) { "The system's page" }
+                }
+            }
+        }
+    }
+}
+
+pub fn propose_again(mut signing: Signing, proposal: &ProposalState) -> Markup {
+    signing.propose(&progress::again(proposal));
+    let fields = html! { input type="hidden" name="approve" value="on"; };
+    html! {
+        section.ballot aria-label="Propose again" {
+            @if signing.is_for_secretary() { p { "Any member can propose it again to all of today's members." } }
+            @else { p { "Propose it again to all of today's members, and approve it." } }
+            @if progress::offered_key(&proposal.content.action).is_some() { p { "The same key is used, so no new invitation is needed." } }
+            (signing.form(&format!("/proposals/{}/again", proposal.id), &fields, "propose again"))
+        }
+    }
+}
+
+/// What this installation knows about a vote, and the ledger does not.
+pub struct LocalFacts {
+    pub unrecorded: Option<String>,
+    pub cluster_warning: Option<String>,
+    pub is_blocked: bool,
+}
+
+/// What to know before voting. A card has the status itself.
+pub fn notices(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    proposal: &ProposalState,
+    local: LocalFacts,
+    with_status: bool,
+) -> Markup {
+    let action = &proposal.content.action;
+    let warning =
+        progress::caution(state, action, proposal.opened_at).filter(|_| proposal.ended.is_none());
+
+    html! {
+        @if let Some(status) = local.unrecorded.as_ref().filter(|_| with_status) { p.notice.bad.lead { strong { (escaped(status)) } } }
+        @if let Action::EmergencyFreeze { target, .. } = action {
+            @if let Some(freeze) = FreezeView::all(state, None).iter().find(|freeze| freeze.target == *target) {
+                p.notice.lead { strong { (escaped(&names.plain(&freeze.sentence))) } }
+            } @else if let Some(status) = progress::named_freeze_status(state, proposal, state.at, &|node| names.person(node)).filter(|_| with_status && local.unrecorded.is_none()) {
+                p.notice.bad.lead { strong { (status) } }
+            }
+            @if local.is_blocked { (stop::block_notice()) }
+        }
+        @if with_status {
+            @if proposal.ended.is_none() && names.is_cancelled(action) { p.notice.bad { (progress::CANCELLED) } }
+            @if progress::is_outgrown(state, proposal) { p.notice.bad { (progress::OUTGROWN) } }
+            @if let Some(refusal) = progress::refusal(state, proposal) { p.notice.bad { (escaped(&refusal)) } }
+            @for objection in card::earlier_objections(state, names, proposal) { p.notice.bad { (objection) } }
+        }
+        @for warning in warning.into_iter().chain(local.cluster_warning) { p.notice.open { (escaped(&names.explained(&warning))) } }
+    }
+}
+
+pub fn review_card(card: &Card, notices: &Markup) -> Markup {
+    let view = &card.view;
+
+    html! {
+        article.card data-heading=(escaped(&card.heading)) data-bulk[card.allows_bulk_approval()] {
+            (card.brief(&html! {}))
+            (notices)
+            (parts::changes(&view.summary.preview))
+            (decision::case(&view.description, &view.parameters, LinkStyle::Paths))
+            (ballot::choice(view, card.if_rejected.as_deref().unwrap_or_default(), true))
+        }
+    }
+}
+
+/// One page of the `waiting` votes. The following page starts at `next`.
+pub fn review(
+    signing: &Signing,
+    cards: &[Markup],
+    has_bulk: bool,
+    next: usize,
+    waiting: usize,
+) -> Markup {
+    let fields = html! {
+        h3.unseen { "Proposals" }
+        @for card in cards { (card) }
+        @if has_bulk && cards.len() > 1 {
+            p.needs-script hidden {
+                button.second #approve-all type="button" { "Mark the rest as approved" } br;
+                small { "This leaves out members, the policy, and anything that a colleague has rejected." }
+            }
+        }
+    };
+
+    html! {
+        @if cards.is_empty() {
+            p #nothing-waiting data-waiting="proposals" { "Nothing is waiting for your vote. New proposals appear here by themselves." }
+        } @else {
+            div.wide { (signing.form("/review", &fields, "vote")) }
+            @if next < waiting { p { a href={ "/review?from=" (next) } { (waiting - next) " more" } } }
+        }
+    }
+}
