@@ -7,12 +7,12 @@ mod forms;
 mod grants;
 mod honesty;
 mod members;
-mod oracle;
 mod powers;
 mod promises;
 mod refusals;
 mod replaying;
 mod story;
+mod vectors;
 mod votes;
 mod words;
 
